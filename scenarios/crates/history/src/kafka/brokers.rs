@@ -1,5 +1,6 @@
 //! The state of one broker, derived from its events.
 
+use broker::event::BrokerEvent;
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, Offset};
 use machine::Instant;
 use world::NodeId;
@@ -7,6 +8,7 @@ use zookeeper::event::ClientCnxnEvent;
 use zookeeper::id::SessionId;
 
 use super::state_change::DiskDamage;
+use super::{BrokerKey, ControlRequest, KafkaState, MetadataOwner, StateChange};
 
 #[derive(Clone, Debug)]
 pub struct ObservedBroker {
@@ -126,6 +128,110 @@ impl ObservedBroker {
                 self.broker_epoch = None;
             }
             _ => {}
+        }
+    }
+}
+
+impl KafkaState {
+    /// The start, registration, load and shutdown of a broker.
+    pub(super) fn on_lifecycle_event(&mut self, by: BrokerKey, event: &BrokerEvent) {
+        let now = self.now;
+        let broker = &mut self.brokers[by.index()];
+        match event {
+            BrokerEvent::Session(event) => {
+                broker.apply_session_event(event, now);
+                self.topology_version += 1;
+            }
+            BrokerEvent::LogsLoaded { clean_shutdown, replicas } => {
+                broker.was_shutdown_clean = *clean_shutdown;
+                self.logs_loaded(by, *clean_shutdown, replicas);
+            }
+            BrokerEvent::StartupFailed(why) => {
+                broker.startup_failure = Some(why.clone());
+                broker.is_alive = false;
+                broker.has_met_former_session =
+                    broker.incarnation > 1 && self.registered_brokers.contains(&broker.id);
+            }
+            BrokerEvent::Registered { epoch } => {
+                broker.broker_epoch = Some(*epoch);
+                broker.registered_at = now;
+                self.topology_version += 1;
+            }
+            BrokerEvent::Serving => {
+                broker.is_serving = true;
+                broker.catches_up_until = now + broker.catch_up_time;
+                broker.startup_failure = None;
+                broker.has_met_former_session = false;
+                self.changes.push(StateChange::BeganServing(by));
+                self.topology_version += 1;
+            }
+            BrokerEvent::ShuttingDown { .. } => {
+                broker.is_stopping = true;
+                self.changes.push(StateChange::ShutdownBegan(by));
+            }
+            BrokerEvent::ControlledShutdownDone { .. } => {
+                self.changes.push(StateChange::ShutdownAnswered(by));
+            }
+            BrokerEvent::HandlersExhausted { .. } => broker.has_no_free_handler = true,
+            BrokerEvent::HandlersAvailable => broker.has_no_free_handler = false,
+            _ => unreachable!("not a lifecycle event"),
+        }
+    }
+
+    /// What a broker does as the controller, or is told by the controller.
+    pub(super) fn on_control_event(&mut self, by: BrokerKey, event: &BrokerEvent) {
+        let now = self.now;
+        let broker = &mut self.brokers[by.index()];
+        match event {
+            BrokerEvent::TopicUnlisted(topic) => {
+                self.changes.push(StateChange::TopicUnlisted(by, topic.clone()));
+            }
+            BrokerEvent::ControllerElected { epoch } => broker.controller_epoch = Some(*epoch),
+            BrokerEvent::ControllerResigned { .. } => broker.controller_epoch = None,
+            BrokerEvent::ControlRequestSent { to, controller_epoch, api } => {
+                let epoch = *controller_epoch;
+                let to = *to;
+                self.changes.push(StateChange::ControlSent { by, epoch, to, api });
+            }
+            BrokerEvent::ControlRequestApplied {
+                controller,
+                controller_epoch,
+                broker_epoch,
+                api,
+            } => {
+                let request = ControlRequest {
+                    by,
+                    from: *controller,
+                    epoch: *controller_epoch,
+                    previous_epoch: broker.last_controller_epoch,
+                    // That of a KRaft controller is of a second registration.
+                    broker_epoch: if self.controllers.iter().any(|it| it.id == *controller) {
+                        BrokerEpoch::UNKNOWN
+                    } else {
+                        *broker_epoch
+                    },
+                    api,
+                };
+                if request.epoch > broker.last_controller_epoch {
+                    broker.last_controller_epoch = request.epoch;
+                    broker.last_controller_epoch_at = now;
+                }
+                self.changes.push(StateChange::ControlApplied(request));
+            }
+            BrokerEvent::MetadataUpdated(partitions) => {
+                self.changes.push(StateChange::MetadataUpdated(by, partitions.clone()));
+            }
+            // On KRaft, the committed record has already told this.
+            BrokerEvent::ReassignmentStarted { .. }
+                if self.metadata_owner() == MetadataOwner::KRaft => {}
+            BrokerEvent::ReassignmentStarted { partition, target, change } => {
+                let at = self.key_or_insert(partition);
+                let target = target.clone();
+                let change = change.clone();
+                self.partitions[at.index()].reassignment_target = Some(target.clone());
+                self.changes.push(StateChange::ReassignmentStarted { at, target, change });
+            }
+            _ => unreachable!("not a control plane event"),
         }
     }
 }

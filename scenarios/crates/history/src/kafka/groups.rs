@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
-use broker::event::{GroupEvent, LoadedGroup};
+use broker::event::{BrokerEvent, GroupEvent, LoadedGroup};
+use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::{Instant, SortedMap};
 use scenario::cluster_query::GroupMetric;
 
 use super::partition::ObservedPartition;
-use super::{ClientKey, PartitionKey};
+use super::{BrokerKey, ClientKey, KafkaState, PartitionKey, StateChange};
 
 #[derive(Clone, Debug, Default)]
 pub struct ObservedGroups {
@@ -158,4 +159,74 @@ impl ObservedGroups {
 
 fn distance(from: Offset, to: Offset) -> u64 {
     u64::try_from(to.0 - from.0).unwrap_or_default()
+}
+
+impl KafkaState {
+    pub(super) fn on_group_coordinator_event(&mut self, by: BrokerKey, event: &BrokerEvent) {
+        match event {
+            BrokerEvent::GroupsLoaded { partition, groups } => {
+                let is_here = |id: &&Arc<str>| {
+                    self.offsets_partition(id).is_some_and(|it| it.name == *partition)
+                };
+                for id in self.groups.ids().filter(is_here).cloned().collect::<Vec<_>>() {
+                    self.groups.loaded(id.clone(), groups.iter().find(|group| group.id == id));
+                }
+                let at = self.replica_key(by, partition);
+                self.changes.push(StateChange::GroupsLoaded { at, groups: groups.clone() });
+            }
+            BrokerEvent::Group(group, event) => {
+                // A coordinator that was replaced may not know it yet.
+                let state = self.offsets_partition(group).and_then(|it| it.state.as_ref());
+                if state.is_some_and(|state| state.leader == self.broker(by).id) {
+                    self.groups.apply(group, event);
+                }
+                let group = group.clone();
+                let event = Box::new(event.clone());
+                self.changes.push(StateChange::GroupChanged { by, group, event });
+            }
+            BrokerEvent::JoinAnswered { request } => {
+                self.changes.push(StateChange::JoinAnswered { by, request: *request });
+            }
+            _ => unreachable!("not a group coordinator event"),
+        }
+    }
+
+    pub(super) fn on_group_member_event(&mut self, client: ClientKey, event: &KafkaClientEvent) {
+        let now = self.moment();
+        let index = usize::from(client.0);
+        match event {
+            KafkaClientEvent::PartitionsAssigned { group, generation, partitions } => {
+                let partitions: Vec<_> =
+                    partitions.iter().map(|partition| self.key_or_insert(partition)).collect();
+                self.clients[index].assigned(&partitions, *generation, now);
+                for member in self.members_with(index) {
+                    member.assigned_to_other(&partitions, *generation, now);
+                }
+                self.groups.joined(client, group);
+                let group = group.clone();
+                let generation = *generation;
+                self.changes.push(StateChange::Assigned { client, group, generation, partitions });
+            }
+            KafkaClientEvent::PartitionsRevoked { partitions, .. } => {
+                let partitions: Vec<_> =
+                    partitions.iter().map(|partition| self.key_or_insert(partition)).collect();
+                self.clients[index].revoked(&partitions, now);
+                self.changes.push(StateChange::Revoked { client, partitions });
+            }
+            KafkaClientEvent::PollTimerExpired { .. } => {
+                self.clients[index].poll_timer_expired(now.at)
+            }
+            KafkaClientEvent::LeaveGroupSent => self.clients[index].left_at = Some(now.at),
+            KafkaClientEvent::GroupRequestRejected { is_commit, code, .. } => {
+                self.clients[index].last_error = Some(RequestFailure::Error(*code));
+                if *is_commit {
+                    self.groups.commit_rejected(client);
+                }
+            }
+            KafkaClientEvent::HeartbeatAccepted { .. } => {
+                self.changes.push(StateChange::HeartbeatAnswered(client));
+            }
+            _ => unreachable!("not a group member event"),
+        }
+    }
 }

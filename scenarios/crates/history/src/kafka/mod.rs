@@ -16,25 +16,26 @@ pub mod batches;
 mod brokers;
 mod clients;
 mod cluster_limits;
+mod consumers;
 mod groups;
 mod metadata;
 mod metadata_log;
 mod migration;
 mod partition;
+mod producers;
 mod queries;
 mod readers;
 mod real_logs;
+mod replicas;
 mod state_change;
 mod transactions;
 mod znodes;
 use std::sync::Arc;
 
 use broker::event::{BrokerEvent, RecoveredLog};
-use kafka_client::event::{KafkaClientEvent, RequestFailure};
+use kafka_client::event::KafkaClientEvent;
 use kafka_client::{ClientConfig, ClientKind, Command};
-use kafka_wire::id::{
-    BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid,
-};
+use kafka_wire::id::{BrokerId, ControllerEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::partition_map::PartitionMap;
 use kraft::metadata::MetadataImage;
 use machine::{Instant, SortedMap, SortedSet};
@@ -42,10 +43,8 @@ use scenario::expect::LossCause;
 use world::NodeId;
 
 use super::waits::Moment;
-use batches::AckLevel;
 pub use batches::BatchInfo;
 pub use brokers::ObservedBroker;
-use clients::BatchAck;
 pub use clients::{ClientRecordCounts, ObservedKafkaClient, PendingBatch};
 pub use cluster_limits::ClusterLimits;
 pub use metadata::{MetadataOwner, ObservedTopic};
@@ -174,9 +173,6 @@ pub struct LostRecords {
     pub detected_at: Instant,
     pub leader: BrokerId,
 }
-
-/// How many batches before the end of a log are searched for copies of a retried batch.
-const RETRY_SEARCH_MAX: usize = 10_000;
 
 impl KafkaState {
     // -- nodes
@@ -420,303 +416,48 @@ impl KafkaState {
     #[inline(always)]
     pub(super) fn on_broker_event(&mut self, node: NodeId, event: &BrokerEvent) {
         let NodeRole::Broker(by) = self.role_of(node) else { return };
-        let now = self.now;
-        let broker = &mut self.brokers[by.index()];
         match event {
-            BrokerEvent::Session(event) => {
-                broker.apply_session_event(event, now);
-                self.topology_version += 1;
-            }
-            BrokerEvent::LogsLoaded { clean_shutdown, replicas } => {
-                broker.was_shutdown_clean = *clean_shutdown;
-                self.logs_loaded(by, *clean_shutdown, replicas);
-            }
-            BrokerEvent::StartupFailed(why) => {
-                broker.startup_failure = Some(why.clone());
-                broker.is_alive = false;
-                broker.has_met_former_session =
-                    broker.incarnation > 1 && self.registered_brokers.contains(&broker.id);
-            }
-            BrokerEvent::Registered { epoch } => {
-                broker.broker_epoch = Some(*epoch);
-                broker.registered_at = now;
-                self.topology_version += 1;
-            }
-            BrokerEvent::Serving => {
-                broker.is_serving = true;
-                broker.catches_up_until = now + broker.catch_up_time;
-                broker.startup_failure = None;
-                broker.has_met_former_session = false;
-                self.changes.push(StateChange::BeganServing(by));
-                self.topology_version += 1;
-            }
-            BrokerEvent::ShuttingDown { .. } => {
-                broker.is_stopping = true;
-                self.changes.push(StateChange::ShutdownBegan(by));
-            }
-            BrokerEvent::ControlledShutdownDone { .. } => {
-                self.changes.push(StateChange::ShutdownAnswered(by));
-            }
-            BrokerEvent::TopicUnlisted(topic) => {
-                self.changes.push(StateChange::TopicUnlisted(by, topic.clone()));
-            }
-            BrokerEvent::LogConfigured { partition, config } => {
-                let at = self.replica_key(by, partition);
-                self.changes.push(StateChange::LogConfigured(at, config.clone()));
-            }
-            BrokerEvent::HandlersExhausted { .. } => broker.has_no_free_handler = true,
-            BrokerEvent::HandlersAvailable => broker.has_no_free_handler = false,
-            BrokerEvent::ControllerElected { epoch } => broker.controller_epoch = Some(*epoch),
-            BrokerEvent::ControllerResigned { .. } => broker.controller_epoch = None,
-            BrokerEvent::ControlRequestSent { to, controller_epoch, api } => {
-                let epoch = *controller_epoch;
-                let to = *to;
-                self.changes.push(StateChange::ControlSent { by, epoch, to, api });
-            }
-            BrokerEvent::ControlRequestApplied {
-                controller,
-                controller_epoch,
-                broker_epoch,
-                api,
-            } => {
-                let request = ControlRequest {
-                    by,
-                    from: *controller,
-                    epoch: *controller_epoch,
-                    previous_epoch: broker.last_controller_epoch,
-                    // That of a KRaft controller is of a second registration.
-                    broker_epoch: if self.controllers.iter().any(|it| it.id == *controller) {
-                        BrokerEpoch::UNKNOWN
-                    } else {
-                        *broker_epoch
-                    },
-                    api,
-                };
-                if request.epoch > broker.last_controller_epoch {
-                    broker.last_controller_epoch = request.epoch;
-                    broker.last_controller_epoch_at = now;
-                }
-                self.changes.push(StateChange::ControlApplied(request));
-            }
-            BrokerEvent::MetadataUpdated(partitions) => {
-                self.changes.push(StateChange::MetadataUpdated(by, partitions.clone()));
-            }
-            // On KRaft, the committed record has already told this.
-            BrokerEvent::ReassignmentStarted { .. }
-                if self.metadata_owner() == MetadataOwner::KRaft => {}
-            BrokerEvent::ReassignmentStarted { partition, target, change } => {
-                let at = self.key_or_insert(partition);
-                let target = target.clone();
-                let change = change.clone();
-                self.partitions[at.index()].reassignment_target = Some(target.clone());
-                self.changes.push(StateChange::ReassignmentStarted { at, target, change });
-            }
-            BrokerEvent::GroupsLoaded { partition, groups } => {
-                let is_here = |id: &&Arc<str>| {
-                    self.offsets_partition(id).is_some_and(|it| it.name == *partition)
-                };
-                for id in self.groups.ids().filter(is_here).cloned().collect::<Vec<_>>() {
-                    self.groups.loaded(id.clone(), groups.iter().find(|group| group.id == id));
-                }
-                let at = self.replica_key(by, partition);
-                self.changes.push(StateChange::GroupsLoaded { at, groups: groups.clone() });
-            }
-            BrokerEvent::Group(group, event) => {
-                // A coordinator that was replaced may not know it yet.
-                let state = self.offsets_partition(group).and_then(|it| it.state.as_ref());
-                if state.is_some_and(|state| state.leader == self.broker(by).id) {
-                    self.groups.apply(group, event);
-                }
-                let group = group.clone();
-                let event = Box::new(event.clone());
-                self.changes.push(StateChange::GroupChanged { by, group, event });
-            }
-            BrokerEvent::JoinAnswered { request } => {
-                self.changes.push(StateChange::JoinAnswered { by, request: *request });
-            }
-            BrokerEvent::Checkpointed { kind, offsets } => {
-                let kind = *kind;
-                let offsets = offsets.clone();
-                self.changes.push(StateChange::CheckpointWritten { by, kind, offsets });
-            }
-            BrokerEvent::Appended { partition, epoch, base, last, crc, as_leader } => {
-                let at = self.replica_key(by, partition);
-                let as_leader = *as_leader;
-                let crc = self.partition(at.partition).original_crc(*base, *crc);
-                let batch = BatchInfo::new(*base, *last, crc, *epoch);
-                self.partitions[at.partition.index()].appended(by, batch);
-                self.brokers[by.index()].first_append_at.get_or_insert(now);
-                // Once another broker leads, what a former leader appends will never be read.
-                let confirmed = self.partition(at.partition).confirmed_leader;
-                if as_leader && confirmed.is_none_or(|leader| leader == by) {
-                    for client in &self.partitions[at.partition.index()].clients {
-                        let client = &mut self.clients[usize::from(client.0)];
-                        client.appended(at.partition, batch.next_offset(), now);
-                    }
-                    self.note_orphan(at.partition);
-                }
-                self.changes.push(StateChange::Appended { at, batch, as_leader });
-            }
-            BrokerEvent::HighWatermarkUpdated { partition, offset, as_leader } => {
-                let at = self.replica_key(by, partition);
-                self.high_watermark_moved(at, *offset, *as_leader);
-            }
-            BrokerEvent::ProduceAcknowledged { partition, base, last, acks, in_sync, .. } => {
-                let at = self.replica_key(by, partition);
-                let base = *base;
-                let last = *last;
-                let level = AckLevel::from_acks(*acks, *in_sync);
-                let partition = &mut self.partitions[at.partition.index()];
-                let (is_in_log, leader, lost) = partition.ack_sent(by, base, last, level);
-                self.record_losses(at.partition, leader, lost);
-                let is_all = *acks == -1;
-                self.changes.push(StateChange::AckSent { at, base, last, is_all, is_in_log });
-            }
-            BrokerEvent::BecameLeader {
-                partition, topic_id, epoch, isr, high_watermark, ..
-            } => {
-                self.retire_late_replica(by, partition, *topic_id);
-                let at = self.replica_key(by, partition);
-                let isr_keys = self.broker_keys(isr);
-
-                let partition = &mut self.partitions[at.partition.index()];
-                partition.max_high_watermark = partition.max_high_watermark.max(*high_watermark);
-                let replica = partition.replica_mut(by);
-                replica.isr = Some(isr.clone());
-                replica.isr_keys = isr_keys;
-                replica.high_watermark = *high_watermark;
-                replica.max_high_watermark = replica.max_high_watermark.max(*high_watermark);
-                self.role_changed(at, ReplicaRole::Leading, *epoch, *high_watermark);
-            }
-            BrokerEvent::BecameFollower {
-                partition,
-                topic_id,
-                epoch,
-                leader,
-                high_watermark,
-                ..
-            } => {
-                self.retire_late_replica(by, partition, *topic_id);
-                let at = self.replica_key(by, partition);
-                let replica = self.replica_mut(at);
-                replica.isr = None;
-                replica.isr_keys = Vec::new();
-                self.role_changed(at, ReplicaRole::Following(*leader), *epoch, *high_watermark);
-            }
-            BrokerEvent::ReplicaStopped { partition, deleted: true } => {
-                let at = self.replica_key(by, partition);
-                self.topology_version += 1;
-                if std::mem::take(self.replica_mut(at)).role != ReplicaRole::None {
-                    self.changes.push(StateChange::ReplicaDeleted(at));
-                }
-                self.retired_replicas.retain(|(on, _), key| (*on, *key) != (by, at.partition));
-                let leader = &mut self.partitions[at.partition.index()].confirmed_leader;
-                leader.take_if(|leader| *leader == by);
-            }
-            BrokerEvent::Truncated { partition, to, last_epoch_start, .. } => {
-                let at = self.replica_key(by, partition);
-                let to = *to;
-                let was = self.partitions[at.partition.index()].truncated(by, to);
-                let last_epoch_start = *last_epoch_start;
-                self.changes.push(StateChange::Truncated { at, was, to, last_epoch_start });
-            }
-            BrokerEvent::LogStartOffsetUpdated { partition, offset } => {
-                let at = self.replica_key(by, partition);
-                let to = *offset;
-                let partition = &mut self.partitions[at.partition.index()];
-                let high_watermark = partition.log_start_moved(by, to);
-                self.changes.push(StateChange::LogStartMoved { at, high_watermark, to });
-            }
-            BrokerEvent::IsrUpdateRequested { partition, isr, .. } => {
-                let at = self.replica_key(by, partition);
-                let isr = self.broker_keys(isr);
-                let known = self.replica(at).map(|replica| &replica.isr_keys[..]);
-                let is_new = |key: &BrokerKey| !known.unwrap_or_default().contains(key);
-                if let Some(joining) = isr.into_iter().find(is_new) {
-                    self.changes.push(StateChange::IsrExpansionRequested { at, joining });
-                } else {
-                    self.changes.push(StateChange::IsrShrinkRequested(at));
-                }
-            }
-            BrokerEvent::LogCleaned { partition, end, rewritten, .. } => {
-                let key = self.key_or_insert(partition);
-                self.partitions[key.index()].cleaned(*end, rewritten);
-            }
-            BrokerEvent::TransactionalAppend { partition, base, crc, producer, marker } => {
-                let key = self.key_or_insert(partition);
-                let batch = (key, *base, *crc);
-                let partition = &self.partitions[key.index()];
-                let at = ReplicaKey { broker: by, partition: key };
-                self.changes.push(StateChange::TransactionalAppend { at, producer: *producer });
-                let ended = self.transactions.appended(batch, *producer, *marker, partition);
-                self.changes.extend(ended.into_iter().map(StateChange::TransactionEnded));
-            }
-            BrokerEvent::TransactionStateChanged {
-                transactional_id: id,
-                producer,
-                state,
-                partitions,
-                timeout_ms,
-                coordinator_epoch,
-                is_loaded,
-            } => {
-                let known = ObservedTransactionalId {
-                    producer: (!is_loaded).then_some(*producer),
-                    coordinator_epoch: *coordinator_epoch,
-                    state: *state,
-                    changed_at: now,
-                    timeout: machine::Duration::from_millis(timeout_ms.unsigned_abs().into()),
-                };
-                let stored = StoredTransaction {
-                    by,
-                    id: id.clone(),
-                    producer: *producer,
-                    state: *state,
-                    partitions: partitions.iter().map(|it| self.look_up_or_insert(it)).collect(),
-                    timeout: known.timeout,
-                    coordinator_epoch: *coordinator_epoch,
-                    is_loaded: *is_loaded,
-                };
-                self.changes.push(StateChange::TransactionStored(Box::new(stored)));
-                if let Some(was) = self.transactions.state_changed(id, known)
-                    && was != *producer
-                {
-                    self.changes.push(StateChange::ProducerReplaced {
-                        id: id.clone(),
-                        was,
-                        now: *producer,
-                    });
-                }
-            }
-            BrokerEvent::ProducerIdGenerated(id) => {
-                self.changes.push(StateChange::ProducerIdGenerated { by, id: *id });
-            }
-            BrokerEvent::ProducerFenced { transactional_id, epoch, has_timed_out } => {
-                let id = transactional_id.clone();
-                let epoch = *epoch;
-                let has_timed_out = *has_timed_out;
-                self.changes.push(StateChange::ProducerFenced { by, id, epoch, has_timed_out });
-            }
-            BrokerEvent::TransactionalIdExpired { transactional_id } => {
-                self.transactions.ids.remove(transactional_id);
-            }
-            BrokerEvent::SegmentRolled { partition, base } => {
-                let at = self.replica_key(by, partition);
-                self.replica_mut(at).segments.push(*base);
-            }
-            BrokerEvent::IsrUpdated { partition, isr, .. } => {
-                let at = self.replica_key(by, partition);
-                let isr_keys = self.broker_keys(isr);
-                let replica = self.replica_mut(at);
-                replica.isr = Some(isr.clone());
-                replica.isr_keys = isr_keys;
-                self.changes.push(StateChange::LeaderIsrChanged(at));
-            }
-            BrokerEvent::IsrUpdatePending { partition }
-            | BrokerEvent::IsrUpdateDone { partition } => {
-                let at = self.replica_key(by, partition);
-                let pending = matches!(event, BrokerEvent::IsrUpdatePending { .. });
-                self.replica_mut(at).isr_update_pending = pending;
+            BrokerEvent::Session(..)
+            | BrokerEvent::LogsLoaded { .. }
+            | BrokerEvent::StartupFailed(..)
+            | BrokerEvent::Registered { .. }
+            | BrokerEvent::Serving
+            | BrokerEvent::ShuttingDown { .. }
+            | BrokerEvent::ControlledShutdownDone { .. }
+            | BrokerEvent::HandlersExhausted { .. }
+            | BrokerEvent::HandlersAvailable => self.on_lifecycle_event(by, event),
+            BrokerEvent::TopicUnlisted(..)
+            | BrokerEvent::ControllerElected { .. }
+            | BrokerEvent::ControllerResigned { .. }
+            | BrokerEvent::ControlRequestSent { .. }
+            | BrokerEvent::ControlRequestApplied { .. }
+            | BrokerEvent::MetadataUpdated(..)
+            | BrokerEvent::ReassignmentStarted { .. } => self.on_control_event(by, event),
+            BrokerEvent::LogConfigured { .. }
+            | BrokerEvent::Checkpointed { .. }
+            | BrokerEvent::Appended { .. }
+            | BrokerEvent::HighWatermarkUpdated { .. }
+            | BrokerEvent::ProduceAcknowledged { .. }
+            | BrokerEvent::Truncated { .. }
+            | BrokerEvent::LogStartOffsetUpdated { .. }
+            | BrokerEvent::LogCleaned { .. }
+            | BrokerEvent::SegmentRolled { .. } => self.on_log_event(by, event),
+            BrokerEvent::BecameLeader { .. }
+            | BrokerEvent::BecameFollower { .. }
+            | BrokerEvent::ReplicaStopped { deleted: true, .. }
+            | BrokerEvent::IsrUpdateRequested { .. }
+            | BrokerEvent::IsrUpdated { .. }
+            | BrokerEvent::IsrUpdatePending { .. }
+            | BrokerEvent::IsrUpdateDone { .. } => self.on_role_event(by, event),
+            BrokerEvent::GroupsLoaded { .. }
+            | BrokerEvent::Group(..)
+            | BrokerEvent::JoinAnswered { .. } => self.on_group_coordinator_event(by, event),
+            BrokerEvent::TransactionalAppend { .. }
+            | BrokerEvent::TransactionStateChanged { .. }
+            | BrokerEvent::ProducerIdGenerated(..)
+            | BrokerEvent::ProducerFenced { .. }
+            | BrokerEvent::TransactionalIdExpired { .. } => {
+                self.on_broker_transaction_event(by, event)
             }
             _ => {}
         }
@@ -733,66 +474,6 @@ impl KafkaState {
 
     fn replica_mut(&mut self, at: ReplicaKey) -> &mut ObservedReplica {
         self.partitions[at.partition.index()].replica_mut(at.broker)
-    }
-
-    /// Whether consumers may get records of a former topic with this name. A KRaft broker leads
-    /// until it learns of the deletion.
-    fn may_serve_deleted_topic(&self, key: PartitionKey) -> bool {
-        let known = self.partition(key);
-        let mut retired = self.retired_replicas.iter();
-        known.deletions > 0
-            && (known.state.is_none()
-                || retired.any(|(&(broker, of), &partition)| {
-                    let replica = self.replica(ReplicaKey { broker, partition });
-                    of == key && replica.is_some_and(|it| it.role == ReplicaRole::Leading)
-                }))
-    }
-
-    fn high_watermark_moved(&mut self, at: ReplicaKey, to: Offset, as_leader: bool) {
-        if as_leader && !self.retired_replicas.is_empty() {
-            // Clients know a retired partition only by its name.
-            let named = self.key_or_insert(&self.partition(at.partition).name.clone());
-            let highest = &mut self.partitions[named.index()].max_high_watermark;
-            *highest = to.max(*highest);
-        }
-        let partition = &mut self.partitions[at.partition.index()];
-        let replica = partition.replica_mut(at.broker);
-        let was = std::mem::replace(&mut replica.high_watermark, to);
-        replica.max_high_watermark = replica.max_high_watermark.max(to);
-        self.changes.push(StateChange::HighWatermarkMoved { at, was, to, as_leader });
-        if as_leader {
-            partition.max_high_watermark = partition.max_high_watermark.max(to);
-            if partition.confirmed_leader == Some(at.broker) {
-                let lost = partition.advance_committed(at.broker, to);
-                self.record_losses(at.partition, at.broker, lost);
-            }
-        }
-        let partition = &mut self.partitions[at.partition.index()];
-        // A truncation lowers it, and may be the first of several.
-        if to > was
-            && let Some(from) = partition.new_divergence(at.broker, to)
-        {
-            self.changes.push(StateChange::Diverged { at, from });
-        }
-    }
-
-    fn role_changed(
-        &mut self,
-        at: ReplicaKey,
-        role: ReplicaRole,
-        epoch: LeaderEpoch,
-        high_watermark: Offset,
-    ) {
-        let topic_exists = self.partition(at.partition).state.is_some();
-        let replica = self.replica_mut(at);
-        let previous_epoch = replica.epoch;
-        replica.role = role;
-        replica.epoch = previous_epoch.max(epoch);
-        replica.isr_update_pending = false;
-        let is_leader = role == ReplicaRole::Leading;
-        let change = RoleChange { is_leader, epoch, previous_epoch, high_watermark, topic_exists };
-        self.changes.push(StateChange::RoleChanged(at, change));
-        self.update_confirmed_leader(at.partition);
     }
 
     /// A restarted broker has loaded its logs: the known state of its replicas is confirmed or was
@@ -999,205 +680,35 @@ impl KafkaState {
         let now = self.moment();
         let index = usize::from(client.0);
         match event {
-            KafkaClientEvent::Offered { partition, batch, records } => {
-                let partition = self.key_in_use(client, partition);
-                self.clients[index].offered(partition, *batch, *records, now);
+            KafkaClientEvent::Offered { .. }
+            | KafkaClientEvent::SendBlocked
+            | KafkaClientEvent::Produced { .. }
+            | KafkaClientEvent::Sent { .. }
+            | KafkaClientEvent::Retrying { .. }
+            | KafkaClientEvent::DeliveryFailed { .. }
+            | KafkaClientEvent::Acknowledged { .. } => self.on_producer_event(client, event),
+            KafkaClientEvent::Consumed { .. }
+            | KafkaClientEvent::PositionSet { .. }
+            | KafkaClientEvent::ConsumerFailed { .. }
+            | KafkaClientEvent::ReadReplicaChosen { .. }
+            | KafkaClientEvent::FetchesDeferred { .. }
+            | KafkaClientEvent::CorruptBatch { .. }
+            | KafkaClientEvent::FetchFailed { .. }
+            | KafkaClientEvent::FetchedNothing { .. } => self.on_consumer_event(client, event),
+            KafkaClientEvent::PartitionsAssigned { .. }
+            | KafkaClientEvent::PartitionsRevoked { .. }
+            | KafkaClientEvent::PollTimerExpired { .. }
+            | KafkaClientEvent::LeaveGroupSent
+            | KafkaClientEvent::GroupRequestRejected { .. }
+            | KafkaClientEvent::HeartbeatAccepted { .. } => {
+                self.on_group_member_event(client, event)
             }
-            KafkaClientEvent::SendBlocked => self.clients[index].send_blocked(now.at),
-            KafkaClientEvent::Produced { partition, batch, crc, .. } => {
-                let partition = self.key_or_insert(partition);
-                self.clients[index].batch_closed(partition, *batch, *crc, now.at);
-            }
-            KafkaClientEvent::Sent { partition, batch, to } => {
-                let partition = self.key_or_insert(partition);
-                let receiver = self.broker_by_id(*to);
-                let batches = receiver.map(|broker| {
-                    self.partition(partition).replica(broker).map_or(0, |one| one.log.len())
-                });
-                if let Some(pending) = self.clients[index].pending_batch(partition, *batch) {
-                    pending.attempts += 1;
-                    pending.first_sent_at.get_or_insert(now.at);
-                    pending.last_sent = Some((now.at, *to));
-                    pending.receiver_batches_before = batches.unwrap_or(usize::MAX);
-                }
-            }
-            KafkaClientEvent::Retrying { partition, batch, reason } => {
-                let partition = self.key_or_insert(partition);
-                self.attempt_failed(client, partition, *batch, *reason);
-                self.clients[index].last_error = Some(*reason);
-                if let Some(pending) = self.clients[index].pending_batch(partition, *batch) {
-                    pending.last_sent = None;
-                }
-            }
-            KafkaClientEvent::DeliveryFailed { partition, batch, reason } => {
-                let partition = self.key_or_insert(partition);
-                self.attempt_failed(client, partition, *batch, *reason);
-                self.clients[index].last_error = Some(*reason);
-                self.clients[index].batch_failed(partition, *batch, *reason, now);
-            }
-            KafkaClientEvent::Acknowledged {
-                partition,
-                batch,
-                base,
-                crc,
-                acks,
-                idempotent,
-                records,
-            } => {
-                let number = *batch;
-                let base = *base;
-                let partition = self.key_or_insert(partition);
-                self.transactions.batch_acked(client, (partition, base, *crc), number, *records);
-                let copies = self.copies_of_retried_batch(client, partition, number);
-                let is_lost = self.partition(partition).was_lost(base, *crc);
-                let previous = self.clients[index].last_acked(partition);
-                let client_state = &mut self.clients[index];
-                let ack = BatchAck { number, base, crc: *crc };
-                let overtaken_by = client_state.batch_acked(partition, ack, copies, is_lost, now);
-                if self.partition(partition).deletions > 0 {
-                    self.stop_failing_at_removed(index);
-                }
-                if *acks != 0 {
-                    let ack = ReceivedAck {
-                        batch: ClientBatch { client, partition, number, base },
-                        crc: *crc,
-                        is_idempotent: *idempotent,
-                        copies,
-                        previous,
-                        overtaken_by,
-                    };
-                    if self.real_logs.is_some() {
-                        self.real_ack_received(ack, *acks);
-                    } else {
-                        self.changes.push(StateChange::AckReceived(ack));
-                    }
-                }
-            }
-            KafkaClientEvent::Consumed { partition, base, last, crc, records, next } => {
-                let partition = self.key_in_use(client, partition);
-                let base = *base;
-                let last = *last;
-                let crc = self.partition(partition).original_crc(base, *crc);
-                // A response can be on its way while its topic is deleted and created again.
-                let former = self.partition(partition).committed_before_deletion.containing(base);
-                let is_of_former_topic = former.is_some_and(|batch| batch.crc == crc);
-                let differs_at = if is_of_former_topic || self.may_serve_deleted_topic(partition) {
-                    None
-                } else {
-                    self.partitions[partition.index()].record_consumed(base, last, crc)
-                };
-                let next = *next;
-                let first = Offset(next.0 - i64::from(*records));
-                self.groups.consumed(client, partition, first, next);
-                let position = self.clients[index].consumed(partition, first, next, now);
-                self.members_with(index).for_each(|member| member.orphan_adopted(partition, now));
-                if let Some(reader) = self.clients[index].reader {
-                    let reader = &mut self.readers[reader];
-                    reader.consumed(partition, base..next);
-                    let from = position.unwrap_or(base);
-                    if from < first && first <= self.partitions[partition.index()].cleaned_before {
-                        reader.passed_compacted(partition, from..first);
-                    }
-                }
-                let skipped = position
-                    .and_then(|position| self.partition(partition).first_committed(position, base));
-                let batch =
-                    ConsumedBatch { client, partition, base, last, position, skipped, differs_at };
-                self.changes.push(StateChange::Consumed(batch));
-                if *records == 0 || self.clients[index].reads_committed {
-                    let batch = (partition, base, crc);
-                    let is_dropped = *records == 0;
-                    self.changes.push(StateChange::Filtered { client, batch, is_dropped });
-                }
-            }
-            KafkaClientEvent::PositionSet { partition, offset, reset } => {
-                let partition = self.key_in_use(client, partition);
-                if *reset && let Some(offset) = self.clients[index].position(partition) {
-                    self.changes.push(StateChange::PositionRejected { client, partition, offset });
-                }
-                self.clients[index].set_position(partition, *offset, now);
-                // A backlog waits for a slow application from now on.
-                if self.clients[index].processing_time > machine::Duration::ZERO {
-                    let end = self.partition(partition).committed.end();
-                    self.clients[index].appended(partition, end, now.at);
-                }
-                self.groups.position_set(client, partition, *offset);
-                if let Some(reader) = self.clients[index].reader {
-                    self.readers[reader].position_set(partition, *offset, now.at);
-                }
-                let offset = *offset;
-                self.changes.push(StateChange::PositionSet { client, partition, offset });
-            }
-            KafkaClientEvent::PartitionsAssigned { group, generation, partitions } => {
-                let partitions: Vec<_> =
-                    partitions.iter().map(|partition| self.key_or_insert(partition)).collect();
-                self.clients[index].assigned(&partitions, *generation, now);
-                for member in self.members_with(index) {
-                    member.assigned_to_other(&partitions, *generation, now);
-                }
-                self.groups.joined(client, group);
-                let group = group.clone();
-                let generation = *generation;
-                self.changes.push(StateChange::Assigned { client, group, generation, partitions });
-            }
-            KafkaClientEvent::PartitionsRevoked { partitions, .. } => {
-                let partitions: Vec<_> =
-                    partitions.iter().map(|partition| self.key_or_insert(partition)).collect();
-                self.clients[index].revoked(&partitions, now);
-                self.changes.push(StateChange::Revoked { client, partitions });
-            }
-            KafkaClientEvent::ConsumerFailed { .. } => self.clients[index].waits.was_refused(),
-            KafkaClientEvent::PollTimerExpired { .. } => {
-                self.clients[index].poll_timer_expired(now.at)
-            }
-            KafkaClientEvent::ReadReplicaChosen { partition, replica } => {
-                let partition = self.key_or_insert(partition);
-                self.clients[index].read_replica_chosen(partition, *replica, now.at);
-            }
-            KafkaClientEvent::FetchesDeferred { partitions, busy_for } => {
-                self.clients[index].busy_until = now.at + *busy_for;
-                for partition in partitions.iter() {
-                    let partition = self.key_or_insert(partition);
-                    self.clients[index].fetch_deferred(partition, *busy_for, now);
-                    self.members_with(index)
-                        .for_each(|member| member.orphan_adopted(partition, now));
-                }
-            }
-            KafkaClientEvent::LeaveGroupSent => self.clients[index].left_at = Some(now.at),
-            KafkaClientEvent::GroupRequestRejected { is_commit, code, .. } => {
-                self.clients[index].last_error = Some(RequestFailure::Error(*code));
-                if *is_commit {
-                    self.groups.commit_rejected(client);
-                }
-            }
-            KafkaClientEvent::Processed { source, offset, to, number } => {
-                let input = (self.key_or_insert(source), *offset, to.topic.clone());
-                let output = (self.key_or_insert(to), *number);
-                self.transactions.record_processed(client, output, input);
-            }
-            KafkaClientEvent::TransactionsInitialized { transactional_id, producer } => {
-                self.transactions.begin(client, transactional_id.clone(), *producer);
-            }
-            KafkaClientEvent::TransactionEnding { result } => {
-                self.clients[index].call_began(now.at);
-                self.transactions.ending(client, *result);
-            }
-            KafkaClientEvent::TransactionEnded { result, next } => {
-                self.clients[index].transaction_ended(*result, now);
-                self.changes.extend(
-                    self.transactions.ended(client, *next).map(StateChange::TransactionEnded),
-                );
-            }
-            KafkaClientEvent::TransactionsFailed { producer, code, ending } => {
-                let producer = *producer;
-                let code = *code;
-                let ending = *ending;
-                self.changes.push(StateChange::ProducerFailed { client, producer, code, ending });
-            }
-            KafkaClientEvent::CorruptBatch { partition, base } => {
-                let partition = self.key_or_insert(partition);
-                let base = *base;
-                self.changes.push(StateChange::CorruptBatch { client, partition, base });
+            KafkaClientEvent::Processed { .. }
+            | KafkaClientEvent::TransactionsInitialized { .. }
+            | KafkaClientEvent::TransactionEnding { .. }
+            | KafkaClientEvent::TransactionEnded { .. }
+            | KafkaClientEvent::TransactionsFailed { .. } => {
+                self.on_client_transaction_event(client, event)
             }
             KafkaClientEvent::AdminCommandStarted { command, .. } => {
                 if matches!(**command, Command::ElectLeaders { unclean: true, .. }) {
@@ -1221,18 +732,6 @@ impl KafkaState {
                     self.changes.push(StateChange::CommandSucceeded(client));
                 }
             }
-            KafkaClientEvent::FetchFailed { partition, reason } => {
-                let partition = self.key_or_insert(partition);
-                self.clients[index].fetch_failed(partition, now.at);
-                if *reason == RequestFailure::TimedOut {
-                    self.changes.push(StateChange::FetchTimedOut(client));
-                }
-            }
-            KafkaClientEvent::FetchedNothing { partition } => {
-                let partition = self.key_or_insert(partition);
-                self.clients[index].fetched_nothing(partition, now);
-                self.members_with(index).for_each(|member| member.orphan_adopted(partition, now));
-            }
             KafkaClientEvent::MetadataReceived { brokers, count, leaders, .. } => {
                 self.clients[index].known_brokers = Some(brokers.clone());
                 let ObservedKafkaClient { group, topic, .. } = &self.clients[index];
@@ -1241,9 +740,6 @@ impl KafkaState {
                 {
                     self.changes.push(StateChange::PartitionsFound { client, count: *count });
                 }
-            }
-            KafkaClientEvent::HeartbeatAccepted { .. } => {
-                self.changes.push(StateChange::HeartbeatAnswered(client));
             }
             KafkaClientEvent::ConnectionAttemptBegan { .. }
             | KafkaClientEvent::ConnectionAttemptEnded { .. }
@@ -1259,59 +755,5 @@ impl KafkaState {
             | KafkaClientEvent::OffsetFetched { .. }
             | KafkaClientEvent::ReadBack(_) => {}
         }
-    }
-
-    /// A topic that was created again may have fewer partitions. A producer that succeeds in it
-    /// will never do so in the others.
-    fn stop_failing_at_removed(&mut self, client: usize) {
-        let failing: Vec<_> = self.clients[client].failing_partitions().collect();
-        let now = self.moment();
-        for key in failing.into_iter().filter(|key| self.partitions[key.index()].state.is_none()) {
-            self.clients[client].stop_failing(key, now);
-        }
-    }
-
-    /// How often the log of the receiver contains an acknowledged batch that was sent repeatedly.
-    fn copies_of_retried_batch(
-        &mut self,
-        client: ClientKey,
-        partition: PartitionKey,
-        number: u64,
-    ) -> u64 {
-        let pending = self.clients[usize::from(client.0)].pending_batch(partition, number);
-        let Some(pending) = pending.copied().filter(|batch| batch.attempts > 1) else { return 1 };
-        let receiver = pending.last_sent.and_then(|(_, to)| self.broker_by_id(to));
-        let replica = receiver.and_then(|broker| self.partition(partition).replica(broker));
-        let copies = replica.map_or(1, |replica| {
-            let batches = replica.log.from_index(0).iter().rev().take(RETRY_SEARCH_MAX);
-            batches.filter(|batch| [pending.crc, pending.first_crc].contains(&batch.crc)).count()
-                as u64
-        });
-        copies.max(1)
-    }
-
-    /// An attempt to send a batch has failed, perhaps with an error from a broker.
-    fn attempt_failed(
-        &mut self,
-        client: ClientKey,
-        partition: PartitionKey,
-        number: u64,
-        reason: RequestFailure,
-    ) {
-        let pending = self.clients[usize::from(client.0)].pending_batch(partition, number);
-        let (Some(pending), RequestFailure::Error(error)) = (pending.copied(), reason) else {
-            return;
-        };
-        let Some(broker) = pending.last_sent.and_then(|(_, to)| self.broker_by_id(to)) else {
-            return;
-        };
-        let by = ReplicaKey { broker, partition };
-        self.changes.push(StateChange::BatchRefused {
-            client,
-            by,
-            number,
-            batch: pending.into(),
-            error,
-        });
     }
 }

@@ -4,13 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use broker::event::TransactionState;
+use broker::event::{BrokerEvent, TransactionState};
+use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{LeaderEpoch, Offset, ProducerIdAndEpoch, TransactionResult};
 use machine::{Duration, Instant, SortedMap};
 
 use super::batches::Batches;
 use super::partition::ObservedPartition;
-use super::{ClientKey, PartitionKey};
+use super::{
+    BrokerKey, ClientKey, KafkaState, PartitionKey, ReplicaKey, StateChange, StoredTransaction,
+};
 
 /// A batch: its partition, base offset and checksum. Two leaders may use the same offset.
 pub type BatchKey = (PartitionKey, Offset, u32);
@@ -282,6 +285,110 @@ impl ObservedTransactions {
         let producer = self.producers.entry(client).or_default();
         for record in input {
             producer.reprocessed += u64::from(!self.processed.insert(record));
+        }
+    }
+}
+
+impl KafkaState {
+    /// Transactional appends, and the events of transaction coordinators.
+    pub(super) fn on_broker_transaction_event(&mut self, by: BrokerKey, event: &BrokerEvent) {
+        let now = self.now;
+        match event {
+            BrokerEvent::TransactionalAppend { partition, base, crc, producer, marker } => {
+                let key = self.key_or_insert(partition);
+                let batch = (key, *base, *crc);
+                let partition = &self.partitions[key.index()];
+                let at = ReplicaKey { broker: by, partition: key };
+                self.changes.push(StateChange::TransactionalAppend { at, producer: *producer });
+                let ended = self.transactions.appended(batch, *producer, *marker, partition);
+                self.changes.extend(ended.into_iter().map(StateChange::TransactionEnded));
+            }
+            BrokerEvent::TransactionStateChanged {
+                transactional_id: id,
+                producer,
+                state,
+                partitions,
+                timeout_ms,
+                coordinator_epoch,
+                is_loaded,
+            } => {
+                let known = ObservedTransactionalId {
+                    producer: (!is_loaded).then_some(*producer),
+                    coordinator_epoch: *coordinator_epoch,
+                    state: *state,
+                    changed_at: now,
+                    timeout: machine::Duration::from_millis(timeout_ms.unsigned_abs().into()),
+                };
+                let stored = StoredTransaction {
+                    by,
+                    id: id.clone(),
+                    producer: *producer,
+                    state: *state,
+                    partitions: partitions.iter().map(|it| self.look_up_or_insert(it)).collect(),
+                    timeout: known.timeout,
+                    coordinator_epoch: *coordinator_epoch,
+                    is_loaded: *is_loaded,
+                };
+                self.changes.push(StateChange::TransactionStored(Box::new(stored)));
+                if let Some(was) = self.transactions.state_changed(id, known)
+                    && was != *producer
+                {
+                    self.changes.push(StateChange::ProducerReplaced {
+                        id: id.clone(),
+                        was,
+                        now: *producer,
+                    });
+                }
+            }
+            BrokerEvent::ProducerIdGenerated(id) => {
+                self.changes.push(StateChange::ProducerIdGenerated { by, id: *id });
+            }
+            BrokerEvent::ProducerFenced { transactional_id, epoch, has_timed_out } => {
+                let id = transactional_id.clone();
+                let epoch = *epoch;
+                let has_timed_out = *has_timed_out;
+                self.changes.push(StateChange::ProducerFenced { by, id, epoch, has_timed_out });
+            }
+            BrokerEvent::TransactionalIdExpired { transactional_id } => {
+                self.transactions.ids.remove(transactional_id);
+            }
+            _ => unreachable!("not a transaction event"),
+        }
+    }
+
+    pub(super) fn on_client_transaction_event(
+        &mut self,
+        client: ClientKey,
+        event: &KafkaClientEvent,
+    ) {
+        let now = self.moment();
+        let index = usize::from(client.0);
+        match event {
+            KafkaClientEvent::Processed { source, offset, to, number } => {
+                let input = (self.key_or_insert(source), *offset, to.topic.clone());
+                let output = (self.key_or_insert(to), *number);
+                self.transactions.record_processed(client, output, input);
+            }
+            KafkaClientEvent::TransactionsInitialized { transactional_id, producer } => {
+                self.transactions.begin(client, transactional_id.clone(), *producer);
+            }
+            KafkaClientEvent::TransactionEnding { result } => {
+                self.clients[index].call_began(now.at);
+                self.transactions.ending(client, *result);
+            }
+            KafkaClientEvent::TransactionEnded { result, next } => {
+                self.clients[index].transaction_ended(*result, now);
+                self.changes.extend(
+                    self.transactions.ended(client, *next).map(StateChange::TransactionEnded),
+                );
+            }
+            KafkaClientEvent::TransactionsFailed { producer, code, ending } => {
+                let producer = *producer;
+                let code = *code;
+                let ending = *ending;
+                self.changes.push(StateChange::ProducerFailed { client, producer, code, ending });
+            }
+            _ => unreachable!("not a transaction event"),
         }
     }
 }

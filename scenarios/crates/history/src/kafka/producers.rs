@@ -1,0 +1,149 @@
+//! Applies the events of producers: which batches were sent, retried, acknowledged or given up.
+
+use kafka_client::event::{KafkaClientEvent, RequestFailure};
+
+use super::clients::BatchAck;
+use super::{
+    ClientBatch, ClientKey, KafkaState, PartitionKey, ReceivedAck, ReplicaKey, StateChange,
+};
+
+/// How many batches before the end of a log are searched for copies of a retried batch.
+const RETRY_SEARCH_MAX: usize = 10_000;
+
+impl KafkaState {
+    pub(super) fn on_producer_event(&mut self, client: ClientKey, event: &KafkaClientEvent) {
+        let now = self.moment();
+        let index = usize::from(client.0);
+        match event {
+            KafkaClientEvent::Offered { partition, batch, records } => {
+                let partition = self.key_in_use(client, partition);
+                self.clients[index].offered(partition, *batch, *records, now);
+            }
+            KafkaClientEvent::SendBlocked => self.clients[index].send_blocked(now.at),
+            KafkaClientEvent::Produced { partition, batch, crc, .. } => {
+                let partition = self.key_or_insert(partition);
+                self.clients[index].batch_closed(partition, *batch, *crc, now.at);
+            }
+            KafkaClientEvent::Sent { partition, batch, to } => {
+                let partition = self.key_or_insert(partition);
+                let receiver = self.broker_by_id(*to);
+                let batches = receiver.map(|broker| {
+                    self.partition(partition).replica(broker).map_or(0, |one| one.log.len())
+                });
+                if let Some(pending) = self.clients[index].pending_batch(partition, *batch) {
+                    pending.attempts += 1;
+                    pending.first_sent_at.get_or_insert(now.at);
+                    pending.last_sent = Some((now.at, *to));
+                    pending.receiver_batches_before = batches.unwrap_or(usize::MAX);
+                }
+            }
+            KafkaClientEvent::Retrying { partition, batch, reason } => {
+                let partition = self.key_or_insert(partition);
+                self.attempt_failed(client, partition, *batch, *reason);
+                self.clients[index].last_error = Some(*reason);
+                if let Some(pending) = self.clients[index].pending_batch(partition, *batch) {
+                    pending.last_sent = None;
+                }
+            }
+            KafkaClientEvent::DeliveryFailed { partition, batch, reason } => {
+                let partition = self.key_or_insert(partition);
+                self.attempt_failed(client, partition, *batch, *reason);
+                self.clients[index].last_error = Some(*reason);
+                self.clients[index].batch_failed(partition, *batch, *reason, now);
+            }
+            KafkaClientEvent::Acknowledged {
+                partition,
+                batch,
+                base,
+                crc,
+                acks,
+                idempotent,
+                records,
+            } => {
+                let number = *batch;
+                let base = *base;
+                let partition = self.key_or_insert(partition);
+                self.transactions.batch_acked(client, (partition, base, *crc), number, *records);
+                let copies = self.copies_of_retried_batch(client, partition, number);
+                let is_lost = self.partition(partition).was_lost(base, *crc);
+                let previous = self.clients[index].last_acked(partition);
+                let client_state = &mut self.clients[index];
+                let ack = BatchAck { number, base, crc: *crc };
+                let overtaken_by = client_state.batch_acked(partition, ack, copies, is_lost, now);
+                if self.partition(partition).deletions > 0 {
+                    self.stop_failing_at_removed(index);
+                }
+                if *acks != 0 {
+                    let ack = ReceivedAck {
+                        batch: ClientBatch { client, partition, number, base },
+                        crc: *crc,
+                        is_idempotent: *idempotent,
+                        copies,
+                        previous,
+                        overtaken_by,
+                    };
+                    if self.real_logs.is_some() {
+                        self.real_ack_received(ack, *acks);
+                    } else {
+                        self.changes.push(StateChange::AckReceived(ack));
+                    }
+                }
+            }
+            _ => unreachable!("not a producer event"),
+        }
+    }
+
+    /// A topic that was created again may have fewer partitions. A producer that succeeds in it
+    /// will never do so in the others.
+    fn stop_failing_at_removed(&mut self, client: usize) {
+        let failing: Vec<_> = self.clients[client].failing_partitions().collect();
+        let now = self.moment();
+        for key in failing.into_iter().filter(|key| self.partitions[key.index()].state.is_none()) {
+            self.clients[client].stop_failing(key, now);
+        }
+    }
+
+    /// How often the log of the receiver contains an acknowledged batch that was sent repeatedly.
+    fn copies_of_retried_batch(
+        &mut self,
+        client: ClientKey,
+        partition: PartitionKey,
+        number: u64,
+    ) -> u64 {
+        let pending = self.clients[usize::from(client.0)].pending_batch(partition, number);
+        let Some(pending) = pending.copied().filter(|batch| batch.attempts > 1) else { return 1 };
+        let receiver = pending.last_sent.and_then(|(_, to)| self.broker_by_id(to));
+        let replica = receiver.and_then(|broker| self.partition(partition).replica(broker));
+        let copies = replica.map_or(1, |replica| {
+            let batches = replica.log.from_index(0).iter().rev().take(RETRY_SEARCH_MAX);
+            batches.filter(|batch| [pending.crc, pending.first_crc].contains(&batch.crc)).count()
+                as u64
+        });
+        copies.max(1)
+    }
+
+    /// An attempt to send a batch has failed, perhaps with an error from a broker.
+    fn attempt_failed(
+        &mut self,
+        client: ClientKey,
+        partition: PartitionKey,
+        number: u64,
+        reason: RequestFailure,
+    ) {
+        let pending = self.clients[usize::from(client.0)].pending_batch(partition, number);
+        let (Some(pending), RequestFailure::Error(error)) = (pending.copied(), reason) else {
+            return;
+        };
+        let Some(broker) = pending.last_sent.and_then(|(_, to)| self.broker_by_id(to)) else {
+            return;
+        };
+        let by = ReplicaKey { broker, partition };
+        self.changes.push(StateChange::BatchRefused {
+            client,
+            by,
+            number,
+            batch: pending.into(),
+            error,
+        });
+    }
+}
