@@ -94,7 +94,7 @@ const CRATES: [(&str, &str, &[&str]); 36] = [
     ("history", "scenarios/crates/history", &["input", "world", "guarantees"]),
     ("invariants", "scenarios/crates/invariants", &["input", "world", "guarantees", "history"]),
     ("application", "scenarios/crates/application", &["input", "process", "history", "invariants"]),
-    ("runner", "scenarios/crates/runner", &["input", "engine", "guest"]),
+    ("runner", "scenarios/crates/runner", &["input", "engine"]),
     ("launcher", "scenarios/crates/launcher", &["protocols", "process", "cluster"]),
     ("explore", "scenarios/crates/explore", &["input", "engine", "render"]),
     ("inspect", "scenarios/crates/inspect", &["input", "engine", "render"]),

@@ -32,7 +32,7 @@ impl<'a> Examiner<'a> {
         self.running.take_if(|run| run.now() > at);
         let run = self.running.get_or_insert_with(|| {
             let plan = plan::make_plan(script, cluster, self.seed);
-            InteractiveRun::new(plan, cluster, RunObserver::default(), &[])
+            InteractiveRun::new(plan, cluster, RunObserver::default())
         });
         if run.now() < at {
             run.run_until(at, &mut |_| false);

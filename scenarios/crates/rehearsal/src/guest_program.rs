@@ -1,11 +1,18 @@
 //! Guest programs: async code of the user that runs as a node in the simulated network.
 
 use std::io;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use cluster::{Broker, Cluster};
-use guest::{GuestFuture, GuestNetwork, GuestStream};
-use runner::interactive::ScheduledGuest;
+use guest::{
+    GuestDriver, GuestFuture, GuestMachine, GuestNetwork, GuestProgram, GuestRuntime, GuestStream,
+};
+use history::NodeEvent;
+use machine::Instant;
+use runner::deploy::{GuestHandler, Node};
+use runner::guests::{GuestExecutor, GuestNodes, GuestRun};
+use world::{NodeId, World};
 
 /// Gives a guest program access to the simulated network.
 #[derive(Clone, Debug)]
@@ -94,16 +101,66 @@ impl GuestSpec {
         Self { name: name.to_owned(), program, is_awaited: L::Output::IS_AWAITED }
     }
 
-    pub(crate) fn on_cluster(&self, cluster: &Cluster) -> ScheduledGuest {
+    fn on_cluster(&self, cluster: &Cluster) -> GuestProgram {
         let brokers: Arc<[String]> = cluster.brokers.iter().map(Broker::client_address).collect();
         let zookeeper: Arc<str> = cluster.connect_string.as_str().into();
         let program = self.program.clone();
-        ScheduledGuest {
-            name: self.name.clone(),
-            program: Arc::new(move |network| {
-                program(Net { network, brokers: brokers.clone(), zookeeper: zookeeper.clone() })
-            }),
-            is_awaited: self.is_awaited,
-        }
+        Arc::new(move |network| {
+            program(Net { network, brokers: brokers.clone(), zookeeper: zookeeper.clone() })
+        })
+    }
+}
+
+/// Adds the guests to a run, and returns their executor if there are any.
+pub(crate) fn add_guests(
+    guests: &[GuestSpec],
+    cluster: &Cluster,
+    seed: u64,
+    nodes: &mut GuestNodes<'_>,
+) -> Option<Box<dyn GuestExecutor>> {
+    if guests.is_empty() {
+        return None;
+    }
+    let mut runtime = GuestRuntime::new(seed);
+    for guest in guests {
+        runtime.add_guest(guest.on_cluster(cluster), |machine| {
+            nodes.add(&guest.name, guest.is_awaited, handler(machine))
+        });
+    }
+    Some(Box::new(Madsim(runtime)))
+}
+
+fn handler(machine: GuestMachine) -> GuestHandler {
+    // Clones of the machine share their state.
+    Rc::new(move |input, cx| machine.clone().handle(input, cx, NodeEvent::Guest))
+}
+
+struct Madsim(GuestRuntime);
+
+impl GuestExecutor for Madsim {
+    fn run(&mut self, run: &mut GuestRun<'_>) {
+        self.0.run(&mut Driver(run));
+    }
+}
+
+struct Driver<'d, 'r>(&'d mut GuestRun<'r>);
+
+impl GuestDriver for Driver<'_, '_> {
+    type Node = Node;
+
+    fn world(&mut self) -> &mut World<Node> {
+        self.0.world()
+    }
+
+    fn next_at(&self) -> Option<Instant> {
+        Some(self.0.next_at())
+    }
+
+    fn run_until(&mut self, until: Instant) -> bool {
+        self.0.run_until(until)
+    }
+
+    fn guest_exited(&mut self, guest: NodeId, result: Result<(), String>) {
+        self.0.guest_exited(guest, result);
     }
 }

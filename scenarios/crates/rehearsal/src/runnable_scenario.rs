@@ -12,7 +12,7 @@ use scenario::plan::{self, Plan};
 use crate::build::Builder;
 use crate::failure::{self, ScenarioFailure};
 #[cfg(feature = "guests")]
-use crate::guest_program::{GuestOutcome, GuestSpec, Net};
+use crate::guest_program::{GuestOutcome, GuestSpec, Net, add_guests};
 use crate::seeds::seeds_to_run;
 use crate::sim::Sim;
 use crate::{ScenarioError, TargetCluster};
@@ -21,7 +21,7 @@ use explore::diagnosis;
 use explore::search::{self, SearchOptions};
 use runner::RunObserver;
 use runner::add_cluster_errors;
-use runner::interactive::{InteractiveRun, ScheduledGuest};
+use runner::interactive::InteractiveRun;
 use scenario::move_to_platform;
 
 /// A scenario that can be run. It is opened from a file, parsed from a string, or built in Rust.
@@ -283,7 +283,7 @@ impl Scenario {
             let run = self.interactive(cluster, seed, command.clone()).finish();
             // The page says why. That takes further runs, which must not repeat a test's guests.
             let has_page = run.verdict == Verdict::Fail && run.story.is_some();
-            if has_page && run.application.is_none() && self.guest_programs(cluster).is_empty() {
+            if has_page && run.application.is_none() && !self.has_guests() {
                 return diagnosis::run(&self.plan(cluster, seed), cluster, &mut observer(command));
             }
             run
@@ -294,8 +294,12 @@ impl Scenario {
 
     fn interactive(&self, cluster: &Cluster, seed: u64, command: String) -> InteractiveRun {
         let plan = self.plan(cluster, seed);
-        let guests = self.guest_programs(cluster);
-        InteractiveRun::new(plan, cluster, observer(command), &guests)
+        #[cfg(feature = "guests")]
+        return InteractiveRun::with_guests(plan, cluster, observer(command), |nodes| {
+            add_guests(&self.guests, cluster, seed, nodes)
+        });
+        #[cfg(not(feature = "guests"))]
+        InteractiveRun::new(plan, cluster, observer(command))
     }
 
     fn plan(&self, cluster: &Cluster, seed: u64) -> Plan {
@@ -307,14 +311,11 @@ impl Scenario {
         plan::make_plan(drawn.as_ref().unwrap_or(&self.script), cluster, seed)
     }
 
-    #[cfg(feature = "guests")]
-    fn guest_programs(&self, cluster: &Cluster) -> Vec<ScheduledGuest> {
-        self.guests.iter().map(|guest| guest.on_cluster(cluster)).collect()
-    }
-
-    #[cfg(not(feature = "guests"))]
-    fn guest_programs(&self, _: &Cluster) -> Vec<ScheduledGuest> {
-        Vec::new()
+    fn has_guests(&self) -> bool {
+        #[cfg(feature = "guests")]
+        return !self.guests.is_empty();
+        #[cfg(not(feature = "guests"))]
+        false
     }
 
     /// The shell command that runs the scenario outside of tests, if there is one.

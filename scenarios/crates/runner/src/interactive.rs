@@ -10,52 +10,34 @@ use scenario::plan::{Plan, Step};
 
 use crate::cluster_view::ClusterView;
 use crate::deploy::Processes;
+use crate::guests::{GuestExecutor, GuestNodes, GuestRun, StopCondition};
 use crate::recorder::RunObserver;
 use crate::runner::{FinalReadBack, Runner, StepOutcome};
 use crate::schedule::ScheduledAction;
 
-/// A guest program of a test.
-#[cfg(feature = "guests")]
-pub struct ScheduledGuest {
-    /// The name of the program and of its node.
-    pub name: String,
-    pub program: guest::GuestProgram,
-    /// Whether the program must finish before the scenario ends.
-    pub is_awaited: bool,
-}
-
-/// Guest programs are not supported without the feature `guests`.
-#[cfg(not(feature = "guests"))]
-pub type ScheduledGuest = std::convert::Infallible;
-
-/// Evaluated after every step.
-pub type StopCondition<'a> = &'a mut dyn FnMut(&ClusterView<'_>) -> bool;
-
 pub struct InteractiveRun {
-    #[cfg(feature = "guests")]
-    guest_runtime: Option<guest::GuestRuntime>,
+    guests: Option<Box<dyn GuestExecutor>>,
     runner: Runner<'static>,
 }
 
 impl InteractiveRun {
     /// Starts all servers and brokers at time 0.
-    pub fn new(
+    pub fn new(plan: Plan, cluster: &Cluster, observer: RunObserver<'static>) -> Self {
+        Self::with_guests(plan, cluster, observer, |_| None)
+    }
+
+    /// Like [`Self::new`]. `add_guests` adds the nodes of guest programs, and returns their executor
+    /// if there are any.
+    pub fn with_guests(
         plan: Plan,
         cluster: &Cluster,
         observer: RunObserver<'static>,
-        guests: &[ScheduledGuest],
+        add_guests: impl FnOnce(&mut GuestNodes<'_>) -> Option<Box<dyn GuestExecutor>>,
     ) -> Self {
         let mut runner = Runner::new(Arc::new(plan), cluster, observer, Processes::Simulated);
-        #[cfg(feature = "guests")]
-        let guest_runtime = (!guests.is_empty()).then(|| guests::add(&mut runner, guests));
-        #[cfg(not(feature = "guests"))]
-        let _ = guests;
+        let guests = add_guests(&mut GuestNodes(&mut runner));
         runner.boot_servers();
-        Self {
-            #[cfg(feature = "guests")]
-            guest_runtime,
-            runner,
-        }
+        Self { guests, runner }
     }
 
     pub fn view(&self) -> ClusterView<'_> {
@@ -76,9 +58,8 @@ impl InteractiveRun {
         if condition(&self.runner.view()) {
             return true;
         }
-        #[cfg(feature = "guests")]
-        if let Some(runtime) = &mut self.guest_runtime {
-            return guests::run_until(&mut self.runner, runtime, until, condition);
+        if let Some(guests) = &mut self.guests {
+            return GuestRun::drive(&mut self.runner, &mut **guests, until, condition);
         }
         while self.runner.step(until) == StepOutcome::Progressed {
             if condition(&self.runner.view()) {
@@ -105,86 +86,5 @@ impl InteractiveRun {
         let end = self.runner.end_time();
         self.run_until(end, &mut |_| false);
         self.runner.finish(FinalReadBack::Run).0
-    }
-}
-
-#[cfg(feature = "guests")]
-mod guests {
-    //! Runs guest programs together with the simulated world.
-
-    use guest::{GuestDriver, GuestRuntime};
-    use machine::Instant;
-    use report::timeline::TimelineKind;
-    use world::{Fault, NodeId, World};
-
-    use super::{Runner, ScheduledGuest, StepOutcome, StopCondition};
-    use crate::deploy::Node;
-
-    pub(super) fn add(runner: &mut Runner<'_>, guests: &[ScheduledGuest]) -> GuestRuntime {
-        let mut runtime = GuestRuntime::new(runner.plan.seed);
-        for ScheduledGuest { name, program, is_awaited } in guests {
-            runtime.add_guest(program.clone(), |guest| runner.deployment.add_guest(name, guest));
-            runner.evaluator.unfinished_guests.extend(is_awaited.then(|| name.clone()));
-        }
-        runtime
-    }
-
-    pub(super) fn run_until(
-        runner: &mut Runner<'_>,
-        runtime: &mut GuestRuntime,
-        until: Instant,
-        stop_condition: StopCondition<'_>,
-    ) -> bool {
-        let mut run = GuestRun { runner, until, stop_condition, is_satisfied: false };
-        runtime.run(&mut run);
-        run.is_satisfied
-    }
-
-    struct GuestRun<'a, 'w> {
-        runner: &'a mut Runner<'w>,
-        until: Instant,
-        stop_condition: StopCondition<'a>,
-        is_satisfied: bool,
-    }
-
-    impl GuestDriver for GuestRun<'_, '_> {
-        type Node = Node;
-
-        fn world(&mut self) -> &mut World<Node> {
-            &mut self.runner.deployment.world
-        }
-
-        fn next_at(&self) -> Option<Instant> {
-            Some(self.runner.next_at().map_or(self.until, |next| next.min(self.until)))
-        }
-
-        fn run_until(&mut self, until: Instant) -> bool {
-            loop {
-                match self.runner.step(until.min(self.until)) {
-                    StepOutcome::Progressed => {
-                        self.is_satisfied = (self.stop_condition)(&self.runner.view());
-                        if self.is_satisfied {
-                            return false;
-                        }
-                    }
-                    StepOutcome::ReachedLimit => return until < self.until,
-                    StepOutcome::Finished => return false,
-                }
-            }
-        }
-
-        /// If a program fails, its node is killed and a violation is reported.
-        fn guest_exited(&mut self, guest: NodeId, result: Result<(), String>) {
-            let now = self.runner.now();
-            let name = self.runner.deployment.world.name_of(guest).to_owned();
-            self.runner.evaluator.unfinished_guests.remove(&name);
-            let log = &mut self.runner.log;
-            if let Err(why) = result {
-                log.add_violation(&crate::check_list::GUEST, now, format!("{name}: {why}"), true);
-                self.runner.apply_fault(&Fault::Kill { node: guest });
-            } else {
-                log.add_line(now, TimelineKind::Event, &name, "has ended".to_owned());
-            }
-        }
     }
 }

@@ -504,7 +504,7 @@ impl Searcher<'_> {
         let cluster = self.target.resolve(&script).expect("a point fits any cluster");
         let plan = plan::make_plan(&script, &cluster, self.options.seed);
         let observer = RunObserver { records_story: true, ..RunObserver::default() };
-        let mut running = InteractiveRun::new(plan, &cluster, observer, &[]);
+        let mut running = InteractiveRun::new(plan, &cluster, observer);
         if running.run_until(machine::Instant::NEVER, &mut |_| is_cancelled()) {
             return None;
         }

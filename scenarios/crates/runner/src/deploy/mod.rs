@@ -42,7 +42,7 @@ pub(crate) use feeder::Feed;
 use generated_ids::GeneratedIds;
 use kraft_nodes::{KRaftNodes, SharedFormat};
 use node::RealExit;
-pub use node::{Node, NodeView};
+pub use node::{GuestHandler, Node, NodeView};
 use node_changes::{NodeChanges, StartConfig};
 
 /// How long a process takes to open a file that existed when it started.
@@ -796,10 +796,9 @@ impl Deployment {
     // -- nodes
 
     /// Adds a guest program of a test.
-    #[cfg(feature = "guests")]
-    pub fn add_guest(&mut self, name: &str, guest: guest::GuestMachine) -> NodeId {
+    pub fn add_guest(&mut self, name: &str, handler: GuestHandler) -> NodeId {
         let host = self.add_external_host(name);
-        let node = self.add_node(name, host, move |_| Node::Guest(guest.clone()));
+        let node = self.add_node(name, host, move |_| Node::Guest(handler.clone()));
         self.guests.push(node);
         self.history.has_guests = true;
         node

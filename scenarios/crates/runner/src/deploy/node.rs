@@ -18,6 +18,9 @@ use zookeeper::workload::{WorkloadClient, WorkloadClientView};
 /// The exit code and the reason, once a real process has ended.
 pub type RealExit = Rc<RefCell<Option<(i32, String)>>>;
 
+/// Handles the inputs of a guest's node.
+pub type GuestHandler = Rc<dyn Fn(Input, &mut Context<'_, NodeEvent>)>;
+
 /// A node of any kind.
 pub enum Node {
     /// A ZooKeeper server.
@@ -35,8 +38,7 @@ pub enum Node {
     /// One of these two, if a step waits for one of its requests.
     Proxied(Box<Proxy<Node>>),
     /// A guest program of a test.
-    #[cfg(feature = "guests")]
-    Guest(guest::GuestMachine),
+    Guest(GuestHandler),
     /// A container that exits before it starts a server, with the reason.
     FailsToStart(String),
     /// Stands for a process of real Kafka, and does nothing but end with it.
@@ -91,8 +93,7 @@ impl Machine for Node {
             Self::KafkaClient(client) => {
                 cx.with_component("kafka", NodeEvent::KafkaClient, |cx| client.handle(input, cx));
             }
-            #[cfg(feature = "guests")]
-            Self::Guest(guest) => guest.handle(input, cx, NodeEvent::Guest),
+            Self::Guest(handler) => handler(input, cx),
             Self::ZooKeeperShell(shell) => {
                 cx.with_component("shell", NodeEvent::Broker, |cx| shell.handle(input, cx))
             }
@@ -121,7 +122,6 @@ impl Machine for Node {
             Self::ZooKeeperClient(client) => client.wake_at(),
             Self::Broker(broker) => broker.wake_at(),
             Self::KafkaClient(client) => client.wake_at(),
-            #[cfg(feature = "guests")]
             Self::Guest(_) => None,
             Self::ZooKeeperShell(shell) => shell.wake_at(),
             Self::Application(bridge) => bridge.wake_at(),
@@ -136,7 +136,6 @@ impl Machine for Node {
             Self::ZooKeeperClient(client) => NodeView::ZooKeeperClient(Box::new(client.view())),
             Self::Broker(broker) => NodeView::Broker(Box::new(broker.view())),
             Self::KafkaClient(client) => NodeView::KafkaClient(Box::new(client.view())),
-            #[cfg(feature = "guests")]
             Self::Guest(_) => NodeView::Empty,
             Self::Proxied(proxy) => proxy.view(),
             Self::ZooKeeperShell(_)

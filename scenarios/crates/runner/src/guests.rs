@@ -1,0 +1,94 @@
+//! The interface through which a test's guest programs share the world and its clock.
+//!
+//! Their executor is a trait object, so that this crate and everything above it are compiled the
+//! same way with and without madsim.
+
+use machine::Instant;
+use report::timeline::TimelineKind;
+use world::{Fault, NodeId, World};
+
+use crate::check_list;
+use crate::cluster_view::ClusterView;
+use crate::deploy::{GuestHandler, Node};
+use crate::runner::{Runner, StepOutcome};
+
+/// Evaluated after every step.
+pub type StopCondition<'a> = &'a mut dyn FnMut(&ClusterView<'_>) -> bool;
+
+/// Executes guest programs.
+pub trait GuestExecutor {
+    /// Alternates between the guests and the world until [`GuestRun::run_until`] returns `false`.
+    fn run(&mut self, run: &mut GuestRun<'_>);
+}
+
+/// Adds guests to a run that has not started yet.
+pub struct GuestNodes<'a>(pub(crate) &'a mut Runner<'static>);
+
+impl GuestNodes<'_> {
+    /// Adds the node of a guest. If it `is_awaited`, the run is inconclusive unless it has exited.
+    pub fn add(&mut self, name: &str, is_awaited: bool, handler: GuestHandler) -> NodeId {
+        self.0.evaluator.unfinished_guests.extend(is_awaited.then(|| name.to_owned()));
+        self.0.deployment.add_guest(name, handler)
+    }
+}
+
+/// A run as the executor of its guests sees it.
+pub struct GuestRun<'a> {
+    runner: &'a mut Runner<'static>,
+    until: Instant,
+    stop_condition: StopCondition<'a>,
+    is_satisfied: bool,
+}
+
+impl<'a> GuestRun<'a> {
+    /// Runs until the condition holds, but not beyond `until`. Returns whether it holds.
+    pub(crate) fn drive(
+        runner: &'a mut Runner<'static>,
+        executor: &mut dyn GuestExecutor,
+        until: Instant,
+        stop_condition: StopCondition<'a>,
+    ) -> bool {
+        let mut run = Self { runner, until, stop_condition, is_satisfied: false };
+        executor.run(&mut run);
+        run.is_satisfied
+    }
+
+    pub fn world(&mut self) -> &mut World<Node> {
+        &mut self.runner.deployment.world
+    }
+
+    /// Nothing happens in the world before this time.
+    pub fn next_at(&self) -> Instant {
+        self.runner.next_at().map_or(self.until, |next| next.min(self.until))
+    }
+
+    /// Advances the world to `until`. Returns whether the executor should continue.
+    pub fn run_until(&mut self, until: Instant) -> bool {
+        loop {
+            match self.runner.step(until.min(self.until)) {
+                StepOutcome::Progressed => {
+                    self.is_satisfied = (self.stop_condition)(&self.runner.view());
+                    if self.is_satisfied {
+                        return false;
+                    }
+                }
+                StepOutcome::ReachedLimit => return until < self.until,
+                StepOutcome::Finished => return false,
+            }
+        }
+    }
+
+    /// If a program fails, its node is killed and a violation is reported.
+    pub fn guest_exited(&mut self, guest: NodeId, result: Result<(), String>) {
+        let now = self.runner.now();
+        let name = self.runner.deployment.world.name_of(guest).to_owned();
+        self.runner.evaluator.unfinished_guests.remove(&name);
+        let log = &mut self.runner.log;
+        if let Err(why) = result {
+            log.add_violation(&check_list::GUEST, now, format!("{name}: {why}"), true);
+            self.runner.apply_fault(&Fault::Kill { node: guest });
+        } else {
+            log.add_line(now, TimelineKind::Event, &name, "has ended".to_owned());
+        }
+    }
+}
