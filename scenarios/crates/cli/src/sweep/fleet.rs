@@ -34,6 +34,9 @@ const ACK_WAIT: Duration = Duration::from_secs(30);
 const DUPLICATE_WINDOW: Duration = Duration::from_secs(7 * 24 * 3600);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A run, and how its repetition differed if it was not deterministic.
+type RunResult = (SweptRun, Option<String>);
+
 type Result<T> = std::result::Result<T, async_nats::Error>;
 
 /// Works on the sweep until all of its runs are made, by whomever. Returns all of them.
@@ -41,7 +44,7 @@ pub fn run(
     server: &str,
     sweep: Arc<Sweep>,
     progress: &ProgressBar,
-) -> std::result::Result<Vec<SweptRun>, ScenarioError> {
+) -> std::result::Result<Vec<RunResult>, ScenarioError> {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_all().thread_stack_size(STACK_SIZE).build();
     let runtime = runtime.expect("the system has room for one more event loop");
@@ -51,7 +54,7 @@ pub fn run(
     })
 }
 
-async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result<Vec<SweptRun>> {
+async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result<Vec<RunResult>> {
     let context = jetstream::new(async_nats::connect(server).await?);
     let digest = sweep.digest();
     let jobs = format!("rehearsal-{digest}-jobs");
@@ -125,7 +128,7 @@ async fn take_jobs(
             let job: Vec<(usize, u64)> = serde_json::from_slice(&message.payload)?;
             for (place, seed) in job {
                 let sweep = Arc::clone(&sweep);
-                let run = tokio::task::spawn_blocking(move || sweep.run(place, seed).0).await?;
+                let run = tokio::task::spawn_blocking(move || sweep.run(place, seed)).await?;
                 publish(&context, &results, format!("{place}-{seed}"), serde_json::to_vec(&run)?)
                     .await?;
                 message.ack_with(AckKind::Progress).await?;
@@ -135,7 +138,7 @@ async fn take_jobs(
     }
 }
 
-async fn read_results(log: &Stream, count: usize) -> Result<Vec<SweptRun>> {
+async fn read_results(log: &Stream, count: usize) -> Result<Vec<RunResult>> {
     let deliver_policy = DeliverPolicy::All;
     let config = pull::OrderedConfig { deliver_policy, ..pull::OrderedConfig::default() };
     let mut messages = log.create_consumer(config).await?.messages().await?;

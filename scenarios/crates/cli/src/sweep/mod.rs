@@ -138,11 +138,18 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     if let Some(server) = &args.fleet {
         let progress = progress_bar(Some(0));
         let mut summary = SweepSummary::default();
-        for run in fleet::run(server, std::sync::Arc::new(sweep), &progress)? {
-            summary.add(&run);
-        }
+        let results = fleet::run(server, std::sync::Arc::new(sweep), &progress)?;
         progress.finish_and_clear();
-        return finish(args, &reports, &summary);
+        let mut end = None;
+        for (run, difference) in results {
+            summary.add(&run);
+            if let Some(text) = difference {
+                terminal::print_error(&text, None);
+                end = Some(Exit::NotDeterministic);
+            }
+        }
+        let exit = finish(args, &reports, &summary)?;
+        return Ok(end.unwrap_or(exit));
     }
     let path = args.database.as_deref();
     if let Some(path) = path {
