@@ -7,7 +7,6 @@
 use std::fs;
 
 use explore::chaos::ChaosSource;
-use rehearsal::Scenario;
 use report::run::Verdict;
 use runner::check_list;
 use tests::{check_named, problems, root, run_scenario, scenarios, stem};

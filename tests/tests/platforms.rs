@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use cluster::diagnostic::Diagnostic;
-use rehearsal::{Run, Scenario, Verdict};
+use rehearsal::{Run, Verdict};
 use render::platforms::PlatformTable;
 use runner::RunObserver;
 use tests::{is_thorough, library_sample, problems, root, scenarios, stem};

@@ -6,7 +6,6 @@ use std::fs;
 use std::path::Path;
 
 use cluster::Severity;
-use rehearsal::Scenario;
 use report::run::Verdict;
 use runner::RunObserver;
 use scenario::plan;
