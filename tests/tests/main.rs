@@ -13,6 +13,7 @@ mod measured;
 mod new_protocols;
 mod node_changes;
 mod nothing_is_silent;
+mod outages;
 mod platforms;
 mod playground;
 mod raft_simulation;

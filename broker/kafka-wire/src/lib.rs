@@ -403,6 +403,3 @@ macro_rules! own_messages {
     };
 }
 own_messages!(ProduceRequest ProduceResponse FetchRequest FetchResponse);
-
-#[cfg(test)]
-mod tests;

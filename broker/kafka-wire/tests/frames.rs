@@ -1,16 +1,14 @@
 //! Messages with their headers: the exact bytes of special headers, and recordings.
 
-use crate::messages as m;
 use bytes::{BufMut, Bytes, BytesMut};
-
-use super::api_versions::ApiVersionRanges;
-use super::{Api, Request, RequestError, Response};
-use crate::fetch::{
+use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::fetch::{
     FetchPartition, FetchRequest, FetchResponse, ForgottenPartition, PartitionData,
 };
-use crate::id::{LeaderEpoch, Offset};
-use crate::produce::{PartitionProduceData, ProduceRequest};
-use crate::release::table;
+use kafka_wire::id::{LeaderEpoch, Offset};
+use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
+use kafka_wire::release::table;
+use kafka_wire::{Api, Request, RequestError, Response, messages as m};
 
 fn supported() -> ApiVersionRanges {
     ApiVersionRanges::for_release(table::V4_1)
@@ -24,11 +22,11 @@ fn without_length(frame: &Bytes) -> Bytes {
 }
 
 fn encode_request(body: impl Into<Request>, version: i16) -> Bytes {
-    without_length(&super::encode_request(&body.into(), version, 7, "me"))
+    without_length(&kafka_wire::encode_request(&body.into(), version, 7, "me"))
 }
 
 fn encode_response(body: impl Into<Response>, version: i16) -> Bytes {
-    without_length(&super::encode_response(&body.into(), version, 7))
+    without_length(&kafka_wire::encode_response(&body.into(), version, 7))
 }
 
 #[test]
@@ -53,18 +51,18 @@ fn recorded_frames_are_decoded_and_encoded_to_the_same_bytes() {
         let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).expect("it is hexadecimal");
         (0..text.len()).step_by(2).map(byte).collect()
     };
-    for line in include_str!("../tests/recorded-frames.txt").lines() {
+    for line in include_str!("recorded-frames.txt").lines() {
         let words: Vec<_> = line.split(' ').collect();
         let name = words[0];
         let request = from_hex(words[1]);
         let response = from_hex(words[2]);
-        let super::DecodedRequest { version, correlation_id, body, .. } =
-            super::decode_request(request.clone(), &supported()).expect(name);
+        let kafka_wire::DecodedRequest { version, correlation_id, body, .. } =
+            kafka_wire::decode_request(request.clone(), &supported()).expect(name);
         let client_id = String::from_utf8_lossy(&request[10..][..request[9].into()]);
-        let again = super::encode_request(&body, version, correlation_id, &client_id);
+        let again = kafka_wire::encode_request(&body, version, correlation_id, &client_id);
         assert_eq!(without_length(&again), request, "{name}");
-        let body = super::decode_response(response.clone(), body.api(), version).expect(name);
-        let again = super::encode_response(&body, version, correlation_id);
+        let body = kafka_wire::decode_response(response.clone(), body.api(), version).expect(name);
+        let again = kafka_wire::encode_response(&body, version, correlation_id);
         assert_eq!(without_length(&again), response, "{name}");
     }
 }
@@ -75,7 +73,8 @@ fn records_of_a_produce_request_are_not_copied() {
     let partition = PartitionProduceData { records: records.clone(), ..Default::default() };
     let body = ProduceRequest { partitions: vec![partition].into(), ..Default::default() };
     let frame = encode_request(body, 7);
-    let request = super::decode_request(frame.clone(), &supported()).expect("it was written here");
+    let request =
+        kafka_wire::decode_request(frame.clone(), &supported()).expect("it was written here");
     let Request::Produce(body) = request.body else { panic!("another API") };
     let read = &body.partitions[0].records;
     assert_eq!(*read, records);
@@ -90,7 +89,7 @@ fn unsupported_requests_are_errors_of_their_own() {
         head.put_i16(version);
         head.put_i32(7);
         head.put_i16(-1);
-        super::decode_request(head.freeze(), &supported())
+        kafka_wire::decode_request(head.freeze(), &supported())
     };
     assert_eq!(head(18, 9), Err(RequestError::ApiVersions { correlation_id: 7 }));
     assert_eq!(head(0, 2), Err(RequestError::Unsupported { key: 0, version: 2 }));
@@ -121,12 +120,12 @@ proptest::proptest! {
                 asked.partitions.push(FetchPartition {
                     topic: topic.clone(),
                     log_start_offset: offset,
-                    topic_id: crate::id::Uuid(number as u128),
+                    topic_id: kafka_wire::id::Uuid(number as u128),
                     ..FetchPartition::default()
                 });
                 answered.partitions.push(PartitionData {
                     topic,
-topic_id: crate::id::Uuid(number as u128),
+topic_id: kafka_wire::id::Uuid(number as u128),
 current_leader: (number == 0).then(Default::default),
                     aborted_transactions: (number == 1).then(|| [(7, offset)].into()),
                     diverging_epoch: (number == 2).then(|| (LeaderEpoch(1), offset).into()),
@@ -135,12 +134,12 @@ current_leader: (number == 0).then(Default::default),
                 });
             }
             let frame = encode_request(asked, version);
-            assert_eq!(crate::read_request(&frame, &supported, &mut request), Some((version, 7)));
-            let fresh = crate::decode_request(frame, &supported).expect("it is valid");
+            assert_eq!(kafka_wire::read_request(&frame, &supported, &mut request), Some((version, 7)));
+            let fresh = kafka_wire::decode_request(frame, &supported).expect("it is valid");
             assert_eq!(request, fresh.body);
             let frame = encode_response(answered, version);
-            crate::read_response(&frame, Api::Fetch, version, &mut response).expect("it is valid");
-            assert_eq!(Ok(&response), crate::decode_response(frame, Api::Fetch, version).as_ref());
+            kafka_wire::read_response(&frame, Api::Fetch, version, &mut response).expect("it is valid");
+            assert_eq!(Ok(&response), kafka_wire::decode_response(frame, Api::Fetch, version).as_ref());
         }
     }
 }

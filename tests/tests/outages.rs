@@ -1,0 +1,102 @@
+//! When the outages of clients begin and end.
+
+use report::run::{Run, Verdict};
+use runner::{RunObserver, run};
+use scenario::plan;
+
+#[test]
+fn outages_end_with_their_client_and_start_anew() {
+    let cases = [
+        (r#"{ id = "gone", at = "25s", do = "kill", nodes = "p1" },"#, r#"ends = "gone..gone""#, 1),
+        (
+            r#"{ id = "still", at = "25s", do = "pause", nodes = "p1" },"#,
+            r#"ends = "still..still""#,
+            1,
+        ),
+        (
+            r#"{ id = "still", at = "25s", do = "pause", nodes = "p1" },
+                   { id = "on", at = "30s", do = "resume", nodes = "p1" },"#,
+            r#"ends = "still..still" },
+                { operation = "produce(p1)", begins = "on..on + 1ms", ends = "back..back + 10s""#,
+            2,
+        ),
+    ];
+    for (steps, outage, count) in cases {
+        let source = format!(
+            r#"
+name     = "clients-that-end"
+about    = "A producer is gone or paused while its brokers are down."
+duration = "60s"
+
+[cluster]
+zookeeper     = 1
+brokers       = 1
+kafka-version = "2.3"
+topics        = [{{ name = "orders", replicas = [[1]] }}]
+
+[[clients]]
+id      = "p1"
+produce = {{ topic = "orders", rate = "10/s", acks = "all" }}
+
+[timeline]
+steps = [
+  {{ id = "dark", at = "20s", do = "kill", nodes = "kafka-1" }},
+  {steps}
+  {{ id = "back", at = "40s", do = "restart", nodes = "kafka-1" }},
+]
+
+[expect]
+outage = [{{ operation = "produce(p1)", begins = "dark - 1s..dark + 1s", {outage} }}]
+"#
+        );
+        let script = scenario::parse(&source, "clients").expect("the scenario parses");
+        let cluster = script.build_cluster(None).expect("it has its own cluster");
+        let plan = plan::make_plan(&script, &cluster, 1);
+        let run = run(&plan, &cluster, &mut RunObserver::default());
+        assert_eq!(run.verdict, Verdict::Pass, "{steps}: {:?}", run.violations);
+        assert_eq!(run.outages.len(), count, "{steps}: {:?}", run.outages);
+    }
+}
+
+fn run_of(cluster: &str, rest: &str) -> Run {
+    let source = format!(
+        "name = \"run\"\nabout = \"run\"\nduration = \"60s\"\n[cluster]\n\
+             zookeeper = 1\nbrokers = 3\n{cluster}\n{rest}"
+    );
+    let script = scenario::parse(&source, "clients").expect("the scenario parses");
+    let cluster = script.build_cluster(None).expect("it has its own cluster");
+    run(&plan::make_plan(&script, &cluster, 1), &cluster, &mut RunObserver::default())
+}
+
+#[test]
+fn a_producer_that_never_succeeds_is_interrupted_from_its_first_attempt() {
+    let run = run_of(
+        "kafka-config = { \"min.insync.replicas\" = 2 }\n\
+             topics = [{ name = \"orders\", partitions = 1, replication-factor = 1 }]",
+        "[[clients]]\nid = \"p\"\nproduce = { topic = \"orders\", rate = \"5/s\" }",
+    );
+    assert_eq!(run.verdict, Verdict::Fail);
+    assert_eq!(run.violations[0].message, "produce(p) never succeeded: NOT_ENOUGH_REPLICAS");
+    let [outage] = &run.outages[..] else { panic!("{:?}", run.outages) };
+    assert!(outage.from < 5_000_000 && outage.to.is_none(), "{outage:?}");
+    assert_eq!(run.clients[0].acknowledged, 0);
+    assert!(run.clients[0].offered > 250, "{:?}", run.clients);
+}
+
+/// The high watermark stands still until the leader has removed the dead follower from the ISR.
+/// Without an `[expect]` table this is reported and does not fail the run.
+#[test]
+fn a_consumer_that_receives_nothing_is_interrupted() {
+    let run = run_of(
+        "kafka-version = \"2.3\"\n\
+             topics = [{ name = \"orders\", replicas = [[1, 2, 3]], min-insync-replicas = 2 }]",
+        "[[clients]]\nid = \"p\"\nproduce = { topic = \"orders\", rate = \"5/s\", acks = 1 }\n\
+             [[clients]]\nid = \"c\"\nconsume = { topic = \"orders\" }\n\
+             [timeline]\nsteps = [{ id = \"down\", at = \"20s\", do = \"kill\", nodes = \"kafka-3\" }]",
+    );
+    assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
+    let [outage] = &run.outages[..] else { panic!("{:?}", run.outages) };
+    assert_eq!(outage.operation, "consume(c)");
+    let length = outage.to.expect("it ends") - outage.from;
+    assert!((5_000_000..20_000_000).contains(&length), "{outage:?}");
+}
