@@ -117,7 +117,7 @@ fn commands_print_what_is_shown() {
     for block in blocks("console") {
         for one in format!("\n{block}").split("\n$ ").skip(1) {
             let (line, shown) = one.split_once('\n').unwrap_or((one, ""));
-            let by_cargo = line.strip_prefix("cargo run --release -- ");
+            let by_cargo = line.strip_prefix("cargo run -- ");
             let args = by_cargo.or(line.strip_prefix("rehearsal ")).expect("it is our command");
             let args = words(args);
             let mut command = command(&args.iter().map(String::as_str).collect::<Vec<_>>());
@@ -148,8 +148,11 @@ fn other_commands_and_their_options_exist() {
             let operation = words.clone().next().filter(|_| name == "plan");
             let of_operation = operation.map(|it| rehearsal(&[name, it, "--help"]).out);
             let help = of_operation.as_ref().or(helps.get(name));
-            let mut options =
+            let options =
                 words.take_while(|word| *word != "--").filter(|word| word.starts_with("--"));
+            // Only builds with the feature `fleet` have this option.
+            let mut options =
+                options.filter(|option| cfg!(feature = "fleet") || *option != "--fleet");
             let has = |help: &String, option: &str| help.split([' ', '\n']).any(|it| it == option);
             if !help.is_some_and(|help| options.all(|option| has(help, option))) {
                 wrong.push(format!("{}: {line}", document.path.display()));

@@ -156,9 +156,23 @@ fn every_code_in_the_sources_is_explained_and_every_rule_of_scenarios_is_used() 
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let known: SortedSet<_> = all_rules().map(|rule| rule.code).collect();
     let mut used = SortedSet::new();
-    let mut folders = ["cluster/src", "language/src", "checks/src", "run/src"]
-        .map(|one| crates.join(one))
-        .to_vec();
+    let mut folders = [
+        "cluster",
+        "import",
+        "scenario",
+        "history",
+        "invariants",
+        "runner",
+        "explore",
+        "inspect",
+        "what-if",
+        "operations",
+        "lessons",
+        "web",
+        "rehearsal",
+    ]
+    .map(|name| crates.join(name).join("src"))
+    .to_vec();
     while let Some(folder) = folders.pop() {
         for entry in folder.read_dir().expect("the folder is there") {
             let path = entry.expect("its entries can be read").path();
