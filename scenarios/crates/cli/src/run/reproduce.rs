@@ -84,11 +84,19 @@ pub fn remaining_commands(args: &RunArgs, place: usize, seed: u64) -> Vec<String
     }
 }
 
+/// Whether this program is in the directory of Cargo's release profile. Suggesting another profile
+/// would cost the user a second build.
+fn is_release_build() -> bool {
+    let program = std::env::current_exe().unwrap_or_default();
+    program.parent().is_some_and(|directory| directory.ends_with("release"))
+}
+
 /// Names the program as this process was started: by cargo, by path, or by name.
 fn command(name: &str, files: &[String], options: Vec<String>, target: &TargetArgs) -> String {
     let path = std::env::args().next().filter(|path| path.contains('/'));
     let program = match std::env::var_os("CARGO") {
-        Some(_) => "cargo run --release --".to_owned(),
+        Some(_) if is_release_build() => "cargo run --release --".to_owned(),
+        Some(_) => "cargo run --".to_owned(),
         None => path.map_or_else(|| "rehearsal".to_owned(), |path| quote(&path)),
     };
     let mut words = vec![program, name.to_owned()];
