@@ -1,6 +1,7 @@
 //! `cargo xtask`: the maintenance tasks of this repository.
 
 mod command;
+mod costs;
 mod coverage;
 mod defects;
 mod real_kafka;
@@ -23,6 +24,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask")]
 enum Task {
+    /// Compare dependencies, binary size, instructions and build times with their budgets
+    Costs(costs::CostsArgs),
     /// Verify that every injected bug is detected, and write docs/reference/defects.md
     Defects(defects::DefectsArgs),
     /// Measure which lines of the protocol crates the default sweeps reach
@@ -68,6 +71,7 @@ enum Task {
 
 fn main() -> Result<ExitCode> {
     match Task::parse() {
+        Task::Costs(args) => return costs::main(&args),
         Task::Defects(args) => return Ok(defects::main(args)),
         Task::Coverage(args) => coverage::main(&args)?,
         Task::Record { names } => record::main(&names)?,
