@@ -118,6 +118,7 @@ fn a_program_that_outlasts_its_grace_period_is_started_again() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_failure_shrinks_to_its_step() {
     let error = answer_error(request("Produce").nth(3), "KAFKA_STORAGE_ERROR");
     let scenario =

@@ -14,6 +14,7 @@ use tests::{is_thorough, library_sample, problems, run_observed, run_scenario, s
 const LONG: f64 = 300.0;
 
 #[test]
+#[ignore = "full suite"]
 fn the_library_has_its_recorded_fingerprints() {
     insta::assert_snapshot!("fingerprints", fingerprints(scenarios("library"), 1..=1));
 }

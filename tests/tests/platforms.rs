@@ -115,6 +115,7 @@ fn is_as_expected(expected: &str, values: &[u64]) -> bool {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn seventeen_failures_end_as_the_rules_of_each_platform_say() {
     let readme = root().join("docs/explanation/zookeeper-and-kraft.md");
     let committed = fs::read_to_string(&readme).expect("it is there");

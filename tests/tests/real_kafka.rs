@@ -116,6 +116,7 @@ fn explanations() -> BTreeMap<String, String> {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn the_page_shows_every_story_and_explains_every_difference() {
     let mut stories = scenarios("real");
     stories.extend(MIGRATION_BEHAVIOURS.map(story_of));
@@ -175,7 +176,8 @@ client, each in the same order. Times are counted from the last step.
 [How close is it to Kafka?](../explanation/fidelity.md) says what this does not show.
 
 `cargo xtask record` makes the recordings, and
-`INSTA_UPDATE=always cargo test --test main real_kafka` makes this page from them.
+`INSTA_UPDATE=always cargo test --test main real_kafka -- --include-ignored` makes this page from
+them.
 ";
 
 /// A migration of Kafka 3.9.0 with three brokers, made by hand, had these states and znodes too.

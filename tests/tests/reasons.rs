@@ -2,7 +2,7 @@
 //! is better, and so is the run with each remedy. The changes are made here a second time, from the
 //! words of the report.
 //!
-//! `REHEARSAL_SEEDS=1..450 cargo test --test main reasons` is the full suite.
+//! `REHEARSAL_SEEDS=1..450 cargo test --test main reasons -- --include-ignored` tries more.
 
 use std::fs;
 
@@ -24,6 +24,7 @@ use scenario::selector::Selector;
 use tests::{library_sample, seeds_or, stem};
 
 #[test]
+#[ignore = "full suite"]
 fn the_library_has_true_reasons() {
     let mut causes = 0;
     for path in library_sample() {

@@ -1,7 +1,7 @@
 //! A naive observer, which shares no code with the history, notes when each record is sent,
 //! answered and read. It must agree with the interruptions and counts of the report.
 //!
-//! `REHEARSAL_SEEDS=1..2000 cargo test --test main second_opinion` is the full suite.
+//! `REHEARSAL_SEEDS=1..2000 cargo test --test main second_opinion -- --ignored` tries more.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,6 +19,7 @@ const SECOND: u64 = 1_000_000;
 const NEVER: u64 = u64::MAX;
 
 #[test]
+#[ignore = "full suite"]
 fn a_naive_observer_agrees_with_the_report() {
     let mut interrupted = 0;
     for seed in seeds_or(1..=16) {

@@ -543,7 +543,6 @@ fn files_say_what_they_are_for_and_fit_the_page() {
 #[test]
 fn nothing_is_left_undone_or_silenced() {
     let marks = [
-        concat!("#[ig", "nore"),
         concat!("to", "do!("),
         concat!("unimple", "mented!("),
         concat!("allow(", "dead_code"),
@@ -557,6 +556,22 @@ fn nothing_is_left_undone_or_silenced() {
         found.extend(mentions(folder, &marks));
     }
     assert_none("left undone", found);
+}
+
+/// `.ci/full-suite` runs every ignored test. No test is ignored for any other reason.
+#[test]
+fn only_the_full_suite_is_ignored() {
+    let attribute = concat!("#[ig", "nore");
+    let mut found = Vec::new();
+    for path in files(&root(), ".rs") {
+        for (line, content) in code(&read(&path)) {
+            if content.contains(attribute) && !content.ends_with(" = \"full suite\"]") {
+                found.push(format!("{}:{line}", shown(&path)));
+            }
+        }
+    }
+    assert_none("ignored tests", found);
+    assert!(read(&root().join(".ci/full-suite")).contains("\ncargo test -- --ignored\n"));
 }
 
 #[test]

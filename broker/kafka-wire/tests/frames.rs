@@ -8,7 +8,9 @@ use kafka_wire::fetch::{
 use kafka_wire::id::{LeaderEpoch, Offset};
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::release::table;
-use kafka_wire::{Api, Request, RequestError, Response, messages as m};
+use kafka_wire::{
+    Api, Request, RequestError, Response, messages as m, read_request, read_response,
+};
 
 fn supported() -> ApiVersionRanges {
     ApiVersionRanges::for_release(table::V4_1)
@@ -134,12 +136,13 @@ current_leader: (number == 0).then(Default::default),
                 });
             }
             let frame = encode_request(asked, version);
-            assert_eq!(kafka_wire::read_request(&frame, &supported, &mut request), Some((version, 7)));
+            assert_eq!(read_request(&frame, &supported, &mut request), Some((version, 7)));
             let fresh = kafka_wire::decode_request(frame, &supported).expect("it is valid");
             assert_eq!(request, fresh.body);
             let frame = encode_response(answered, version);
-            kafka_wire::read_response(&frame, Api::Fetch, version, &mut response).expect("it is valid");
-            assert_eq!(Ok(&response), kafka_wire::decode_response(frame, Api::Fetch, version).as_ref());
+            read_response(&frame, Api::Fetch, version, &mut response).expect("it is valid");
+            let fresh = kafka_wire::decode_response(frame, Api::Fetch, version);
+            assert_eq!(Ok(&response), fresh.as_ref());
         }
     }
 }

@@ -26,6 +26,7 @@ fn measure(scenario: &str, mut value: impl FnMut(&MeasuredRun) -> u64) -> Vec<u6
 /// acks=1 had sent, and in another recording, in which ISR updates held no lock, all 4,018 that had
 /// been waiting.
 #[test]
+#[ignore = "full suite"]
 fn a_paused_leader_loses_what_it_accepts_on_waking() {
     let rest = r#"
 [[clients]]
@@ -79,6 +80,7 @@ steps = [
 
 /// 60 MB take half a second on a link of 1 Gbit/s, and the broker 2 to 5 s to start before that.
 #[test]
+#[ignore = "full suite"]
 fn a_restarted_broker_starts_and_catches_up() {
     let cluster = "topics = [{ name = \"t\", replicas = [[1, 2]] }]";
     let rest = r#"

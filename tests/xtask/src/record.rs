@@ -27,7 +27,7 @@ pub fn main(names: &[String]) -> Result<()> {
     for file in files {
         record(&rehearsal, &file).with_context(|| format!("cannot record {}", file.display()))?;
     }
-    println!("Now run: INSTA_UPDATE=always cargo test --test main real_kafka");
+    println!("Now run: INSTA_UPDATE=always cargo test --test main real_kafka -- --include-ignored");
     Ok(())
 }
 

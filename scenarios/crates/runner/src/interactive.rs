@@ -26,8 +26,8 @@ impl InteractiveRun {
         Self::with_guests(plan, cluster, observer, |_| None)
     }
 
-    /// Like [`Self::new`]. `add_guests` adds the nodes of guest programs, and returns their executor
-    /// if there are any.
+    /// Like [`Self::new`]. `add_guests` adds the nodes of guest programs, and returns their
+    /// executor if there are any.
     pub fn with_guests(
         plan: Plan,
         cluster: &Cluster,

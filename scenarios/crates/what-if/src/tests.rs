@@ -115,6 +115,7 @@ topics       = [{ name = "orders", replicas = [[1, 2, 3]] }, { name = "single", 
 }
 
 #[test]
+#[ignore = "full suite"]
 fn lost_zookeepers() {
     assert_answer(
         THREE,
@@ -176,6 +177,7 @@ fn lost_zookeepers() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn lost_leaders() {
     let leader = || lose(&["leader(orders-0)"]);
     assert_answer(
@@ -244,6 +246,7 @@ fn groups_depend_on_the_offsets_topic() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn planned_stops() {
     assert_answer(
         THREE,
@@ -279,6 +282,7 @@ fn planned_stops() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn lost_brokers_and_hosts() {
     assert_answer(
         THREE,
@@ -396,6 +400,7 @@ fn without_a_question_all_losses_are_tried() {
 
 /// What a question with a choice tells about each of its losses. All of these were once wrong.
 #[test]
+#[ignore = "full suite"]
 fn every_choice_is_tried() {
     // The number of losses, and how many of them stop writing and reading.
     let cases = [
@@ -426,6 +431,7 @@ fn example(folder: &str) -> String {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn kraft_files_of_five_families() {
     let no_quorum = "interrupted    admin commands: from the loss on (TimeoutException)";
     let stops = "from the loss on, until somebody repairs it";

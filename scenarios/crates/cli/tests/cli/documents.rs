@@ -113,6 +113,7 @@ fn assert_came(shown: &[&str], out: &str) {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn commands_print_what_is_shown() {
     for block in blocks("console") {
         for one in format!("\n{block}").split("\n$ ").skip(1) {

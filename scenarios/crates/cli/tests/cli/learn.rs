@@ -4,6 +4,7 @@
 use super::{Finished, assert_has, rehearsal, root, scenario};
 
 #[test]
+#[ignore = "full suite"]
 fn the_runs_give_the_answers_that_all_lessons_expect() {
     let output = rehearsal(&["learn", "--check"]);
     assert_eq!(output.code, Some(0), "{}{}", output.out, output.err);

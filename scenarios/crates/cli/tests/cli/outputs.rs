@@ -266,6 +266,7 @@ fn check_row(line: &str, inputs: &[&str], output: Output) {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn every_output_option_follows_the_rules() {
     for (line, inputs, output) in ROWS {
         if line.contains("BROKER") {

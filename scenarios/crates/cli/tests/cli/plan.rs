@@ -19,6 +19,7 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn the_table_of_a_migration_finds_its_traps_and_justifies_every_gate() {
     let plan = plan(&["migrate", ON_ZOOKEEPER, "--platform", "kafka-3.9-zookeeper"]);
     let cells = items(&plan["rows"]).flat_map(|row| items(&row["cells"]));
@@ -38,6 +39,7 @@ fn the_table_of_a_migration_finds_its_traps_and_justifies_every_gate() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn tools_that_do_not_look_at_replicas_interrupt_producers_for_long() {
     let plan = plan(&["restart", ON_KRAFT, "--catch-up", "2m"]);
     let is_long = |it: &&Value| it["outcome"]["longest_interruption"].as_f64() > Some(60.0);
@@ -73,6 +75,7 @@ fn files_in_hybrid_mode_have_a_kraft_controller_that_can_be_lost() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn what_no_run_shows_still_fails_the_plan() {
     let single = plan(&["restart", "scenarios/clusters/confluent-single/docker-compose.yml"]);
     assert_eq!(single["undisturbed"]["harm"], "offline");

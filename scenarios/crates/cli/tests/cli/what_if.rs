@@ -10,6 +10,7 @@ const MISTAKEN: &str = "scenarios/clusters/wurstmeister-three-by-mistake/docker-
 const SNAPSHOT: &str = "scenarios/clusters/snapshot-three-zones/cluster.yaml";
 
 #[test]
+#[ignore = "full suite"]
 fn the_answer_comes_without_the_scenario_which_can_be_kept() {
     let folder = tempfile::tempdir().expect("a folder");
     let kept = folder.path().join("two-zookeepers.toml").display().to_string();
@@ -70,6 +71,7 @@ fn errors_that_no_simulation_shows_are_named_too() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn the_gate_fails_until_the_fixes_are_applied() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = |name: &str| folder.path().join(name).display().to_string();

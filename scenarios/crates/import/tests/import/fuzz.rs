@@ -102,6 +102,7 @@ proptest! {
 
     /// Replaces, removes or duplicates one character of a real file.
     #[test]
+    #[ignore = "full suite"]
     fn real_files_with_a_typo(
         file in 0..FILES.len(),
         name in 0..NAMES.len(),

@@ -21,6 +21,7 @@ fn errors(text: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn shipped_files_fit_the_schema() {
     for (path, text) in shipped() {
         assert_eq!(errors(&text), Vec::<String>::new(), "{}", path.display());

@@ -123,6 +123,7 @@ proptest! {
     #![proptest_config(cases(12))]
 
     #[test]
+    #[ignore = "full suite"]
     fn what_is_counted_equals_the_full_simulation(
         cluster in small_cluster(),
         victims in prop::collection::vec(any::<prop::sample::Index>(), 1..=3),
@@ -181,6 +182,7 @@ proptest! {
 
     /// The files of the fixes are read again, and judged by arithmetic as well as by the gate.
     #[test]
+    #[ignore = "full suite"]
     fn the_fixes_let_it_survive_any_zone(cluster in small_cluster()) {
         let mut cluster = SmallCluster { down: None, ..cluster };
         // Four brokers in three zones cannot keep three replicas in sync.
@@ -209,6 +211,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_lost_disk_takes_the_only_copy_and_stops_what_waits_for_it() {
     let topics = vec![(vec![1], 1), (vec![1, 2], 2), (vec![1, 2, 3], 2)];
     for (version, quorum) in [("2.5", Quorum::ZooKeeper), ("4.1", Quorum::Dedicated)] {
