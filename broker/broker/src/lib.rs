@@ -1,9 +1,9 @@
 //! A Kafka server as a plain state machine: a broker, a KRaft controller, or both.
 //!
 //! [`kafka_process::KafkaProcess`] is one process. Its broker stores records ([`log`]), replicates
-//! them ([`replica`]), coordinates consumer groups and transactions ([`coordinator`]), and answers
-//! requests ([`socket_server`], [`admin`]). All that it learns and asks goes through its
-//! [`control_plane`]: ZooKeeper ([`zk`]) with the controller that it may become, or KRaft.
+//! them ([`replica`]), coordinates consumer groups and transactions (`coordinator`), and answers
+//! requests (`socket_server`, `admin`). All that it learns and asks goes through its
+//! `control_plane`: ZooKeeper ([`zk`]) with the controller that it may become, or KRaft.
 //! Differences between versions are switches in [`mechanism`].
 //!
 //! # The path of a produce request

@@ -1,7 +1,8 @@
 //! The report of `rehearsal check`: the state of the cluster in a simulation without failures,
 //! the problems in its files, and the origin of every setting.
 //!
-//! The data is in [`Inspection`] and can be shown as text ([`text`]) or as JSON ([`json`]).
+//! The data is in [`Inspection`] and can be shown as JSON ([`json`]), or as text by the crate
+//! `inspect`.
 
 use serde::Serialize;
 

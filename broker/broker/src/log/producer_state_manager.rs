@@ -136,7 +136,7 @@ impl ProducerStateManager {
         }
     }
 
-    /// For a log with these snapshot files, which [`Self::load`] has to read.
+    /// For a log with these snapshot files, which `load` has to read.
     pub fn from_snapshots(snapshots: SortedMap<Offset, u64>) -> Self {
         Self { end: None, snapshots, ..Self::new(Offset::ZERO) }
     }

@@ -44,7 +44,7 @@ pub use leader_and_isr::{LeaderAndIsrPartition, PartitionCommand};
 pub use partition::PartitionView;
 pub use replica_manager::ReplicaManager;
 
-/// The id of a request in progress, assigned by [`crate::socket_server`].
+/// The id of a request in progress, assigned by `socket_server`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 

@@ -1,5 +1,5 @@
 //! Access to ZooKeeper: the client ([`KafkaZkClient`]), Kafka's znodes and their JSON ([`znode`]),
-//! and operations that consist of several requests ([`ZkCall`]).
+//! and operations that consist of several requests (`ZkCall`).
 
 mod kafka_zk_client;
 mod map_order;

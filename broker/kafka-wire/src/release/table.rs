@@ -1,6 +1,6 @@
 //! The table of releases. Each row is the one before it, with what has changed since.
 //!
-//! To add a release, write its row, list it in [`ROWS`], and base the next row on it. A change is
+//! To add a release, write its row, list it in `ROWS`, and base the next row on it. A change is
 //! noted with the version that brought it, so that it can move to a row that is added in between.
 
 use machine::Duration;

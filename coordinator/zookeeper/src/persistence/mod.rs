@@ -73,7 +73,7 @@ pub struct StorageConfig {
 pub struct Recovered {
     /// The snapshot after replaying the log.
     pub tree: DataTree,
-    /// The newest replayed transactions, at most [`COMMIT_LOG_COUNT`].
+    /// The newest replayed transactions, at most `COMMIT_LOG_COUNT`.
     pub committed_log: VecDeque<Arc<TxnLogEntry>>,
     /// The last transaction.
     pub last_zxid: Zxid,

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! The stages in brackets depend on the version's [`Synchronisation`]; see
-//! [`Follower::process_new_leader`].
+//! `Follower::process_new_leader`.
 //!
 //! An observer is the same, except that it acknowledges no transaction: the leader sends it each
 //! one when it is committed (INFORM).

@@ -1,5 +1,5 @@
-//! The [`Backend`] of the web page as a WebAssembly module; `reports/page/src/simulator.js` is the
-//! other side. One text goes in and one comes out, which needs no generator of bindings.
+//! The [`web::Backend`] of the web page as a WebAssembly module; `reports/page/src/simulator.js` is
+//! the other side. One text goes in and one comes out, which needs no generator of bindings.
 //!
 //! A panic cannot be caught here. It is reported, and the module has to be started again.
 

@@ -9,8 +9,8 @@
 //!
 //! A client is **interrupted** during every wait that fails or is longer than
 //! [`INTERRUPTION_MIN`] beyond what the settings ask for. Such waits are one interruption if less
-//! than [`STABLE_TIME`] lies between them. Only the first success of a process may take longer: see
-//! [`Wait::tolerance`].
+//! than `STABLE_TIME` lies between them. Only the first success of a process may take longer: see
+//! `Wait::tolerance`.
 
 use machine::{Duration, Instant};
 use report::run::Symptom;

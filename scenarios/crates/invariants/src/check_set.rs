@@ -328,7 +328,7 @@ impl CheckSet {
         now >= self.next_tick_at
     }
 
-    /// Calls [`Check::on_tick`] if a tick is due.
+    /// Calls `Check::on_tick` if a tick is due.
     #[inline]
     pub fn on_time_advanced(
         &mut self,
@@ -345,7 +345,7 @@ impl CheckSet {
         self.call(self.all(), state, world, |check, cx| check.on_tick(cx))
     }
 
-    /// Calls [`Check::finish`] at the end of the run.
+    /// Calls `Check::finish` at the end of the run.
     pub fn finish(&mut self, state: &History, world: &dyn WorldQuery) -> Vec<CheckFailure> {
         self.call(self.all(), state, world, |check, cx| check.finish(cx))
     }

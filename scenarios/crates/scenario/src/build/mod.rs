@@ -23,7 +23,7 @@ pub use value::{Table, Value};
 
 use toml::de::DeTable;
 
-/// Builds a scenario; see [`Scenario::builder`](crate::Scenario::builder).
+/// Builds a scenario; see `Scenario::builder`.
 #[derive(Clone, Debug, Default)]
 pub struct Builder {
     pub top_level: Table,
@@ -112,7 +112,7 @@ impl Builder {
         self.with("duration", duration)
     }
 
-    /// The cluster to run on, unless [`Scenario::on`](crate::Scenario::on) sets another one.
+    /// The cluster to run on, unless `Scenario::on` sets another one.
     #[must_use]
     pub fn cluster(mut self, cluster: Cluster) -> Self {
         self.cluster = cluster.table;

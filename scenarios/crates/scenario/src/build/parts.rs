@@ -2,7 +2,7 @@
 
 use super::value::{Table, Value, keys};
 
-/// `[cluster]`; see [`cluster`].
+/// `[cluster]`; see [`cluster()`].
 #[derive(Clone, Debug, Default)]
 pub struct Cluster {
     pub table: Table,
@@ -204,7 +204,7 @@ impl Client {
     }
 }
 
-/// The workload of a client: [`write`], [`read`], [`lock`], [`watch`], [`sequence`], [`multi`],
+/// The workload of a client: [`write()`], [`read`], [`lock`], [`watch`], [`sequence`], [`multi`],
 /// [`produce`], [`consume`].
 #[derive(Clone, Debug)]
 pub struct WorkloadEntry {
