@@ -87,6 +87,8 @@ fn binary_costs(scratch: &Path) -> Result<Costs> {
     let sweep = instructions(&rehearsal, scratch, "sweep --seeds 1..10 --jobs 1")?;
     // The difference between two durations leaves out the start of the program and the cluster.
     let load = fs::read_to_string(root().join("scenarios/library/reference-load.toml"))?;
+    // Its expectations count the records of the full duration.
+    let (load, _) = load.split_once("[expect]").context("the reference load expects nothing")?;
     let line = load.lines().find(|line| line.starts_with("duration"));
     let line = line.context("the reference load has no duration")?;
     let run_load = |seconds: u32| {
