@@ -341,7 +341,7 @@ mod tests {
         let properties = [("broker.id", "1"), ("zookeeper.connect", "zk:2181")];
         let properties = properties.map(|(key, value)| (key.to_owned(), value.to_owned()));
         let (config, _) =
-            KafkaConfig::from_properties(&properties, table::V2_5, Mechanisms::default())
+            KafkaConfig::from_properties(&properties, table::V2_5, Mechanisms::of(table::V2_5))
                 .expect("the settings are valid");
         let channels = ChannelManager::for_controller(&config, ControllerEpoch(1));
         let mut harness = MachineHarness::new(Probe { channels, responses: Vec::new() });

@@ -14,12 +14,13 @@ use serde::{Deserialize, Serialize};
 pub struct Mechanisms {
     #[serde(flatten)]
     pub chosen: BrokerMechanisms,
+    #[serde(default)]
     pub injected_defects: SortedSet<InjectedDefect>,
 }
 
 impl Default for Mechanisms {
     fn default() -> Self {
-        Self::of(KafkaRelease::FIXED)
+        Self::of(KafkaRelease::LAST_WITH_ZOOKEEPER)
     }
 }
 

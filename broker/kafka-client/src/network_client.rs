@@ -530,8 +530,9 @@ impl<T> NetworkClient<T> {
         let versions = &self.versions;
         let common = response.api_keys.iter().filter_map(|range| {
             let api = Api::of(range.api_key)?;
-            let version = versions.latest(api).min(range.max_version);
-            versions.supports(api, version).then_some((api, version))
+            let &(lowest, highest) = versions.ranges.get(&api)?;
+            let version = highest.min(range.max_version);
+            (version >= lowest).then_some((api, version))
         });
         let common = common.collect();
         let connection = self.connection(node);

@@ -115,9 +115,7 @@ mod tests {
 
     #[test]
     fn releases_support_different_versions() {
-        let [old, new, fixed] =
-            [table::V2_3, table::V2_5, table::FIXED].map(ApiVersionRanges::for_release);
-        assert_eq!(new, fixed);
+        let [old, new] = [table::V2_3, table::V2_5].map(ApiVersionRanges::for_release);
         assert!(new.supports(Api::ElectLeaders, 2) && !old.supports(Api::ElectLeaders, 1));
         assert!(!new.supports(Api::Produce, 9) && !new.supports(Api::Produce, -1));
         let changed: Vec<_> =

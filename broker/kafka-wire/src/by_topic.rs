@@ -8,6 +8,7 @@ use smallvec::SmallVec;
 
 use crate::codec::{Codec, Encoding, Reader, write_tagged_field};
 use crate::id::{Uuid, is_same_name};
+use crate::varint::read_unsigned;
 
 /// The partitions of a message. Most messages are about one partition, which needs no allocation.
 pub type Partitions<P> = SmallVec<[P; 1]>;
@@ -112,15 +113,7 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
 
     #[inline(always)]
     fn varint(&mut self) -> Option<i32> {
-        let mut value = 0;
-        for shift in [0, 7, 14, 21] {
-            let [byte] = self.array()?;
-            value |= i32::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Some(value);
-            }
-        }
-        None
+        read_unsigned::<4>(|| self.array().map(|[byte]| byte)).map(|value| value as i32)
     }
 
     /// The length of bytes or of an array; null is -1.

@@ -11,6 +11,7 @@ use bytes::{Buf, BufMut, Bytes};
 use bytestring::ByteString;
 
 use crate::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
+use crate::varint::read_unsigned;
 
 /// The maximum number of array elements in a message. More than any cluster sends, but few enough
 /// for the available memory.
@@ -66,19 +67,15 @@ impl Reader {
     }
 
     pub fn unsigned_varint(&mut self) -> Option<u32> {
-        let mut value = 0;
-        for shift in [0, 7, 14, 21, 28] {
-            let byte = self.bytes.try_get_u8().ok()?;
-            value |= u32::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Some(value);
-            }
-        }
-        None
+        read_unsigned::<5>(|| self.bytes.try_get_u8().ok()).map(|value| value as u32)
     }
 
     pub fn take(&mut self, length: usize) -> Option<Bytes> {
         (length <= self.bytes.len()).then(|| self.bytes.split_to(length))
+    }
+
+    pub fn skip(&mut self, length: usize) -> Option<()> {
+        (length <= self.bytes.len()).then(|| self.bytes.advance(length))
     }
 
     /// Calls `read` for each tagged field. `None` if it reads beyond the end of the field.
@@ -113,6 +110,10 @@ impl Reader {
             i32::read(self)?.into()
         };
         if length == -1 { Some(0) } else { usize::try_from(length).ok() }
+    }
+
+    fn string_length(&mut self) -> Option<usize> {
+        self.length(Prefix::StringLength).filter(|length| *length <= STRING_BYTES_MAX)
     }
 }
 
@@ -343,7 +344,7 @@ impl Codec for StrBytes {
     const PREFIX: Prefix = Prefix::StringLength;
 
     fn read(reader: &mut Reader) -> Option<Self> {
-        let length = reader.length(Self::PREFIX).filter(|length| *length <= STRING_BYTES_MAX)?;
+        let length = reader.string_length()?;
         Self::from_utf8(reader.take(length)?)
     }
 
@@ -356,7 +357,10 @@ impl Codec for String {
     const PREFIX: Prefix = Prefix::StringLength;
 
     fn read(reader: &mut Reader) -> Option<Self> {
-        StrBytes::read(reader).map(|text| text.as_str().to_owned())
+        let length = reader.string_length()?;
+        let text = str::from_utf8(reader.bytes.get(..length)?).ok()?.to_owned();
+        reader.bytes.advance(length);
+        Some(text)
     }
 
     fn write(&self, out: &mut Vec<u8>, encoding: Encoding) {

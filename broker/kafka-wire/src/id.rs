@@ -48,6 +48,14 @@ impl BrokerId {
 impl Offset {
     pub const ZERO: Self = Self(0);
     pub const UNKNOWN: Self = Self(-1);
+
+    /// The 20 characters with which the names of a segment's files begin
+    /// (`LogFileUtils.filenamePrefixFromOffset`). Like `{:020}`, which writes each zero by itself.
+    pub fn file_name_prefix(self) -> String {
+        let digits = self.0.unsigned_abs().to_string();
+        let padding = if self.0 < 0 { "-0000000000000000000" } else { "00000000000000000000" };
+        [&padding[..padding.len() - digits.len()], &digits].concat()
+    }
 }
 
 impl LeaderEpoch {
@@ -216,5 +224,17 @@ impl<'de> Deserialize<'de> for TopicPartition {
 impl Serialize for TopicPartition {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Offset;
+
+    #[test]
+    fn file_name_prefixes_are_padded_to_20_characters() {
+        for offset in [i64::MIN, -1, 0, 1024, i64::MAX] {
+            assert_eq!(Offset(offset).file_name_prefix(), format!("{offset:020}"));
+        }
     }
 }

@@ -13,8 +13,7 @@
 //! Everything that differs between Kafka releases is in [`release::table`]: quorum types, API
 //! versions, configuration keys and defaults, mechanisms, and the behaviour of clients and tools.
 //! Each row is the previous one with its changes. Code asks its release for a fact
-//! (`release.client_defaults.linger`) and never compares versions. The row `fixed` is not a real
-//! release: it is the protocol of 2.5 with its known bugs fixed.
+//! (`release.client_defaults.linger`) and never compares versions.
 //!
 //! A release offers the same versions as the real one for every API that is implemented, except
 //! that a ZooKeeper controller's requests stop at the last version that changes behaviour.
@@ -37,6 +36,7 @@ pub mod quorum;
 pub mod record_batch;
 pub mod release;
 pub mod topic_names;
+pub mod varint;
 
 use std::borrow::Cow;
 use std::fmt;

@@ -63,12 +63,12 @@ impl QuorumRequestHeader {
     /// The header and the body of a request of this API.
     pub fn read(api: QuorumApi, frame: Bytes) -> Option<(Self, Reader)> {
         let mut reader = Reader::new(frame, Encoding::flexible(0));
-        reader.take(2)?;
+        reader.skip(2)?;
         let version = i16::read(&mut reader)?;
         reader.encoding.version = version;
         let correlation_id = i32::read(&mut reader)?;
         let client_id_length = i16::read(&mut reader)?;
-        reader.take(client_id_length.max(0) as usize)?;
+        reader.skip(client_id_length.max(0) as usize)?;
         reader.skip_tagged_fields()?;
         Some((Self { api, version, correlation_id }, reader))
     }
@@ -101,9 +101,10 @@ impl<P: Codec, const BY_ID: bool> Codec for MetadataPartition<P, BY_ID> {
         } else {
             Bytes::read(reader)? == METADATA_TOPIC
         };
-        if topics != 1 || !is_metadata || reader.take(5)? != ONLY_PARTITION_0 {
+        if topics != 1 || !is_metadata || !reader.bytes.starts_with(ONLY_PARTITION_0) {
             return None;
         }
+        reader.skip(ONLY_PARTITION_0.len())?;
         let partition = P::read(reader)?;
         reader.skip_tagged_fields()?;
         Some(Self(Some(partition)))

@@ -8,6 +8,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use super::{Malformed, compression};
 pub use crate::compression::Compression;
 use crate::id::{LeaderEpoch, Offset, ProducerIdAndEpoch, TransactionResult};
+use crate::varint::read_varlong;
 
 /// The size of a batch without records.
 pub const RECORD_BATCH_OVERHEAD: usize = 61;
@@ -570,7 +571,8 @@ impl RecordReader<'_> {
         let outside = || Malformed::new("a record with an invalid offset or timestamp");
         let length = self.varint()?;
         let end = self.end(length)?;
-        self.take(1)?;
+        // The attributes, which are unused.
+        self.position = self.end(1)?;
         let created = header.first_timestamp.checked_add(self.varint()?).ok_or_else(outside)?;
         let timestamp = if header.has_append_time() { header.max_timestamp } else { created };
         let offset = header.base_offset.0.checked_add(self.varint()?).ok_or_else(outside)?;
@@ -587,18 +589,10 @@ impl RecordReader<'_> {
     }
 
     fn varint(&mut self) -> Result<i64, Malformed> {
-        let mut value = 0u64;
-        for shift in (0..64).step_by(7) {
-            let Some(byte) = self.bytes.get(self.position) else {
-                return Err(Malformed::new("an incomplete record"));
-            };
-            self.position += 1;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte & 0x80 == 0 {
-                return Ok((value >> 1) as i64 ^ -((value & 1) as i64));
-            }
-        }
-        Err(Malformed::new("a number with too many bytes"))
+        let mut rest = self.bytes.get(self.position..).unwrap_or_default();
+        let value = read_varlong(&mut rest);
+        self.position = self.bytes.len() - rest.len();
+        value.ok_or_else(|| Malformed::new("a record with an incomplete or overlong number"))
     }
 
     fn field(&mut self) -> Result<Option<Bytes>, Malformed> {

@@ -1,5 +1,5 @@
 //! Differences between versions of ZooKeeper: an enum for each one, with the versions of each
-//! variant. The default is the fixed behaviour. A release sets them together.
+//! variant. The default is the safest variant. A release sets them together.
 
 use machine::SortedSet;
 use serde::{Deserialize, Serialize};

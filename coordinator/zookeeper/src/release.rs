@@ -9,7 +9,7 @@ use crate::mechanism::Mechanisms;
 #[derive(Clone, Copy)]
 pub struct ZooKeeperRelease {
     name: &'static str,
-    /// The first version that it stands for in each branch; none for `fixed`.
+    /// The first version that it stands for in each branch.
     first_versions: &'static [[u32; 3]],
     /// The version in `srvr` and `stat`. Clients choose their requests by it.
     pub reported_version: &'static str,
@@ -51,7 +51,7 @@ pub mod table {
     use super::{FourLetterWords, ZooCfgSyntax, ZooKeeperRelease};
     use crate::mechanism::*;
 
-    pub(super) const ROWS: &[&ZooKeeperRelease] = &[V3_4_6, V3_4_14, V3_6_3, FIXED];
+    pub(super) const ROWS: &[&ZooKeeperRelease] = &[V3_4_6, V3_4_14, V3_6_3];
 
     /// Of 2014: used by the wurstmeister image.
     pub const V3_4_6: &ZooKeeperRelease = &ZooKeeperRelease {
@@ -113,22 +113,11 @@ pub mod table {
         sends_election_address: true,
         not_modelled: &["dynamic reconfiguration", "local sessions", "container and TTL znodes"],
     };
-
-    /// No release: all known defects are fixed, except that an empty log file keeps a server from
-    /// starting.
-    pub const FIXED: &ZooKeeperRelease = &ZooKeeperRelease {
-        name: "fixed",
-        first_versions: &[],
-        reported_version: "3.8.0",
-        mechanisms: Mechanisms::default,
-        not_modelled: &[],
-        ..*V3_6_3
-    };
 }
 
 impl ZooKeeperRelease {
-    /// The default.
-    pub const FIXED: &Self = table::FIXED;
+    /// The row that stands for 3.8.4, which Kafka 3.9 ships with.
+    pub const DEFAULT: &Self = table::V3_6_3;
 
     pub fn all() -> impl Iterator<Item = &'static Self> {
         table::ROWS.iter().copied()
@@ -144,17 +133,13 @@ impl ZooKeeperRelease {
 
     /// The release that is assumed for files in this syntax that name no version.
     pub fn for_syntax(syntax: ZooCfgSyntax) -> &'static Self {
-        let released = Self::all().filter(|row| row.is_released() && row.syntax == syntax);
-        released.last().expect("every syntax is that of a release")
+        let rows = Self::all().filter(|row| row.syntax == syntax);
+        rows.last().expect("every syntax is that of a release")
     }
 
     /// Its name in scenario files.
     pub const fn name(&self) -> &'static str {
         self.name
-    }
-
-    pub const fn is_released(&self) -> bool {
-        !self.first_versions.is_empty()
     }
 
     pub fn mechanisms(&self) -> Mechanisms {

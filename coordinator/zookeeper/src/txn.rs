@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::Serialize;
-use xxhash_rust::xxh3::xxh3_64;
+use twox_hash::XxHash3_64;
 
 use crate::id::{SessionId, Zxid};
 use crate::jute::{InputArchive, Malformed, OutputArchive, ReadError};
@@ -166,7 +166,7 @@ impl TxnLogEntry {
         out.long(header.session.0).int(header.cxid).zxid(header.zxid);
         txn.write(out.long(header.time_ms).int(txn.opcode()));
         let bytes = out.finish();
-        let digest = xxh3_64(&bytes);
+        let digest = XxHash3_64::oneshot(&bytes);
         Self { header, txn, bytes, digest }
     }
 
@@ -187,7 +187,7 @@ impl TxnLogEntry {
         if r.remaining() > 0 && txn != Txn::CloseSession {
             return Err(Malformed("end of transaction"));
         }
-        let digest = xxh3_64(&bytes);
+        let digest = XxHash3_64::oneshot(&bytes);
         Ok(Self { header, txn, bytes, digest })
     }
 }

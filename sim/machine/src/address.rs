@@ -2,9 +2,10 @@
 
 /// The host, without the brackets of an IPv6 address, and the port. `None` without a port from 1.
 pub fn split_host_port(address: &str) -> Option<(&str, u16)> {
-    let (host, port) = address.rsplit_once(':')?;
+    let colon = address.bytes().rposition(|byte| byte == b':')?;
+    let host = &address[..colon];
     let host = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(host);
-    let port = port.parse().ok().filter(|port| *port != 0)?;
+    let port = address[colon + 1..].parse().ok().filter(|port| *port != 0)?;
     Some((host, port))
 }
 

@@ -27,10 +27,15 @@ impl NodeClock {
     pub(crate) fn now(&self, at: u64) -> Instant {
         let mut elapsed = at - self.drift_since;
         if self.drift_ppm != 0 {
-            let ppm = MILLION + i128::from(self.drift_ppm);
-            elapsed = (i128::from(elapsed) * ppm / MILLION) as u64;
+            elapsed = self.with_drift(elapsed);
         }
         Instant::from_micros(self.reading + elapsed)
+    }
+
+    #[cold]
+    fn with_drift(&self, micros: u64) -> u64 {
+        let ppm = MILLION + i128::from(self.drift_ppm);
+        (i128::from(micros) * ppm / MILLION) as u64
     }
 
     pub(crate) fn drift_ppm(&self) -> i64 {
@@ -38,6 +43,7 @@ impl NodeClock {
     }
 
     /// The wall clock at the world time `at`.
+    #[inline]
     pub(crate) fn wall_time(&self, at: u64) -> WallTime {
         let steady = CALENDAR_START + self.now(at).as_micros();
         WallTime::from_micros(steady.saturating_add_signed(self.wall_offset_micros))

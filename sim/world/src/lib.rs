@@ -36,5 +36,6 @@ mod trace;
 mod world;
 mod world_state;
 
+pub use panics::Panic;
 pub use trace::Trace;
 pub use world::*;

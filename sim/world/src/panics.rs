@@ -2,6 +2,7 @@
 //! place in the source, and not printed. All other panics are printed as usual.
 
 use std::cell::Cell;
+use std::fmt;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
@@ -11,6 +12,24 @@ thread_local! {
     static IS_IN_MACHINE: Cell<bool> = const { Cell::new(false) };
     /// The file and line of the panic that is being caught.
     static PLACE: Cell<Option<String>> = const { Cell::new(None) };
+}
+
+/// A panic of a machine.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Panic {
+    /// The message, on one line.
+    pub message: String,
+    /// The file and line. `None` if the program has replaced the panic hook.
+    pub place: Option<String>,
+}
+
+impl fmt::Display for Panic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.place {
+            Some(place) => write!(f, "{} ({place})", self.message),
+            None => f.write_str(&self.message),
+        }
+    }
 }
 
 /// Only the hook of the process learns where a panic has happened.
@@ -28,9 +47,9 @@ pub(crate) fn install_hook() {
     });
 }
 
-/// Runs the code of a machine. The error is the message of its panic, on one line, and the place.
+/// Runs the code of a machine.
 #[inline(always)]
-pub(crate) fn catch<T>(run: impl FnOnce() -> T) -> Result<T, String> {
+pub(crate) fn catch<T>(run: impl FnOnce() -> T) -> Result<T, Box<Panic>> {
     IS_IN_MACHINE.set(true);
     let result = panic::catch_unwind(AssertUnwindSafe(run));
     IS_IN_MACHINE.set(false);
@@ -38,11 +57,7 @@ pub(crate) fn catch<T>(run: impl FnOnce() -> T) -> Result<T, String> {
 }
 
 #[cold]
-fn describe(message: &str) -> String {
+fn describe(message: &str) -> Box<Panic> {
     let message = message.split_whitespace().collect::<Vec<_>>().join(" ");
-    match PLACE.take() {
-        Some(place) => format!("{message} ({place})"),
-        // The program has replaced the hook.
-        None => message,
-    }
+    Box::new(Panic { message, place: PLACE.take() })
 }

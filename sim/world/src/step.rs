@@ -7,6 +7,7 @@ use machine::{Conn, DiskError, Input, Instant, Ticket, as_hex};
 use serde::Serialize;
 
 use crate::fault::NodeId;
+use crate::panics::Panic;
 
 /// One input handled by one node. Its vectors are reused: copy what you need before the next step.
 #[derive(Clone, Debug)]
@@ -29,8 +30,8 @@ pub struct Step<E> {
     /// timer, the request of a completed sync, the connect of an opened connection. `None` if the
     /// cause is a fault or the start.
     pub cause: Option<u64>,
-    /// The message, file and line of the panic that ended the process, if the machine panicked.
-    pub panicked: Option<String>,
+    /// The panic that ended the process, if the machine panicked.
+    pub panicked: Option<Box<Panic>>,
 }
 
 /// An effect of a machine on the outside world.

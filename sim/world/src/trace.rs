@@ -46,8 +46,8 @@ impl<W: Write> Trace<W> {
             "events": step.events.iter().map(E::to_string).collect::<Vec<_>>(),
             "cause": step.cause,
         });
-        if let Some(message) = &step.panicked {
-            line["panicked"] = json!(message);
+        if let Some(panic) = &step.panicked {
+            line["panicked"] = json!(panic.to_string());
         }
         writeln!(self.0, "{line}")
     }

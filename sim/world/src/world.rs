@@ -179,8 +179,8 @@ impl<M: Machine> World<M> {
                 self.terminate(node, ProcessExit::Exited);
             }
             Ok(wake_at) => self.state.step_done(node, wake_at),
-            Err(message) => {
-                self.step.panicked = Some(message);
+            Err(panic) => {
+                self.step.panicked = Some(panic);
                 self.state.fingerprint.tag(99);
                 self.terminate(node, ProcessExit::Killed);
             }

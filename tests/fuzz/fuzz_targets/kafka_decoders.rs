@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use kafka_wire::api_versions::ApiVersionRanges;
-use kafka_wire::release::KafkaRelease;
+use kafka_wire::release::{KafkaRelease, table};
 use kafka_wire::{Api, decode_request, decode_response, record_batch};
 use kraft::metadata::MetadataRecord;
 
@@ -12,7 +12,7 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     let [kind, api, version, rest @ ..] = data else { return };
     let bytes = Bytes::copy_from_slice(rest);
     match kind % 5 {
-        0 => drop(decode_request(bytes, &ApiVersionRanges::for_release(KafkaRelease::FIXED))),
+        0 => drop(decode_request(bytes, &ApiVersionRanges::for_release(table::V2_5))),
         1 => drop(decode_request(bytes, &ApiVersionRanges::for_kraft_broker(KafkaRelease::LATEST))),
         2 => {
             if let Some(api) = Api::of(i16::from(*api)) {

@@ -2,7 +2,10 @@
 //! their defaults, those that are only defaults of topic configs, and the names of all others.
 //! The table of releases says which keys were added and removed later, and which got new defaults.
 
+use std::sync::LazyLock;
+
 use kafka_wire::release::{ConfigChange, KafkaRelease};
+use machine::SortedMap;
 
 use super::config_type::{ANY_INT, ANY_LONG, ConfigType};
 
@@ -58,7 +61,9 @@ const fn with_default(
 }
 
 pub(crate) fn broker_key(name: &str) -> Option<&'static BrokerConfigKey> {
-    BROKER_KEYS.iter().find(|key| key.name == name)
+    static BY_NAME: LazyLock<SortedMap<&str, &BrokerConfigKey>> =
+        LazyLock::new(|| BROKER_KEYS.iter().map(|key| (key.name, key)).collect());
+    BY_NAME.get(name).copied()
 }
 
 pub(super) const COMPRESSION_TYPES: &[&str] =

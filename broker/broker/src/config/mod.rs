@@ -37,9 +37,9 @@ use topic::{TOPIC_KEYS, TopicKey, UNMODELLED_TOPIC_KEYS, topic_key};
 pub const LISTENERS_MAX: usize = 8;
 pub const MIGRATION_ENABLE: &str = "zookeeper.metadata.migration.enable";
 
-/// The broker keys of 2.5 that are modelled or are defaults of topic configs.
+/// The broker keys of 3.9 that are modelled or are defaults of topic configs.
 pub fn broker_keys() -> impl Iterator<Item = &'static str> {
-    broker_keys_of(KafkaRelease::FIXED)
+    broker_keys_of(KafkaRelease::LAST_WITH_ZOOKEEPER)
 }
 
 /// The same for any version.

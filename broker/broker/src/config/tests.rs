@@ -251,7 +251,7 @@ fn topics_override_the_defaults_of_the_broker() {
 proptest! {
     #[test]
     fn invalid_values_do_not_panic(
-        key in prop::sample::select(super::broker_keys().collect::<Vec<_>>()),
+        key in prop::sample::select(super::broker_keys_of(table::V2_5).collect::<Vec<_>>()),
         value in prop_oneof![
             any::<i64>().prop_map(|number| number.to_string()),
             any::<i32>().prop_map(|number| number.to_string()),

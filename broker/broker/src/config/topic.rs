@@ -1,6 +1,8 @@
 //! Topic configs (`kafka.log.LogConfig`): their names, their types, and the broker configs that are
 //! their defaults.
 
+use std::sync::Arc;
+
 use machine::{Duration, SortedMap, SortedSet};
 
 use super::config_type::ConfigType::{Boolean, Int, IntBetween, Long};
@@ -54,7 +56,7 @@ pub struct TopicConfig {
     pub follower_throttled: ThrottledReplicas,
     pub records: RecordConfig,
     /// The policy and the ratio as they were written, and the configs without a field here.
-    pub verbatim: SortedMap<String, String>,
+    pub verbatim: SortedMap<Arc<str>, Arc<str>>,
     /// The topic's own configs that differ from the defaults, and have no effect.
     pub ignored: SortedSet<String>,
 }
@@ -160,7 +162,7 @@ impl TopicConfig {
     pub fn with_overrides(&self, overrides: &SortedMap<String, String>) -> Result<Self, String> {
         let mut config = self.clone();
         for name in overrides.keys() {
-            if topic_key(name).is_none() && !self.verbatim.contains_key(name) {
+            if topic_key(name).is_none() && !self.verbatim.contains_key(name.as_str()) {
                 return Err(format!("Unknown topic config name: {name}"));
             }
         }
@@ -218,7 +220,7 @@ impl TopicConfig {
                 } else if name == FOLLOWER_THROTTLED_REPLICAS {
                     self.follower_throttled = ThrottledReplicas::parse(value);
                 }
-                self.verbatim.insert(name.to_owned(), value.to_owned());
+                self.verbatim.insert(name.into(), value.into());
             }
         }
     }
@@ -247,7 +249,7 @@ impl TopicConfig {
             "delete.retention.ms" => self.delete_retention_ms.to_string(),
             "min.compaction.lag.ms" => self.compaction_lag_min_ms.to_string(),
             "max.compaction.lag.ms" => self.compaction_lag_max_ms.to_string(),
-            _ => self.verbatim.get(name)?.clone(),
+            _ => self.verbatim.get(name)?.to_string(),
         })
     }
 

@@ -124,7 +124,7 @@ impl ControlPlane for KafkaRaftServer {
     }
 
     fn poll(&mut self, cx: &mut BrokerContext<'_>) -> bool {
-        let mut is_busy = self.handle_raft_outputs(cx);
+        let mut is_busy = self.raft.has_outputs() && self.handle_raft_outputs(cx);
         if let (Some(driver), Some(controller)) = (&mut self.migration_driver, &mut self.controller)
             && let Err(reason) = driver.poll(controller, &mut self.raft, cx)
         {

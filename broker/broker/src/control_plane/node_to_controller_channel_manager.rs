@@ -94,13 +94,25 @@ impl NodeToControllerChannelManager {
     }
 
     /// Continues with the oldest request. Returns its response, or `Some(None)` if it has expired.
+    #[inline]
     pub fn poll(
         &mut self,
         controller: ControllerNodeProvider<'_>,
         broker: &KafkaBroker,
         cx: &mut BrokerContext<'_>,
     ) -> Option<Option<Response>> {
-        let expiry = self.queue.front()?.1;
+        let (_, expiry) = self.queue.front()?;
+        self.poll_oldest(*expiry, controller, broker, cx)
+    }
+
+    #[inline(never)]
+    fn poll_oldest(
+        &mut self,
+        expiry: Option<Instant>,
+        controller: ControllerNodeProvider<'_>,
+        broker: &KafkaBroker,
+        cx: &mut BrokerContext<'_>,
+    ) -> Option<Option<Response>> {
         let now = cx.now();
         if self.deadline.take_if(|at| *at <= now).is_some() && self.connection.is_some() {
             self.disconnect(cx);

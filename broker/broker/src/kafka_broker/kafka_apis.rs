@@ -203,9 +203,10 @@ impl KafkaBroker {
     }
 
     pub fn handle_group_outputs(&mut self, cx: &mut BrokerContext<'_>) -> bool {
-        let outputs = self.group_coordinator.take_outputs(cx);
-        let is_busy = !outputs.is_empty();
-        for output in outputs {
+        if !self.group_coordinator.has_outputs() {
+            return false;
+        }
+        for output in self.group_coordinator.take_outputs(cx) {
             match output {
                 GroupOutput::Response(id, response) => {
                     if let Response::JoinGroup(_) = response {
@@ -216,7 +217,7 @@ impl KafkaBroker {
                 GroupOutput::Append(id, request) => self.append_internal(id, request, cx),
             }
         }
-        is_busy
+        true
     }
 
     pub fn handle_transaction_outputs(&mut self, cx: &mut BrokerContext<'_>) -> bool {

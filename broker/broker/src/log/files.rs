@@ -26,7 +26,7 @@ const MAX_FILE_NAME_LENGTH: usize = 255;
 
 /// `DIR/00000000000000001024.log`
 pub(super) fn segment_path(dir: &str, base: Offset, extension: &str) -> String {
-    format!("{dir}/{:020}.{extension}", base.0)
+    [dir, "/", &base.file_name_prefix(), ".", extension].concat()
 }
 
 /// The base offset and the extension in the name of a segment's file.

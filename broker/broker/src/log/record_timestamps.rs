@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use kafka_wire::id::Offset;
 use kafka_wire::record_batch::{RECORD_BATCH_OVERHEAD, RecordBatchHeader, visit_records};
+use kafka_wire::varint::read_varlong;
 
 /// Skips a record, and returns its timestamp delta and its offset delta; `None` if it is malformed.
 #[inline(always)]
@@ -37,25 +38,12 @@ fn read_varint(bytes: &mut &[u8]) -> Option<i64> {
             Some((value >> 1) ^ -(value & 1))
         }
         mut rest => {
-            let value = read_long_varint(&mut rest)?;
+            std::hint::cold_path();
+            let value = read_varlong(&mut rest)?;
             *bytes = rest;
             Some(value)
         }
     }
-}
-
-#[cold]
-fn read_long_varint(bytes: &mut &[u8]) -> Option<i64> {
-    let mut value = 0_u64;
-    for shift in (0..64).step_by(7) {
-        let (byte, rest) = bytes.split_first()?;
-        *bytes = rest;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some((value >> 1) as i64 ^ -((value & 1) as i64));
-        }
-    }
-    None
 }
 
 /// The largest timestamp in a batch, with the offset that a leader indexes for it: that of the

@@ -11,7 +11,7 @@ use super::harness::{Cluster, topic_name};
 
 /// Three brokers. Broker 1 is the controller, broker 3 leads `t-0`.
 fn cluster(settings: &[(&str, &str)]) -> Cluster {
-    let mut cluster = Cluster::start(table::FIXED, 3, settings);
+    let mut cluster = Cluster::start(table::V2_5, 3, settings);
     assert!(cluster.view(1).is_controller);
     cluster.create_topic("t", &[&[3, 1, 2]]);
     cluster.run(10);
@@ -87,10 +87,10 @@ fn the_last_in_sync_replica_stays_in_the_isr_unless_the_topic_allows_unclean_ele
 #[test]
 fn a_restart_is_noticed_although_the_controller_was_not_looking() {
     for (check, is_noticed) in [(BrokerEpochCheck::On, true), (BrokerEpochCheck::Off, false)] {
-        let mut mechanisms = Mechanisms::of(table::FIXED);
+        let mut mechanisms = Mechanisms::of(table::V2_5);
         mechanisms.broker_epoch = check;
         let settings = [("controlled.shutdown.enable", "false")];
-        let mut cluster = Cluster::start_with(table::FIXED, mechanisms, 2, &settings);
+        let mut cluster = Cluster::start_with(table::V2_5, mechanisms, 2, &settings);
         cluster.apply(&Fault::Pause { node: cluster.node(1) });
         cluster.apply(&Fault::Stop { node: cluster.node(2) });
         cluster.run(4);

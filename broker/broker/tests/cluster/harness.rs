@@ -213,7 +213,7 @@ impl Cluster {
         world.set_hardware(Hardware { work_time: WorkTime::TYPICAL, ..Hardware::default() });
         let config = [("dataDir", "/zk"), ("clientPort", "2181"), ("tickTime", "2000")];
         let config = config.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let release = zookeeper::release::ZooKeeperRelease::FIXED;
+        let release = zookeeper::release::table::V3_6_3;
         let (config, _) =
             QuorumPeerConfig::from_properties(&config, None, release, release.mechanisms())
                 .expect("the configuration is valid");

@@ -27,7 +27,8 @@ pub fn config(properties: &[(&str, &str)]) -> KafkaConfig {
     let properties = fixed.iter().chain(properties);
     let properties: Vec<_> =
         properties.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    let config = KafkaConfig::from_properties(&properties, table::V2_5, Mechanisms::default());
+    let mechanisms = Mechanisms::of(table::V2_5);
+    let config = KafkaConfig::from_properties(&properties, table::V2_5, mechanisms);
     config.expect("the properties are valid").0
 }
 

@@ -1,6 +1,6 @@
 //! Control requests, and the epochs that protect against outdated ones.
 
-use broker::mechanism::FetchFencing;
+use broker::mechanism::{BrokerEpochCheck, FetchFencing};
 use kafka_wire::Request;
 use kafka_wire::id::BrokerId;
 use kafka_wire::messages as m;
@@ -12,16 +12,18 @@ use super::requests::{epoch_end, fetch_from, leader_and_isr, list_latest, produc
 
 #[test]
 fn only_the_newest_controller_is_obeyed_and_only_for_the_current_registration() {
-    let newer_is_error =
-        |release| if release == table::V2_5 { "UNKNOWN_SERVER_ERROR" } else { "NONE | 0 NONE" };
-    for release in [table::FIXED, table::V2_5] {
-        let mut harness = BrokerHarness::new(release, |_| {});
+    for (check, response_to_newer) in [
+        (BrokerEpochCheck::On, "NONE | 0 NONE"),
+        (BrokerEpochCheck::RejectsNewer, "UNKNOWN_SERVER_ERROR"),
+    ] {
+        let mut harness =
+            BrokerHarness::new(table::V2_5, |mechanisms| mechanisms.broker_epoch = check);
         let cases = [
             (5, 100, 0, "NONE | 0 NONE"),
             // An older controller epoch; then an older, a newer and an unknown broker epoch.
             (4, 100, 1, "STALE_CONTROLLER_EPOCH"),
             (5, 99, 2, "STALE_BROKER_EPOCH"),
-            (5, 101, 3, newer_is_error(release)),
+            (5, 101, 3, response_to_newer),
             (6, -1, 4, "NONE | 0 NONE"),
             // A leader epoch that was already applied.
             (6, 100, 4, "NONE | 0 STALE_CONTROLLER_EPOCH"),
@@ -32,7 +34,7 @@ fn only_the_newest_controller_is_obeyed_and_only_for_the_current_registration() 
                 .with_broker_epoch(broker_epoch);
             let transcript = harness.send(request);
             let response = transcript.lines().last().and_then(|line| line.split_once("← "));
-            assert_eq!(response.expect("a response").1, expected, "{release} {transcript}");
+            assert_eq!(response.expect("a response").1, expected, "{check:?} {transcript}");
         }
         let mut for_others = leader_and_isr(1, 2, 0, &[2]).with_controller_epoch(6);
         for_others.topic_states[0].partition_states[0].replicas = vec![m::BrokerId(2)];
@@ -43,7 +45,7 @@ fn only_the_newest_controller_is_obeyed_and_only_for_the_current_registration() 
 #[test]
 fn requests_with_another_leader_epoch_are_fenced() {
     for fencing in [FetchFencing::On, FetchFencing::Off] {
-        let mut harness = BrokerHarness::new(table::FIXED, |it| it.fetch_fencing = fencing);
+        let mut harness = BrokerHarness::new(table::V2_5, |it| it.fetch_fencing = fencing);
         harness.send(leader_and_isr(0, 1, 3, &[1, 2, 3]));
         harness.send(produce(0, 1, 1));
         let errors = [(2, "FENCED_LEADER_EPOCH"), (3, "NONE"), (4, "UNKNOWN_LEADER_EPOCH")];
@@ -70,7 +72,7 @@ fn requests_with_another_leader_epoch_are_fenced() {
 
 #[test]
 fn a_new_leader_hides_its_last_offset_from_clients_until_the_followers_have_caught_up() {
-    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
+    let mut harness = BrokerHarness::new(table::V2_5, |_| {});
     harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
     harness.send(produce(0, 1, 5));
     harness.send(leader_and_isr(0, 1, 1, &[1, 2]));
@@ -84,7 +86,7 @@ fn a_new_leader_hides_its_last_offset_from_clients_until_the_followers_have_caug
 
 #[test]
 fn a_stopped_replica_continues_to_lead_unless_it_is_deleted() {
-    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
+    let mut harness = BrokerHarness::new(table::V2_5, |_| {});
     harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
     harness.send(produce(0, -1, 1));
     harness.send(fetch_from(-1, 0, -1));
@@ -99,7 +101,7 @@ fn a_stopped_replica_continues_to_lead_unless_it_is_deleted() {
 
 #[test]
 fn a_dead_leader_is_not_followed() {
-    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
+    let mut harness = BrokerHarness::new(table::V2_5, |_| {});
     harness.send(leader_and_isr(0, 9, 0, &[9]));
     let [view] = &harness.manager.view()[..] else { panic!("one partition") };
     assert_eq!((view.leader_epoch.0, view.leader), (-1, BrokerId::NONE));

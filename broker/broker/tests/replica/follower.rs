@@ -1,6 +1,6 @@
 //! Broker 1 follows broker 2, whose responses are simulated by the test.
 
-use broker::mechanism::Truncation;
+use broker::mechanism::{EmptyEpoch, Truncation};
 use bytes::{Bytes, BytesMut};
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::fetch::{FetchResponse, PartitionData};
@@ -26,11 +26,18 @@ struct Leader {
     conn: Conn,
 }
 
+fn harness_with(truncation: Truncation) -> BrokerHarness {
+    BrokerHarness::new(table::V2_5, |mechanisms| {
+        mechanisms.truncation = truncation;
+        mechanisms.empty_epoch = EmptyEpoch::Removed;
+    })
+}
+
 impl Leader {
     /// Broker 1 has appended this many records as the leader of epoch 0. Now broker 2 leads in
     /// epoch 1.
     fn new(truncation: Truncation, count: usize) -> Self {
-        let mut harness = BrokerHarness::new(table::FIXED, |it| it.truncation = truncation);
+        let mut harness = harness_with(truncation);
         harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
         (0..count).for_each(|_| drop(harness.send(produce(0, 1, 1))));
         Self::of(harness, 1)
@@ -62,7 +69,7 @@ impl Leader {
     fn next_request(&mut self) -> (Request, i16, i32) {
         let (conn, frame) = self.harness.sent();
         assert_eq!(conn, self.conn);
-        let versions = ApiVersionRanges::for_release(table::FIXED);
+        let versions = ApiVersionRanges::for_release(table::V2_5);
         let request = kafka_wire::decode_request(frame.slice(4..), &versions);
         let request = request.expect("a valid request");
         (request.body, request.version, request.correlation_id)
@@ -161,7 +168,7 @@ fn each_truncation_mechanism_asks_as_often_as_in_its_versions() {
     assert_eq!((leader.serve(0, 0, Bytes::new()).2, leader.log_end()), (Some(2), 2));
     // KIP-279: the leader does not know epoch 2, and the follower's log does not contain the
     // leader's epoch 1.
-    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
+    let mut harness = harness_with(Truncation::ByLeaderEpochRepeated);
     harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
     harness.send(produce(0, 1, 1));
     harness.send(leader_and_isr(0, 1, 2, &[1, 2]));

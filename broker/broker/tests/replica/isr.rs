@@ -1,11 +1,11 @@
 //! Followers that leave and rejoin the ISR, with the replies of ZooKeeper.
 
-use broker::mechanism::IsrExpand;
+use broker::mechanism::{HighWatermarkPropagation, IsrExpand, IsrWrite, Mechanisms};
 use broker::zk::ZkError;
 use broker::zk::znode::TopicPartitionState;
 use bytes::Bytes;
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch};
-use kafka_wire::release::{KafkaRelease, table};
+use kafka_wire::release::table;
 use machine::Duration;
 use zookeeper::error_code;
 use zookeeper::wire::client::{Response as ZkResponse, Stat};
@@ -34,10 +34,16 @@ fn bad_version() -> Result<ZkResponse, ZkError> {
     Err(ZkError::ErrorCode(error_code::BAD_VERSION))
 }
 
+/// Makes Kafka 2.5 serve requests during an ISR write, and not wake followers for its result.
+fn non_blocking(mechanisms: &mut Mechanisms) {
+    mechanisms.isr_write = IsrWrite::NonBlocking;
+    mechanisms.high_watermark_propagation = HighWatermarkPropagation::WithNextData;
+}
+
 /// Broker 1 leads `orders-0`. Follower 3 is missing a record, and its removal from the ISR was
 /// requested after 45 seconds.
-fn lagging_follower(release: &'static KafkaRelease) -> BrokerHarness {
-    let mut harness = BrokerHarness::new(release, |_| {});
+fn lagging_follower(change: impl FnOnce(&mut Mechanisms)) -> BrokerHarness {
+    let mut harness = BrokerHarness::new(table::V2_5, change);
     harness.send(leader_and_isr(0, 1, 0, &[1, 2, 3]));
     harness.send(produce(0, -1, 1));
     harness.send(fetch_from(2, 1, 0));
@@ -49,7 +55,7 @@ fn lagging_follower(release: &'static KafkaRelease) -> BrokerHarness {
 
 #[test]
 fn a_lagging_follower_leaves_the_isr_and_joins_it_again() {
-    let mut harness = lagging_follower(table::FIXED);
+    let mut harness = lagging_follower(non_blocking);
     harness.comment("until ZooKeeper replies, the old ISR is valid");
     harness.zk_reply(written(1));
     harness.comment("a fetch from behind, then one from the end");
@@ -61,7 +67,7 @@ fn a_lagging_follower_leaves_the_isr_and_joins_it_again() {
 
 #[test]
 fn before_2_7_a_partition_is_blocked_until_zookeeper_has_the_new_isr() {
-    let mut harness = lagging_follower(table::V2_5);
+    let mut harness = lagging_follower(|_| {});
     harness.comment("requests for the partition keep their request handlers");
     harness.send(produce(0, 1, 1));
     harness.send(fetch_from(2, 1, 0));
@@ -73,7 +79,7 @@ fn before_2_7_a_partition_is_blocked_until_zookeeper_has_the_new_isr() {
 
 #[test]
 fn before_2_7_the_fetch_of_a_joining_follower_is_blocked() {
-    let mut harness = lagging_follower(table::V2_5);
+    let mut harness = lagging_follower(|_| {});
     harness.zk_reply(written(1));
     harness.send(fetch_from(3, 1, 0));
     harness.send(fetch_from(2, 1, 0));
@@ -86,7 +92,7 @@ fn before_2_7_the_fetch_of_a_joining_follower_is_blocked() {
 
 #[test]
 fn an_unclear_update_is_read_back() {
-    let mut harness = lagging_follower(table::FIXED);
+    let mut harness = lagging_follower(non_blocking);
     harness.comment("the reply to the update was lost: ZooKeeper has the requested state");
     harness.zk_reply(bad_version());
     harness.zk_reply(stored(0, &[1, 2], 1));
@@ -105,7 +111,7 @@ fn an_unclear_update_is_read_back() {
 
 #[test]
 fn a_follower_that_has_all_records_does_not_lag() {
-    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
+    let mut harness = BrokerHarness::new(table::V2_5, non_blocking);
     harness.send(leader_and_isr(0, 1, 0, &[1, 2, 3]));
     harness.send(fetch_from(2, 0, 0));
     harness.send(fetch_from(3, 0, 0));
@@ -126,7 +132,10 @@ fn a_follower_that_has_all_records_does_not_lag() {
 #[test]
 fn a_follower_joins_the_isr_at_the_epoch_start_not_at_a_lagging_high_watermark() {
     for (rule, joins) in [(IsrExpand::AtHighWatermark, true), (IsrExpand::AtEpochStart, false)] {
-        let mut harness = BrokerHarness::new(table::FIXED, |it| it.isr_expand = rule);
+        let mut harness = BrokerHarness::new(table::V2_5, |mechanisms| {
+            non_blocking(mechanisms);
+            mechanisms.isr_expand = rule;
+        });
         harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
         harness.send(produce(0, 1, 10));
         harness.send(fetch_from(2, 4, 0));
@@ -140,7 +149,7 @@ fn a_follower_joins_the_isr_at_the_epoch_start_not_at_a_lagging_high_watermark()
 
 #[test]
 fn an_idle_follower_with_a_session_is_caught_up_when_records_arrive() {
-    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
+    let mut harness = BrokerHarness::new(table::V2_5, non_blocking);
     harness.send(leader_and_isr(0, 1, 0, &[1, 2]));
     harness.send(fetch(2, (0, 0), &[(0, 0, 0)]));
     harness.advance(Duration::from_millis(500));

@@ -17,7 +17,7 @@ fn leader(release: &'static KafkaRelease) -> BrokerHarness {
 
 #[test]
 fn a_record_is_acknowledged_when_all_in_sync_replicas_have_it() {
-    let mut harness = leader(table::FIXED);
+    let mut harness = leader(table::V2_3);
     for replica in [2, 3, -1] {
         harness.send(fetch_from(replica, 0, 0));
     }
@@ -31,7 +31,7 @@ fn a_record_is_acknowledged_when_all_in_sync_replicas_have_it() {
 
 #[test]
 fn only_kafka_2_4_and_2_5_send_a_new_high_watermark_to_followers_at_once() {
-    for (release, is_sent) in [(table::V2_3, false), (table::V2_5, true), (table::FIXED, false)] {
+    for (release, is_sent) in [(table::V2_3, false), (table::V2_5, true), (table::V2_8, false)] {
         let mut harness = leader(release);
         harness.send(produce(0, -1, 1));
         harness.send(fetch_from(2, 1, 0));
@@ -48,7 +48,7 @@ fn only_kafka_2_4_and_2_5_send_a_new_high_watermark_to_followers_at_once() {
 
 #[test]
 fn with_too_few_in_sync_replicas_records_are_rejected_or_committed_with_an_error() {
-    let mut harness = leader(table::FIXED);
+    let mut harness = leader(table::V2_5);
     harness.send(leader_and_isr(0, 1, 1, &[1]));
     assert!(harness.send(produce(0, -1, 1)).contains("← NONE | 0 NOT_ENOUGH_REPLICAS"));
     assert_eq!(harness.log().log_end_offset().0, 0);
@@ -62,7 +62,7 @@ fn with_too_few_in_sync_replicas_records_are_rejected_or_committed_with_an_error
 
 #[test]
 fn delayed_requests_time_out() {
-    let mut harness = leader(table::FIXED);
+    let mut harness = leader(table::V2_5);
     harness.send(produce(0, -1, 1));
     harness.send(fetch_from(-1, 0, -1));
     harness.take_transcript();
@@ -74,7 +74,7 @@ fn delayed_requests_time_out() {
 
 #[test]
 fn delayed_requests_fail_when_the_leader_steps_down() {
-    let mut harness = leader(table::FIXED);
+    let mut harness = leader(table::V2_5);
     harness.send(produce(0, -1, 1));
     harness.send(fetch_from(-1, 0, 0));
     harness.take_transcript();
@@ -86,7 +86,7 @@ fn delayed_requests_fail_when_the_leader_steps_down() {
 
 #[test]
 fn a_blocked_disk_delays_a_request_without_appending_twice() {
-    let mut harness = leader(table::FIXED);
+    let mut harness = leader(table::V2_5);
     harness.pause_disk(100);
     harness.send(produce(0, 1, 3));
     harness.advance(Duration::from_secs(3));
@@ -99,7 +99,7 @@ fn a_blocked_disk_delays_a_request_without_appending_twice() {
 #[test]
 fn with_flush_messages_an_acknowledgement_waits_for_the_disk() {
     let properties = [("log.flush.interval.messages", "1")];
-    let mut harness = BrokerHarness::with_properties(table::FIXED, &properties, |_| {});
+    let mut harness = BrokerHarness::with_properties(table::V2_5, &properties, |_| {});
     harness.send(leader_and_isr(0, 1, 0, &[1]));
     harness.pause_disk(0);
     harness.send(produce(0, 1, 3));
@@ -110,7 +110,7 @@ fn with_flush_messages_an_acknowledgement_waits_for_the_disk() {
 
 #[test]
 fn an_incremental_session_returns_only_changes() {
-    let mut harness = BrokerHarness::new(table::FIXED, |_| {});
+    let mut harness = BrokerHarness::new(table::V2_5, |_| {});
     for partition in 0..3 {
         harness.send(leader_and_isr(partition, 1, 0, &[1]));
     }

@@ -1,6 +1,7 @@
 //! Random requests, replies and disk faults: every request is completed exactly once, and the high
 //! watermark of a leader never decreases.
 
+use broker::mechanism::IsrWrite;
 use broker::zk::ZkError;
 use kafka_wire::id::BrokerId;
 use kafka_wire::release::table;
@@ -101,10 +102,11 @@ impl Test {
 proptest! {
     #[test]
     fn every_request_is_completed_once(
-        release in prop_oneof![Just(table::FIXED), Just(table::V2_5), Just(table::V2_3)],
+        release in prop_oneof![Just(table::V2_5), Just(table::V2_3)],
+        isr_write in prop_oneof![Just(IsrWrite::Blocking), Just(IsrWrite::NonBlocking)],
         operations in prop::collection::vec(operation(), 1..80),
     ) {
-        let harness = BrokerHarness::new(release, |_| {});
+        let harness = BrokerHarness::new(release, |mechanisms| mechanisms.isr_write = isr_write);
         let mut test = Test { harness, epochs: [-1, -1], session_epoch: 1 };
         for partition in 0..2 {
             test.run(&Operation::LeaderAndIsr { partition, leader: 1, isr: 2 });

@@ -19,7 +19,8 @@ use table::ROWS;
 #[derive(Clone, Copy)]
 pub struct KafkaRelease {
     name: &'static str,
-    stands_for: StandsFor,
+    /// The row stands for the versions from this one up to the first of the next row.
+    first_version: [u32; 3],
     /// The real release that `rehearsal confirm` runs, unless another one is asked for.
     pub real_version: [u32; 3],
     pub has_zookeeper: bool,
@@ -37,18 +38,9 @@ pub struct KafkaRelease {
     not_modelled: Cumulative<&'static str>,
 }
 
-/// What a row simulates.
-#[derive(Clone, Copy)]
-enum StandsFor {
-    /// The versions from this one up to the first of the next row.
-    VersionsFrom([u32; 3]),
-    /// This release without its known bugs.
-    Repaired(&'static KafkaRelease),
-}
-
 impl KafkaRelease {
     /// The default with ZooKeeper.
-    pub const FIXED: &Self = table::FIXED;
+    pub const LAST_WITH_ZOOKEEPER: &Self = table::V3_9;
     /// The default with KRaft.
     pub const LATEST: &Self = ROWS[ROWS.len() - 1];
 
@@ -63,7 +55,7 @@ impl KafkaRelease {
 
     /// The release that is simulated for a real version, such as that of an image.
     pub fn for_version(version: [u32; 3]) -> &'static Self {
-        let has_begun = |row: &&Self| row.first_version().is_some_and(|first| first <= version);
+        let has_begun = |row: &&Self| row.first_version <= version;
         ROWS.iter().copied().rfind(has_begun).expect("the first row begins with version 0")
     }
 
@@ -86,24 +78,9 @@ impl KafkaRelease {
         self.name
     }
 
-    /// The first real version that it stands for; `None` for `fixed`.
-    pub const fn first_version(&self) -> Option<[u32; 3]> {
-        match self.stands_for {
-            StandsFor::VersionsFrom(version) => Some(version),
-            StandsFor::Repaired(_) => None,
-        }
-    }
-
-    pub const fn is_released(&self) -> bool {
-        self.first_version().is_some()
-    }
-
-    /// The real release whose protocol and defaults it has.
-    pub const fn released(&self) -> &Self {
-        match self.stands_for {
-            StandsFor::VersionsFrom(_) => self,
-            StandsFor::Repaired(release) => release,
-        }
+    /// The first real version that it stands for.
+    pub const fn first_version(&self) -> [u32; 3] {
+        self.first_version
     }
 
     pub const fn has_kraft(&self) -> bool {
@@ -163,13 +140,9 @@ impl fmt::Debug for KafkaRelease {
     }
 }
 
-/// The version for reports: `fixed` is not one that people know.
 impl fmt::Display for KafkaRelease {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.stands_for {
-            StandsFor::VersionsFrom(_) => f.write_str(self.name),
-            StandsFor::Repaired(release) => write!(f, "{release} (repaired)"),
-        }
+        f.write_str(self.name)
     }
 }
 
@@ -179,7 +152,7 @@ mod tests {
 
     #[test]
     fn rows_are_listed_oldest_first() {
-        assert!(ROWS.iter().filter_map(|row| row.first_version()).is_sorted_by(|a, b| a < b));
+        assert!(ROWS.iter().map(|row| row.first_version).is_sorted_by(|a, b| a < b));
     }
 
     #[test]

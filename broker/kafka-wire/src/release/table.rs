@@ -5,23 +5,23 @@
 
 use machine::Duration;
 
+use super::KafkaRelease;
 use super::broker_mechanisms::*;
 use super::facts::ConfigChange::{
     Added, AddedUnmodelled, AddedUnmodelledForTopics, NewDefault, Removed,
 };
 use super::facts::*;
 use super::kraft_mechanisms::*;
-use super::{KafkaRelease, StandsFor};
 use crate::{Api, error};
 
-/// The releases, oldest first, and `fixed` beside the one that it repairs.
+/// The releases, oldest first.
 pub(super) const ROWS: &[&KafkaRelease] =
-    &[V2_3, V2_5, FIXED, V2_8, V3_0, V3_9, V4_0, V4_1, V4_2, V4_3, V4_4];
+    &[V2_3, V2_5, V2_8, V3_0, V3_9, V4_0, V4_1, V4_2, V4_3, V4_4];
 
 /// 2.3.0.
 pub const V2_3: &KafkaRelease = &KafkaRelease {
     name: "2.3",
-    stands_for: StandsFor::VersionsFrom([0, 0, 0]),
+    first_version: [0, 0, 0],
     real_version: [2, 3, 0],
     has_zookeeper: true,
     kraft: None,
@@ -146,7 +146,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
 /// 2.5.0.
 pub const V2_5: &KafkaRelease = &KafkaRelease {
     name: "2.5",
-    stands_for: StandsFor::VersionsFrom([2, 5, 0]),
+    first_version: [2, 5, 0],
     real_version: [2, 5, 0],
     api_versions: V2_3.api_versions.with(&[
         (Api::Produce, 8),
@@ -220,32 +220,10 @@ pub const V2_5: &KafkaRelease = &KafkaRelease {
     ..*V2_3
 };
 
-/// No release: the protocol of 2.5 with its known bugs mended. No row is based on it.
-pub const FIXED: &KafkaRelease = &KafkaRelease {
-    name: "fixed",
-    stands_for: StandsFor::Repaired(V2_5),
-    broker: BrokerBehaviour {
-        mechanisms: BrokerMechanisms {
-            isr_write: IsrWrite::NonBlocking,   // as with KIP-497
-            broker_epoch: BrokerEpochCheck::On, // KAFKA-9839
-            high_watermark_propagation: HighWatermarkPropagation::WithNextData, // KAFKA-9731
-            partition_increase: PartitionIncrease::Conditional, // in no release
-            empty_epoch: EmptyEpoch::Removed,   // KAFKA-10706
-            ..V2_5.broker.mechanisms
-        },
-        ..V2_5.broker
-    },
-    clients: ClientBehaviour {
-        has_connection_setup_timeout: true, // KIP-601
-        ..V2_5.clients
-    },
-    ..*V2_5
-};
-
 /// 2.8.2. Its early access to KRaft is not simulated.
 pub const V2_8: &KafkaRelease = &KafkaRelease {
     name: "2.8",
-    stands_for: StandsFor::VersionsFrom([2, 7, 0]),
+    first_version: [2, 7, 0],
     real_version: [2, 8, 2],
     // From here on, the requests of a controller with ZooKeeper have only the versions that change
     // behaviour.
@@ -344,7 +322,7 @@ pub const V2_8: &KafkaRelease = &KafkaRelease {
 /// in the next row, which clients can tell.
 const V3_0: &KafkaRelease = &KafkaRelease {
     name: "3.9",
-    stands_for: StandsFor::VersionsFrom([3, 0, 0]),
+    first_version: [3, 0, 0],
     real_version: [3, 6, 2],
     kraft: Some(KRaftBehaviour {
         mechanisms: KRaftMechanisms {
@@ -498,7 +476,7 @@ const V3_0: &KafkaRelease = &KafkaRelease {
 
 /// 3.9.0, the last release with ZooKeeper.
 pub const V3_9: &KafkaRelease = &KafkaRelease {
-    stands_for: StandsFor::VersionsFrom([3, 7, 0]),
+    first_version: [3, 7, 0],
     real_version: [3, 9, 2],
     kraft: Some(KRaftBehaviour {
         mechanisms: KRaftMechanisms {
@@ -520,7 +498,7 @@ pub const V3_9: &KafkaRelease = &KafkaRelease {
 /// 4.0.0.
 pub const V4_0: &KafkaRelease = &KafkaRelease {
     name: "4.0",
-    stands_for: StandsFor::VersionsFrom([4, 0, 0]),
+    first_version: [4, 0, 0],
     real_version: [4, 0, 2],
     has_zookeeper: false,
     kraft: Some(KRaftBehaviour {
@@ -610,7 +588,7 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
 /// 4.1.0.
 pub const V4_1: &KafkaRelease = &KafkaRelease {
     name: "4.1",
-    stands_for: StandsFor::VersionsFrom([4, 1, 0]),
+    first_version: [4, 1, 0],
     real_version: [4, 1, 2],
     config_changes: V4_0
         .config_changes
@@ -660,7 +638,7 @@ pub const V4_1: &KafkaRelease = &KafkaRelease {
 /// 4.2.0.
 pub const V4_2: &KafkaRelease = &KafkaRelease {
     name: "4.2",
-    stands_for: StandsFor::VersionsFrom([4, 2, 0]),
+    first_version: [4, 2, 0],
     real_version: [4, 2, 2],
     kraft: Some(KRaftBehaviour { metadata_versions: (7, 29), ..V4_1.kraft() }),
     api_versions: V4_1.api_versions.with(&[
@@ -689,7 +667,7 @@ pub const V4_2: &KafkaRelease = &KafkaRelease {
 /// 4.3.0.
 pub const V4_3: &KafkaRelease = &KafkaRelease {
     name: "4.3",
-    stands_for: StandsFor::VersionsFrom([4, 3, 0]),
+    first_version: [4, 3, 0],
     real_version: [4, 3, 2],
     kraft: Some(KRaftBehaviour {
         mechanisms: KRaftMechanisms {
@@ -721,7 +699,7 @@ pub const V4_3: &KafkaRelease = &KafkaRelease {
 /// 4.4.0.
 pub const V4_4: &KafkaRelease = &KafkaRelease {
     name: "4.4",
-    stands_for: StandsFor::VersionsFrom([4, 4, 0]),
+    first_version: [4, 4, 0],
     real_version: [4, 4, 0],
     kraft: Some(KRaftBehaviour { metadata_versions: (7, 33), ..V4_3.kraft() }),
     api_versions: V4_3.api_versions.with(&[

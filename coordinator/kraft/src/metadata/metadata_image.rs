@@ -315,7 +315,7 @@ impl MetadataImage {
     /// Equal images have equal checksums. It covers every field, also one that a snapshot forgets.
     /// The value depends on the platform, so it is only compared within one run.
     pub fn checksum(&self) -> u32 {
-        let mut hasher = crc32c::Crc32cHasher::default();
+        let mut hasher = BufferedCrc32c::default();
         self.hash(&mut hasher);
         hasher.finish() as u32
     }
@@ -337,5 +337,19 @@ impl MetadataImage {
         loaded.has_broker_configs = true;
         *delta = loaded;
         Ok(())
+    }
+}
+
+/// Computes the checksum at the end, because each call costs more than the few bytes of a field.
+#[derive(Default)]
+struct BufferedCrc32c(Vec<u8>);
+
+impl Hasher for BufferedCrc32c {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0.extend_from_slice(bytes);
+    }
+
+    fn finish(&self) -> u64 {
+        crc32c::crc32c(&self.0).into()
     }
 }

@@ -166,6 +166,11 @@ impl KafkaRaftClient {
     }
 
     #[inline]
+    pub fn has_outputs(&self) -> bool {
+        !self.io.outputs.is_empty()
+    }
+
+    #[inline]
     pub fn next_output(&mut self) -> Option<RaftOutput> {
         self.io.outputs.pop_front()
     }
@@ -871,7 +876,6 @@ impl KafkaRaftClient {
         if self.request_manager.expects_any_response() {
             return;
         }
-        let cluster_id = Some(self.cluster_id().into());
         let id = self.config.node_id;
         let current_leader_epoch = self.quorum.epoch();
         let replica_directory_id = self.directory_id();
@@ -887,6 +891,7 @@ impl KafkaRaftClient {
                 replica_directory_id,
             }));
             let max_bytes = MAX_FETCH_BYTES;
+            let cluster_id = Some(self.config.format.cluster_id.clone());
             let request = FetchSnapshotRequest { replica_id: id, max_bytes, partition, cluster_id };
             manager.send(leader, QuorumApi::FetchSnapshot, &request, cx);
         } else if let Some(to) = leader.cloned().or_else(|| manager.find_ready_bootstrap_server(cx))
@@ -899,6 +904,7 @@ impl KafkaRaftClient {
                 high_watermark: self.quorum.high_watermark().unwrap_or(Offset::UNKNOWN),
                 ..Default::default()
             }));
+            let cluster_id = Some(self.config.format.cluster_id.clone());
             let replica = FetchingReplica { id, ..Default::default() };
             let request = RaftFetchRequest { partition, cluster_id, replica, ..Default::default() };
             manager.send(&to, QuorumApi::Fetch, &request, cx);

@@ -31,9 +31,20 @@ impl ListenerContext {
         now: Instant,
         io: &mut IoQueue,
     ) {
-        if self.next_offset >= high_watermark {
-            return;
+        if self.next_offset < high_watermark {
+            self.catch_up(high_watermark, log, config, now, io);
         }
+    }
+
+    #[inline(never)]
+    fn catch_up(
+        &mut self,
+        high_watermark: Offset,
+        log: &MetadataLog,
+        config: &RaftConfig,
+        now: Instant,
+        io: &mut IoQueue,
+    ) {
         if (self.next_offset == Offset::ZERO || self.next_offset < log.start_offset())
             && let Some(snapshot) = log.latest_snapshot()
         {

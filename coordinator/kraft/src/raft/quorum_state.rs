@@ -266,6 +266,9 @@ impl QuorumState {
         is_shutting_down: bool,
         cx: &mut RaftContext<'_>,
     ) -> Option<RaftTransition> {
+        if matches!(self.state, EpochState::Leader(_)) {
+            return None;
+        }
         let voters = log.voters();
         let is_voter = self.is_voter(log);
         let has_pre_vote = self.has_pre_vote();
@@ -281,7 +284,6 @@ impl QuorumState {
             }
         });
         match &mut self.state {
-            EpochState::Leader(_) => None,
             EpochState::Prospective(votes) if votes.may_stand(voters) => {
                 Some(RaftTransition::Candidate)
             }

@@ -114,8 +114,9 @@ impl RequestManager {
     }
 
     pub fn is_ready(&self, address: &Arc<str>, now: Instant) -> bool {
-        let known = self.destinations.iter().find(|to| to.address == *address);
-        known.is_none_or(|to| to.expected.is_none() && to.ready_at() <= now)
+        let mut busy =
+            self.destinations.iter().filter(|to| to.expected.is_some() || to.ready_at() > now);
+        busy.all(|to| to.address != *address)
     }
 
     pub fn expects_any_response(&self) -> bool {
@@ -123,9 +124,9 @@ impl RequestManager {
     }
 
     pub fn find_ready_bootstrap_server(&self, cx: &mut RaftContext<'_>) -> Option<Arc<str>> {
-        let mut ready = self.bootstrap_servers.clone();
-        ready.retain(|address| self.is_ready(address, cx.now()));
-        cx.rng("bootstrap server").choose(&ready).cloned()
+        let servers = self.bootstrap_servers.iter();
+        let ready: Vec<_> = servers.filter(|address| self.is_ready(address, cx.now())).collect();
+        cx.rng("bootstrap server").choose(&ready).map(|address| Arc::clone(address))
     }
 
     pub fn send(

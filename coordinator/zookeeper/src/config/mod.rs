@@ -96,7 +96,7 @@ impl QuorumPeerConfig {
         let parsed = Self::from_properties(
             &properties,
             None,
-            ZooKeeperRelease::FIXED,
+            ZooKeeperRelease::DEFAULT,
             Mechanisms::default(),
         );
         parsed.expect("the properties are valid").0

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::Serialize;
-use xxhash_rust::xxh3::xxh3_64;
+use twox_hash::XxHash3_64;
 
 use crate::id::{SessionId, Zxid};
 use crate::jute::{InputArchive, OutputArchive, ReadError};
@@ -182,7 +182,7 @@ impl DataNode {
         let mut out = OutputArchive::new();
         Acl::write_list(&self.acl, out.string(path).buffer(self.data.as_deref()));
         self.stat_persisted.write(&mut out);
-        self.digest = xxh3_64(&out.finish());
+        self.digest = XxHash3_64::oneshot(&out.finish());
         self.digest
     }
 

@@ -20,7 +20,7 @@ pub fn server(me: u64, servers: u64, mechanisms: Mechanisms) -> QuorumPeerConfig
     }
     let properties = properties(&zoo_cfg);
     let myid = me.to_string();
-    QuorumPeerConfig::from_properties(&properties, Some(&myid), table::FIXED, mechanisms)
+    QuorumPeerConfig::from_properties(&properties, Some(&myid), table::V3_6_3, mechanisms)
         .expect("a valid configuration")
         .0
 }

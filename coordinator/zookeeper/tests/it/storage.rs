@@ -11,7 +11,7 @@ use machine::{Context, Duration, Input, Instant, Machine};
 use zookeeper::data_tree::DataTree;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, SessionId, Zxid};
-use zookeeper::mechanism::Mechanisms;
+use zookeeper::mechanism::{EpochFile, Mechanisms, Truncation};
 use zookeeper::persistence::{Recovered, Storage, StorageConfig, StorageEvent};
 use zookeeper::release::{ZooKeeperRelease, table};
 use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};
@@ -221,20 +221,23 @@ fn transactions_can_be_acknowledged_before_they_are_on_disk() {
 
 #[test]
 fn released_versions_do_not_sync_the_directory_of_an_epoch() {
-    let texts = [table::FIXED, table::V3_6_3].map(|release| {
-        let commands = [AcceptEpoch(3), EnterEpoch(3)];
-        format!("== {release}\n{}", transcript(config(release.mechanisms()), [], commands))
+    let released = table::V3_6_3.mechanisms();
+    let texts = [EpochFile::RenameAndSyncDirectory, released.epoch_file].map(|epoch_file| {
+        let config = config(Mechanisms { epoch_file, ..released.clone() });
+        format!("== {epoch_file:?}\n{}", transcript(config, [], [AcceptEpoch(3), EnterEpoch(3)]))
     });
     assert_snapshot!(texts.concat());
 }
 
 #[test]
 fn old_versions_keep_the_snapshots_of_truncated_transactions() {
-    let texts = [table::FIXED, table::V3_4_6].map(|release| {
+    let released = table::V3_4_6.mechanisms();
+    let texts = [Truncation::DiscardsNewerSnapshots, released.truncation].map(|truncation| {
+        let config = config(Mechanisms { truncation, ..released.clone() });
         let before =
             [append(1, 1), append(1, 2), Commit(2), Snapshot { synced: true }, append(1, 3)];
         let commands = [Truncate(zxid(1, 1)), append(2, 1)];
-        format!("== {release}\n{}", transcript(config(release.mechanisms()), before, commands))
+        format!("== {truncation:?}\n{}", transcript(config, before, commands))
     });
     assert_snapshot!(texts.concat());
 }
@@ -282,15 +285,15 @@ fn restart(release: &'static ZooKeeperRelease, first: Command, files: &[(&str, &
 #[test]
 fn some_versions_refuse_to_start_on_some_files() {
     let mut text = String::new();
-    for release in [table::FIXED, table::V3_4_14] {
+    for release in [table::V3_6_3, table::V3_4_14] {
         text += &restart(release, append(1, 1), &[("log.100000002", "")]);
     }
-    for release in [table::FIXED, table::V3_4_6] {
+    for release in [table::V3_6_3, table::V3_4_6] {
         text += &restart(release, append(1, 8), &[]);
     }
     for (accepted, current) in [("2", "3"), ("x", "1"), ("4", "1"), ("1", "1")] {
         let files = [("acceptedEpoch", accepted), ("currentEpoch", current)];
-        text += &restart(table::FIXED, append(2, 1), &files);
+        text += &restart(table::V3_4_14, append(2, 1), &files);
     }
     for unfinished in
         [&[("currentEpoch", "1")][..], &[("currentEpoch", "1"), ("currentEpoch.tmp", "2")]]

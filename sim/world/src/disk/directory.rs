@@ -9,7 +9,7 @@ use std::sync::Arc;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 use machine::parent_dir;
-use xxhash_rust::xxh3::xxh3_64;
+use twox_hash::XxHash3_64;
 
 use super::FileId;
 
@@ -52,21 +52,21 @@ impl DirectoryView {
 
     /// Returns the file that had this name before.
     fn link(&mut self, path: Arc<str>, file: FileId) -> Option<FileId> {
-        let before = self.unlink(&path);
-        self.files.insert(path, file);
         *self.links.entry(file).or_insert(0) += 1;
-        before
+        self.files.insert(path, file).inspect(|before| self.remove_link(*before))
     }
 
     fn unlink(&mut self, path: &str) -> Option<FileId> {
-        let file = self.files.remove(path)?;
+        self.files.remove(path).inspect(|file| self.remove_link(*file))
+    }
+
+    fn remove_link(&mut self, file: FileId) {
         if let Some(links) = self.links.get_mut(&file) {
             *links -= 1;
             if *links == 0 {
                 self.links.remove(&file);
             }
         }
-        Some(file)
     }
 }
 
@@ -87,7 +87,7 @@ pub(super) struct Directory {
 
 #[inline]
 fn hash(path: &str) -> u64 {
-    xxh3_64(path.as_bytes())
+    XxHash3_64::oneshot(path.as_bytes())
 }
 
 impl Directory {

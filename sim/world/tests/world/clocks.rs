@@ -126,7 +126,7 @@ fn a_panic_is_reported_and_kills_only_its_node() {
     }
     let mut test = TestWorld::new(1, [clumsy, listener]);
     let mut panics = Vec::new();
-    test.run_seeing(ms(200), |step| panics.extend(step.panicked.clone()));
+    test.run_seeing(ms(200), |step| panics.extend(step.panicked.iter().map(ToString::to_string)));
     let expected = format!("this was impossible ({}:", file!());
     assert!(matches!(&panics[..], [only] if only.starts_with(&expected)), "{panics:?}");
     assert!(!test.world.is_up(test.nodes[0]) && test.world.is_up(test.nodes[1]));

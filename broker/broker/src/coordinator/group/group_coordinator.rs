@@ -155,14 +155,14 @@ impl GroupCoordinator {
         self.effects.next_timeout.into_iter().chain(self.next_expiration).min()
     }
 
+    pub fn has_outputs(&self) -> bool {
+        !self.effects.responses.is_empty()
+            || !self.effects.appends.is_empty()
+            || self.consumer_groups.has_appends()
+    }
+
     pub fn take_outputs(&mut self, cx: &BrokerContext<'_>) -> Vec<GroupOutput> {
         let of_consumer_groups = self.consumer_groups.take_appends();
-        if self.effects.responses.is_empty()
-            && self.effects.appends.is_empty()
-            && of_consumer_groups.is_empty()
-        {
-            return Vec::new();
-        }
         let responses = std::mem::take(&mut self.effects.responses).into_iter();
         let mut outputs: Vec<_> =
             responses.map(|(id, response)| GroupOutput::Response(id, response)).collect();

@@ -97,6 +97,10 @@ impl ConsumerGroupManager {
         }
     }
 
+    pub fn has_appends(&self) -> bool {
+        !self.unsent.is_empty()
+    }
+
     /// The internal requests to append, each with its partition and its records.
     pub fn take_appends(&mut self) -> Vec<(RequestId, i32, Vec<Record>)> {
         std::mem::take(&mut self.unsent)
