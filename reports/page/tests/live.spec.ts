@@ -3,7 +3,7 @@ import { expect, type Page } from "@playwright/test";
 import { rehearsal } from "../scripts/programs.mjs";
 import { button, DEVICES, downloaded, expectToFit, testOf } from "./served";
 
-const test = testOf("ui", "--platform", "kafka-fixed-zookeeper");
+const test = testOf("ui", "--platform", "kafka-2.5-zookeeper");
 
 const LEADER = /^kafka-\d: .*leads orders-0/;
 const FOLLOWER = /^kafka-\d: follows/;

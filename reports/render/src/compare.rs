@@ -1,5 +1,6 @@
 //! Finds the first difference between the timelines of two runs.
 
+use report::recording;
 use report::run::Run;
 use report::style::{Paint, Style, format_seconds};
 use report::timeline::TimelineEntry;
@@ -9,7 +10,7 @@ const CONTEXT: usize = 3;
 
 /// Describes the first difference; `None` if the runs are the same.
 pub fn first_difference(one: &Run, other: &Run, style: &Style) -> Option<String> {
-    let lines = |run: &Run| run.timeline.iter().map(line).collect::<Vec<_>>();
+    let lines = |run: &Run| recording::timeline(run).iter().map(line).collect::<Vec<_>>();
     let one_lines = lines(one);
     let other_lines = lines(other);
     let same = one_lines.iter().zip(&other_lines).take_while(|(a, b)| a == b).count();
@@ -23,8 +24,10 @@ pub fn first_difference(one: &Run, other: &Run, style: &Style) -> Option<String>
             "The runs differ only in messages that no timeline shows: fingerprints {a} and {b}.\n"
         ));
     }
-    let first =
-        [one, other].into_iter().filter_map(|run| run.timeline.get(same)).map(|line| line.at);
+    let first = [one, other]
+        .into_iter()
+        .filter_map(|run| recording::timeline(run).get(same))
+        .map(|line| line.at);
     let first = format_seconds(first.min().unwrap_or_default());
     let heading = format!("The first difference is at {first}, after {same} equal lines:");
     let mut text = format!("{}\n\n", style.paint(Paint::Bold, &heading));

@@ -3,8 +3,10 @@
 
 use report::diagnosis::{Diagnosis, Subject};
 use report::known::KnownBehaviourInfo;
+use report::recording;
 use report::run::Run;
 use report::style::{Paint, Style, format_seconds};
+use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
 use serde::{Serialize, Serializer};
 use serde_json::json;
@@ -37,7 +39,9 @@ impl<'a> Explanation<'a> {
             Some(at) => {
                 let mut outages = run.outages.iter();
                 outages
-                    .position(|it| it.from <= at && it.to.is_none_or(|to| at <= to))
+                    .position(|it| {
+                        it.from.micros() <= at && it.to.is_none_or(|to| at <= to.micros())
+                    })
                     .map(Subject::Outage)
             }
         };
@@ -53,18 +57,19 @@ impl<'a> Explanation<'a> {
             heading: diagnosis.heading(run),
             diagnosis: Some(diagnosis),
             known_behaviour,
-            events: diagnosis.chain.iter().map(|index| &run.timeline[*index]).collect(),
+            events: diagnosis.chain.iter().map(|index| &recording::timeline(run)[*index]).collect(),
         })
     }
 
     /// What led to the last event before a time.
     fn of_event(run: &'a Run, at: u64) -> Option<Self> {
-        let line = run.timeline.iter().rfind(|line| line.at <= at)?;
+        let line = recording::timeline(run).iter().rfind(|line| line.at <= at)?;
         let step = Some(line.step).filter(|step| *step > 0);
-        let entries = run.timeline.lead_up(step, line.at, line.partition.as_deref(), EVENTS_MAX);
+        let entries =
+            recording::timeline(run).lead_up(step, line.at, line.partition.as_deref(), EVENTS_MAX);
         let TimelineEntry { node, message, .. } = line;
         let heading = format!("What led to this at {}: {node}: {message}", format_seconds(line.at));
-        let events = entries.iter().map(|index| &run.timeline[*index]).collect();
+        let events = entries.iter().map(|index| &recording::timeline(run)[*index]).collect();
         Some(Self { run, heading, diagnosis: None, known_behaviour: None, events })
     }
 

@@ -82,7 +82,7 @@ fn verb(outage: &Outage) -> &'static str {
         (Work::Produce, _) => "write to",
         (Work::Consume, Symptom::NothingCommitted) => "get new records from",
         (Work::Consume, _) => "read from",
-        (Work::ZooKeeper, _) => "use",
+        _ => "use",
     }
 }
 

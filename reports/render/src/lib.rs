@@ -6,6 +6,7 @@ pub mod explain;
 pub mod headline;
 pub mod html;
 pub mod platforms;
+#[warn(missing_docs)]
 pub mod search;
 pub mod summary;
 pub mod sweep;

@@ -1,9 +1,11 @@
 //! One scenario on several platforms, as a table with a column for each. With several seeds, a
 //! cell has the range of the values.
 
+use report::recording;
 use report::run::{Run, Verdict};
 use report::story::{BrokerState, Story};
 use report::style::{Paint, Style, escape_control_chars, group_digits};
+use report::time::Micros;
 
 use crate::text::{first_reason, table, verdict_text};
 
@@ -171,12 +173,12 @@ fn in_runs(text: &str, count: usize, runs: usize) -> String {
 
 fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
     let mut rows = Vec::new();
-    if let Some(story) = &run.story {
+    if let Some(story) = recording::story(run) {
         rows.push(("no active controller".to_owned(), RowKind::Time, without_controller(story)));
     }
     for client in &run.clients {
         let outages = run.outages.iter().filter(|outage| outage.operation == client.operation);
-        let lengths = outages.map(|one| one.to.unwrap_or(run.end()).saturating_sub(one.from));
+        let lengths = outages.map(|one| run.length_of(one).micros());
         for (what, kind, value) in [
             ("interrupted", RowKind::Time, lengths.sum()),
             ("failed", RowKind::Count, client.refused + client.given_up),
@@ -187,9 +189,9 @@ fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
         }
     }
     for expected in &run.expectations {
-        let is_delay = expected.condition.starts_with("eventually ");
-        let kind = if is_delay { RowKind::Delay } else { RowKind::Met };
-        let value = (expected.held == Some(true)).then_some(expected.after.unwrap_or(0));
+        let kind = if expected.is_eventual { RowKind::Delay } else { RowKind::Met };
+        let value =
+            (expected.held == Some(true)).then_some(expected.after.map_or(0, Micros::micros));
         rows.push((expected.condition.clone(), kind, value));
     }
     rows

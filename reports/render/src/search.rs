@@ -9,8 +9,11 @@ use crate::text::{application, verdict_text};
 
 /// The result of trying an application with one fault after the other.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Search {
+    /// The overall result.
     pub verdict: Verdict,
+    /// The result in one sentence.
     pub headline: String,
     /// In the order of the search. Empty if the program does not work undisturbed.
     pub points: Vec<TriedPoint>,
@@ -26,14 +29,27 @@ pub struct Search {
 
 /// One fault at one moment.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct TriedPoint {
+    /// A description of the fault and its moment.
     pub title: String,
+    /// The result of the run with this fault.
     pub outcome: PointOutcome,
 }
 
+impl TriedPoint {
+    /// An injection point and its result.
+    pub fn new(title: String, outcome: PointOutcome) -> Self {
+        Self { title, outcome }
+    }
+}
+
+/// The result of one injection point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum PointOutcome {
+    /// The program kept its guarantees.
     Passed,
     /// The program has exited with an error, and has kept its promise after a restart.
     PassedAfterCrash,
@@ -41,8 +57,11 @@ pub enum PointOutcome {
     NotReached,
     /// A known bug of its client library has stalled it, and nothing else has failed.
     StalledByLibrary,
+    /// The run could not be evaluated.
     Inconclusive,
+    /// The program violated a guarantee.
     Failed,
+    /// The search ended before this point.
     NotTried,
     /// At the wish of the user.
     Skipped,
@@ -64,6 +83,21 @@ impl PointOutcome {
 }
 
 impl Search {
+    /// A result without injection points and notes.
+    pub fn new(verdict: Verdict, headline: String, run: Run, scenario: String) -> Self {
+        Self {
+            verdict,
+            headline,
+            points: Vec::new(),
+            notes: Vec::new(),
+            run,
+            point: None,
+            scenario,
+        }
+    }
+
+    /// Asserts that the application passed.
+    ///
     /// # Panics
     /// With the answer and the scenario file of its run, unless the verdict is a pass.
     #[track_caller]

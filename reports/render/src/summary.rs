@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use report::known::UNEXPLAINED;
 use report::run::{Run, Verdict};
 use report::style::{Paint, Style, escape_control_chars, format_seconds, pluralize};
+use report::time::Micros;
 
 use crate::sweep::KnownGroups;
 use crate::text::{NOT_EXPECTED, first_reason, table, verdict_text};
@@ -232,7 +233,7 @@ impl ScenarioTally {
             let kind = (outage.operation.clone(), outage.expected.clone());
             let lengths = self.outages.entry(kind).or_default();
             lengths.seeds.insert(run.seed);
-            lengths.micros.push(outage.to.unwrap_or(run.end()).saturating_sub(outage.from));
+            lengths.micros.push(run.length_of(outage).micros());
             lengths.is_open_ended |= outage.to.is_none();
         }
         for mark in sometimes {

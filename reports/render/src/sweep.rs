@@ -24,7 +24,9 @@ pub struct SweptRun {
     pub report_command: Option<String>,
     /// All known behaviours of the run, accepted or not.
     pub known: Vec<KnownBehaviourInfo>,
-    /// What runs with the same kind of failure have in common.
+    /// The key by which failed runs are grouped: the name of the known behaviour, the
+    /// [identity](report::run::Violation::identity) of the violation, or the kind of inconclusive
+    /// reason.
     pub story: String,
     /// The coverage marks that were reached.
     pub marks: Vec<String>,
@@ -37,16 +39,25 @@ pub struct SweptRun {
 impl From<&Run> for SweptRun {
     fn from(run: &Run) -> Self {
         let first = if run.violations.is_empty() { None } else { run.main_violation() };
-        let undecided = || run.inconclusive_reasons.first().map(|why| (String::new(), why.clone()));
-        let failure = first.map(|one| (one.check.clone(), one.message.clone())).or_else(undecided);
+        let undecided = run.inconclusive_reasons.first();
+        let (failure, story) = match (first, undecided) {
+            (Some(violation), _) => (
+                Some((violation.check.clone(), violation.message.clone())),
+                violation.identity().to_string(),
+            ),
+            (None, Some(reason)) => (
+                Some((String::new(), reason.message.clone())),
+                format!("inconclusive {:?}", reason.kind),
+            ),
+            (None, None) => (None, String::new()),
+        };
         let known_failure = first.and_then(|one| one.kind.known()).map(|known| known.name.clone());
-        let story = failure.iter().map(|(check, message)| format!("{check} {}", shape(message)));
         Self {
             scenario: run.title(),
             seed: run.seed,
             verdict: run.verdict,
             fingerprint: run.fingerprint.clone(),
-            story: known_failure.clone().unwrap_or_else(|| story.collect()),
+            story: known_failure.clone().unwrap_or(story),
             failure,
             known_failure,
             report_command: run.report_command().map(str::to_owned),
@@ -58,13 +69,6 @@ impl From<&Run> for SweptRun {
             reproduce: run.reproduce.clone(),
         }
     }
-}
-
-/// A message without its names, numbers and times, and only its first reason.
-pub fn shape(message: &str) -> String {
-    let first = message.split("; ").next().unwrap_or_default();
-    let is_general = |word: &&str| !word.contains(|letter: char| letter.is_ascii_digit());
-    first.split_whitespace().filter(is_general).collect::<Vec<_>>().join(" ")
 }
 
 /// All runs of a sweep.

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 
 use report::diagnosis::{Diagnosis, Subject};
 use report::known::UNEXPLAINED;
+use report::recording;
 use report::run::{
     AllowedMetadataLoss, ClientSummary, Expectation, Outage, ReaderSummary, Run, Suspension,
     Verdict, Violation,
@@ -13,6 +14,7 @@ use report::style::{
     Paint, Style, escape_control_chars, first_names, format_length, format_seconds, group_digits,
     pad_to, pluralize,
 };
+use report::time::Micros;
 
 use crate::headline;
 pub use crate::table::table;
@@ -71,7 +73,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
     page.main_diagnosis();
     page.list(SUSPENDED, &suspensions(run, true));
     page.heading("Timeline", "! fault   ~ clients are interrupted, or work again   x failure");
-    page.text.push_str(&timeline::to_text(&run.timeline, style));
+    page.text.push_str(&timeline::to_text(recording::timeline(run), style));
     page.final_state();
     page.list("Remarks", &run.remarks);
     page.statistics();
@@ -134,7 +136,7 @@ pub(crate) fn application(run: &Run, style: &Style) -> String {
 pub(crate) fn first_reason(run: &Run) -> Option<String> {
     let failed = if run.violations.is_empty() { None } else { run.main_violation() };
     let failed = failed.map(|v| format!("{} at {}: {}", v.check, format_seconds(v.at), v.message));
-    failed.or_else(|| run.inconclusive_reasons.first().cloned())
+    failed.or_else(|| run.inconclusive_reasons.first().map(ToString::to_string))
 }
 
 /// A report that is being written. It starts with the verdict.
@@ -173,10 +175,10 @@ impl<'r> Page<'r> {
         self.text.push_str(&self.style.wrap_after(first, text));
     }
 
-    fn list(&mut self, title: &str, items: &[String]) {
+    fn list(&mut self, title: &str, items: &[impl ToString]) {
         if !items.is_empty() {
             self.heading(title, "");
-            items.iter().for_each(|item| self.wrapped("  - ", item));
+            items.iter().for_each(|item| self.wrapped("  - ", &item.to_string()));
         }
     }
 
@@ -192,7 +194,7 @@ impl<'r> Page<'r> {
             return;
         }
         self.heading("What failed", "");
-        for Violation { check, property, at, message, kind, preceding_steps } in violations {
+        for Violation { check, property, at, message, kind, preceding_steps, .. } in violations {
             let check = self.style.paint(Paint::Failure, check);
             self.text.push_str(&format!("  {check} at {}\n", format_seconds(*at)));
             self.wrapped("    rule      ", property);
@@ -340,7 +342,8 @@ impl<'r> Page<'r> {
         let is_decisive = |line: &&TimelineEntry| {
             matches!(line.kind, TimelineKind::Fault | TimelineKind::KeyEvent)
         };
-        let mut lines: Vec<_> = self.run.timeline.iter().filter(is_decisive).cloned().collect();
+        let mut lines: Vec<_> =
+            recording::timeline(self.run).iter().filter(is_decisive).cloned().collect();
         let all = lines.len();
         if all > DECISIVE_EVENTS_MAX {
             let shown = main_partitions(self.run, &lines);
@@ -349,7 +352,7 @@ impl<'r> Page<'r> {
         if lines.is_empty() {
             return;
         }
-        let failed_at = self.run.violations.iter().map(|violation| violation.at).min();
+        let failed_at = self.run.violations.iter().map(|violation| violation.at.micros()).min();
         let start = match failed_at {
             Some(at) => {
                 lines.partition_point(|line| line.at <= at).saturating_sub(DECISIVE_EVENTS_MAX)
@@ -466,7 +469,8 @@ fn main_partitions(run: &Run, lines: &[TimelineEntry]) -> Vec<String> {
         Some(Subject::Outage(index)) => &run.outages[index].partitions[..],
         _ => &[],
     };
-    let failed = run.timeline.iter().filter(|line| line.kind == TimelineKind::Violation);
+    let failed =
+        recording::timeline(run).iter().filter(|line| line.kind == TimelineKind::Violation);
     let failed = failed.filter_map(|line| line.partition.as_ref());
     let mut others: Vec<_> = lines.iter().filter_map(|line| line.partition.as_ref()).collect();
     others.sort_by_key(|name| name.starts_with("__"));
@@ -532,7 +536,11 @@ pub(crate) fn suspensions(run: &Run, is_complete: bool) -> Vec<String> {
         subjects.dedup();
         let subjects =
             if subjects.is_empty() { "the cluster".to_owned() } else { first_names(&subjects, 3) };
-        let to = group.iter().map(|one| one.to.unwrap_or(u64::MAX)).max().unwrap_or(u64::MAX);
+        let to = group
+            .iter()
+            .map(|one| one.to.map_or(u64::MAX, Micros::micros))
+            .max()
+            .unwrap_or(u64::MAX);
         let to = if to == u64::MAX { "the end".to_owned() } else { format_seconds(to) };
         let from = format_seconds(*from);
         let checks = first_names(checks, 3);
@@ -591,7 +599,7 @@ pub(crate) fn missing_records(run: &Run) -> Vec<String> {
         (sum(|it| it.given_up - it.expired), "given up without an answer"),
         (sum(|it| it.stranded), "stranded in a producer that ended"),
         (
-            sum(|it| if it.oldest_waiting > IN_FLIGHT_MICROS { it.waiting } else { 0 }),
+            sum(|it| if it.oldest_waiting.micros() > IN_FLIGHT_MICROS { it.waiting } else { 0 }),
             "still waiting in a producer",
         ),
         (

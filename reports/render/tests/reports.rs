@@ -4,11 +4,13 @@ use insta::assert_snapshot;
 use render::summary::Tally;
 use render::text;
 use report::known::ViolationKind;
+use report::recording;
 use report::run::{
-    AllowedLoss, ClientSummary, ExecutedStep, Expectation, Outage, Run, Statistics, StepEffect,
-    Table, Verdict, Violation,
+    AllowedLoss, ClientSummary, ExecutedStep, Expectation, InconclusiveKind, Outage, Run, Symptom,
+    Table, Verdict, Violation, Work,
 };
 use report::style::Style;
+use report::time::duration;
 use report::timeline::{Timeline, TimelineEntry, TimelineKind};
 use serde_json::json;
 
@@ -19,99 +21,65 @@ fn line(at: u64, kind: TimelineKind, node: &str, message: &str) -> TimelineEntry
 }
 
 fn expectation(condition: &str, held: Option<bool>, explanation: &str) -> Expectation {
-    Expectation {
-        condition: condition.to_owned(),
-        held,
-        after: None,
-        explanation: explanation.to_owned(),
-    }
+    Expectation::new(condition.to_owned(), held, explanation.to_owned())
 }
 
 /// The leader is killed, and all expectations are met.
 fn passed() -> Run {
-    let outage = |operation: &str, from, to, expected: &str| Outage {
-        operation: operation.to_owned(),
-        from,
-        to,
-        symptom: report::run::Symptom::NoAnswer,
-        work: report::run::Work::ZooKeeper,
-        topic: None,
-        topic_partitions: 0,
-        partitions: Vec::new(),
-        expected: Some(expected.to_owned()),
+    let outage = |operation: &str, from, to: Option<u64>, expected: &str| {
+        let mut outage =
+            Outage::new(operation.to_owned(), duration(from), Work::ZooKeeper, Symptom::NoAnswer);
+        outage.to = to.map(duration);
+        outage.expected = Some(expected.to_owned());
+        outage
     };
-    Run {
-        application: None,
-        scenario: "lose-the-leader".to_owned(),
-        seed: 7,
-        verdict: Verdict::Pass,
-        fingerprint: "00a1b2c3d4e5f607".to_owned(),
-        violations: Vec::new(),
-        accepted: Vec::new(),
-        shrink: None,
-        confirm: None,
-        inconclusive_reasons: Vec::new(),
-        not_simulated: Vec::new(),
-        metadata_loss: None,
-        platform: None,
-        differences: Vec::new(),
-        readers: Vec::new(),
-        diagnoses: Vec::new(),
-        suspensions: Vec::new(),
-        clients: vec![ClientSummary {
-            operation: "write(w1)".to_owned(),
-            offered: 1_205,
-            acknowledged: 1_200,
-            given_up: 5,
-            longest_wait: 4_522_000,
-            ..ClientSummary::default()
-        }],
-        outages: vec![
-            outage("write(w1)", 19_990_250, Some(24_512_345), "opens down..down + 2s"),
-            outage("session(r1)", 20_000_300, None, "opens down..down + 2s, never closes"),
-        ],
-        steps: vec![ExecutedStep {
-            id: "down".to_owned(),
-            at: 20_000_000,
-            action: "kill zk-3".to_owned(),
-            nodes: vec!["zk-3".to_owned()],
-            effect: StepEffect::Full,
-        }],
-        expectations: vec![
-            expectation("eventually zk.quorum", Some(true), "came true at 20.401s"),
-            expectation("sometimes session-resumed", None, "not reached by this run"),
-        ],
-        marks: vec!["connection-loss".to_owned(), "leader-elected".to_owned()],
-        timeline: Timeline::from_iter([
-            line(612_000, TimelineKind::KeyEvent, "zk-3", "leads epoch 1"),
-            line(613_000, TimelineKind::Event, "zk-1", "follows 3 in epoch 1"),
-            line(20_000_000, TimelineKind::Fault, "down", "kill zk-3"),
-            line(20_000_250, TimelineKind::Outage, "write(w1)", "is interrupted"),
-            line(20_400_100, TimelineKind::KeyEvent, "zk-2", "leads epoch 2"),
-        ]),
-        read_back: None,
-        final_state: vec![Table {
-            columns: ["server", "state"].map(str::to_owned).to_vec(),
-            rows: vec![["zk-2", "leading"].map(str::to_owned).to_vec()],
-        }],
-        topics: String::new(),
-        losses: vec![AllowedLoss {
-            topic: "orders".to_owned(),
-            allowed_by: "acks=1".to_owned(),
-            records: 84,
-        }],
-        remarks: vec!["compaction is not simulated".to_owned()],
-        statistics: Statistics {
-            simulated_seconds: 60.0,
-            events: 123_456,
-            cpu_seconds: 0.25,
-            events_per_cpu_second: 493_824.0,
-            simulated_seconds_per_cpu_second: 240.0,
-            peak_memory_bytes: 23 << 20,
-        },
-        reproduce: "rehearsal run lose-the-leader --seed 7".to_owned(),
-        story: None,
-    }
+    let mut client = ClientSummary::default();
+    client.operation = "write(w1)".to_owned();
+    client.offered = 1_205;
+    client.acknowledged = 1_200;
+    client.given_up = 5;
+    client.longest_wait = duration(4_522_000);
+
+    let mut run = Run::new("lose-the-leader".to_owned(), 7, Verdict::Pass);
+    run.fingerprint = "00a1b2c3d4e5f607".to_owned();
+    run.clients = vec![client];
+    run.outages = vec![
+        outage("write(w1)", 19_990_250, Some(24_512_345), "opens down..down + 2s"),
+        outage("session(r1)", 20_000_300, None, "opens down..down + 2s, never closes"),
+    ];
+    run.steps = vec![ExecutedStep::new(
+        "down".to_owned(),
+        duration(20_000_000),
+        "kill zk-3".to_owned(),
+        vec!["zk-3".to_owned()],
+    )];
+    run.expectations = vec![
+        expectation("eventually zk.quorum", Some(true), "came true at 20.401s"),
+        expectation("sometimes session-resumed", None, "not reached by this run"),
+    ];
+    run.marks = vec!["connection-loss".to_owned(), "leader-elected".to_owned()];
+    *recording::timeline_mut(&mut run) = Timeline::from_iter([
+        line(612_000, TimelineKind::KeyEvent, "zk-3", "leads epoch 1"),
+        line(613_000, TimelineKind::Event, "zk-1", "follows 3 in epoch 1"),
+        line(20_000_000, TimelineKind::Fault, "down", "kill zk-3"),
+        line(20_000_250, TimelineKind::Outage, "write(w1)", "is interrupted"),
+        line(20_400_100, TimelineKind::KeyEvent, "zk-2", "leads epoch 2"),
+    ]);
+    run.final_state = vec![Table {
+        columns: ["server", "state"].map(str::to_owned).to_vec(),
+        rows: vec![["zk-2", "leading"].map(str::to_owned).to_vec()],
+    }];
+    run.losses = vec![AllowedLoss::new("orders".to_owned(), "acks=1".to_owned())];
+    run.losses[0].records = 84;
+    run.remarks = vec!["compaction is not simulated".to_owned()];
+    run.statistics.simulated_seconds = 60.0;
+    run.statistics.events = 123_456;
+    run.statistics.cpu_seconds = 0.25;
+    run.statistics.events_per_cpu_second = 493_824.0;
+    run.statistics.simulated_seconds_per_cpu_second = 240.0;
+    run.statistics.peak_memory_bytes = 23 << 20;
+    run.reproduce = "rehearsal run lose-the-leader --seed 7".to_owned();
+    run
 }
 
 /// A server returns to an old epoch, and there is an unexpected interruption.
@@ -119,14 +87,14 @@ fn failed() -> Run {
     let mut run = passed();
     run.verdict = Verdict::Fail;
     run.seed = 8;
-    run.violations = vec![Violation {
-        check: "zookeeper-epoch-order".to_owned(),
-        property: "A server never goes back to an older epoch.".to_owned(),
-        at: 20_000_100,
-        message: "zk-3 had accepted epoch 2 and now has 1".to_owned(),
-        kind: ViolationKind::Scenario,
-        preceding_steps: vec!["20.000s ! down kill zk-3".to_owned()],
-    }];
+    run.violations = vec![Violation::new(
+        "zookeeper-epoch-order".to_owned(),
+        "A server never goes back to an older epoch.".to_owned(),
+        duration(20_000_100),
+        "zk-3 had accepted epoch 2 and now has 1".to_owned(),
+        ViolationKind::Scenario,
+    )];
+    run.violations[0].preceding_steps = vec!["20.000s ! down kill zk-3".to_owned()];
     run.outages[0].expected = None;
     run.reproduce = "rehearsal run lose-the-leader --seed 8".to_owned();
     run
@@ -136,7 +104,8 @@ fn undecided() -> Run {
     let mut run = passed();
     run.verdict = Verdict::Inconclusive;
     run.seed = 9;
-    run.inconclusive_reasons = vec!["step `down` never fired".to_owned()];
+    run.inconclusive_reasons =
+        vec![InconclusiveKind::StepNotExecuted.with("step `down` never fired".to_owned())];
     run.outages = Vec::new();
     run.reproduce = "rehearsal run lose-the-leader --seed 9".to_owned();
     run
@@ -224,7 +193,7 @@ fn without_escapes(text: &str) -> String {
 fn of_many_decisive_events_those_before_the_failure_are_shown() {
     let mut run = failed();
     let event = |n: u64| line(n * 100_000, TimelineKind::KeyEvent, "zk-1", &format!("elects {n}"));
-    run.timeline = (0..400).map(event).collect();
+    *recording::timeline_mut(&mut run) = (0..400).map(event).collect();
     let text = text::answer(&run, &Style::default());
     assert!(text.contains("Decisive events  375 more are not shown"), "{text}");
     assert!(text.contains("elects 176\n") && text.contains("elects 200\n"), "{text}");
@@ -233,7 +202,12 @@ fn of_many_decisive_events_those_before_the_failure_are_shown() {
 #[test]
 fn names_from_files_do_not_steer_the_terminal() {
     let mut run = passed();
-    run.timeline.add(line(0, TimelineKind::Event, "zk-1", "says \u{1b}[2J\u{7}"));
+    recording::timeline_mut(&mut run).add(line(
+        0,
+        TimelineKind::Event,
+        "zk-1",
+        "says \u{1b}[2J\u{7}",
+    ));
     assert!(!text::everything(&run, &Style::default()).contains(['\u{1b}', '\u{7}']));
 }
 

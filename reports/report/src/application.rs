@@ -1,17 +1,23 @@
 //! What a run says about the user's application.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::style::{Style, seconds};
+use crate::style::Style;
+use crate::time::seconds;
 
 const SIMULATED_CLOCK: &str = "simulated: waiting takes time, and computing takes none";
 const REAL_CLOCK: &str = "real: the same seed gives the same faults, but not the same run";
 
+/// The results of the application under test.
 #[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
 pub struct ApplicationReport {
+    /// Its name in the scenario.
     pub name: String,
+    /// Whether it ran on the real clock, so that the run is not reproducible.
     pub has_real_clock: bool,
     /// Why the simulated clock could not hold the program.
     pub escape: Option<String>,
@@ -29,7 +35,9 @@ pub struct ApplicationReport {
     pub failed_records: BTreeMap<&'static str, Vec<String>>,
     /// How often it has exited with an error without being asked to stop.
     pub crashes: u64,
+    /// Further observations, and limits of the result.
     pub notes: Vec<String>,
+    /// Its Kafka client and settings.
     pub client: ClientProfile,
     /// Its last lines.
     pub output: Vec<OutputLine>,
@@ -37,32 +45,52 @@ pub struct ApplicationReport {
 
 /// What the requests of a program tell about it.
 #[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
 pub struct ClientProfile {
     /// `apache-kafka-java 4.4.0`. Of a client that does not say that (KIP-511), its `client.id`.
     pub library: Option<String>,
     /// Of the producer of its results.
     pub acks: Option<i16>,
+    /// Whether that producer uses `enable.idempotence`.
     pub is_idempotent: bool,
+    /// `transactional.id`
     pub transactional_id: Option<String>,
+    /// `group.id`
     pub group: Option<String>,
+    /// `session.timeout.ms`
     pub session_timeout_ms: Option<i32>,
+    /// `max.poll.interval.ms`
     pub max_poll_interval_ms: Option<i32>,
+    /// Whether `isolation.level` is `read_committed`; `None` if unknown.
     pub reads_committed: Option<bool>,
     /// How many of each API.
     pub requests: BTreeMap<&'static str, u64>,
     /// How many Produce requests were for its output.
     pub output_requests: u64,
+    /// The topics that it used.
     pub topics: BTreeSet<String>,
     /// Whether it has called `REHEARSAL_URL`.
     pub reports_by_http: bool,
 }
 
+/// A line that the application printed.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct OutputLine {
+    /// When it was printed, since the start of the run.
     #[serde(serialize_with = "seconds")]
-    pub at: u64,
+    pub at: Duration,
+    /// The instance that printed it.
     pub node: String,
+    /// The content of the line.
     pub text: String,
+}
+
+impl OutputLine {
+    /// A line of an instance.
+    pub fn new(at: Duration, node: String, text: String) -> Self {
+        Self { at, node, text }
+    }
 }
 
 impl ClientProfile {
@@ -115,6 +143,7 @@ impl ApplicationReport {
     }
 }
 
+/// Wraps `text` to the right of a column of labels.
 pub fn labelled(label: &str, text: &str, style: &Style) -> String {
     style.wrap_after(&format!("  {label:9}"), text)
 }

@@ -7,10 +7,12 @@ use crate::style::Style;
 /// Why a check has failed, as far as the run can tell.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", content = "known", rename_all = "lowercase")]
+#[non_exhaustive]
 pub enum ViolationKind {
     /// The scenario accounts for it: it is one of its expectations, or it has changed the
     /// mechanisms of a release.
     Scenario,
+    /// A known behaviour of the release explains it.
     Known(Box<KnownBehaviourInfo>),
     /// It comes after a known behaviour that has left a server with wrong data.
     Consequence,
@@ -19,6 +21,7 @@ pub enum ViolationKind {
 }
 
 impl ViolationKind {
+    /// The known behaviour, if one explains the violation.
     pub fn known(&self) -> Option<&KnownBehaviourInfo> {
         match self {
             Self::Known(behaviour) => Some(behaviour),
@@ -28,15 +31,18 @@ impl ViolationKind {
 }
 
 /// A rule or a bug of a real release that breaks a check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct KnownBehaviourInfo {
     /// `hanging-transaction`
     pub name: String,
+    /// A description of the behaviour.
     pub what_happens: String,
     /// The simulated releases that have it.
     pub affects: String,
     /// The ticket, the KIP or the Java method.
     pub source: String,
+    /// The setting, release or practice that avoids it.
     pub avoided_by: String,
     /// The real releases on which it was reproduced.
     pub seen_on: Vec<String>,

@@ -5,16 +5,28 @@
 //! Events reach the [`timeline`] as their `Display` text, with the node, the partition, the rule
 //! and the targets of a step as separate fields. The events themselves would make this crate depend
 //! on every protocol crate.
+//!
+//! The crate `rehearsal` exports the types of the modules that warn about missing documentation.
 
+#[warn(missing_docs)]
 pub mod application;
+#[warn(missing_docs)]
 pub mod diagnosis;
+#[warn(missing_docs)]
+pub mod failure_id;
 pub mod inspect;
+#[warn(missing_docs)]
 pub mod known;
+#[warn(missing_docs)]
 pub mod not_simulated;
+#[warn(missing_docs)]
 pub mod origin;
+pub mod recording;
+#[warn(missing_docs)]
 pub mod run;
 pub mod story;
 pub mod style;
+pub mod time;
 pub mod timeline;
 pub mod traffic;
 pub mod why;

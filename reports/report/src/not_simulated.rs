@@ -7,25 +7,48 @@ use serde::{Deserialize, Serialize};
 
 use crate::style::first_names;
 
+/// A setting or behaviour of Kafka that matters for a run and is not simulated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum NotSimulated {
     /// The files tell of nodes that are down, or of replicas that are not in sync.
     StateOfCluster,
     /// A zone is lost, and it is not known in which one these nodes are.
-    UnknownZones { nodes: Vec<String> },
+    UnknownZones {
+        /// The names of the nodes.
+        nodes: Vec<String>,
+    },
     /// These brokers have more than one entry in `log.dirs` (JBOD).
-    SeveralLogDirs { brokers: Vec<String> },
+    SeveralLogDirs {
+        /// The names of the brokers.
+        brokers: Vec<String>,
+    },
     /// These settings throttle replication (KIP-73).
-    ReplicationThrottles { settings: Vec<String> },
+    ReplicationThrottles {
+        /// The settings in question.
+        settings: Vec<String>,
+    },
     /// These settings limit the throughput of clients (KIP-13).
-    ClientQuotas { settings: Vec<String> },
+    ClientQuotas {
+        /// The settings in question.
+        settings: Vec<String>,
+    },
     /// These settings let brokers set the timestamps of records (KIP-32).
-    LogAppendTime { settings: Vec<String> },
+    LogAppendTime {
+        /// The settings in question.
+        settings: Vec<String>,
+    },
     /// These settings let brokers refuse records because of their timestamps (KIP-937).
-    TimestampLimits { settings: Vec<String> },
+    TimestampLimits {
+        /// The settings in question.
+        settings: Vec<String>,
+    },
     /// These producers send records without keys while a broker is slow (KIP-794).
-    AdaptivePartitioning { producers: Vec<String> },
+    AdaptivePartitioning {
+        /// The ids of the producers.
+        producers: Vec<String>,
+    },
     /// A step upgrades all features of a release.
     OtherFeatures,
 }

@@ -9,6 +9,7 @@ use serde::Serialize;
 pub struct Location {
     /// The file name, as given by the user.
     pub path: String,
+    /// The line, from 1.
     pub line: usize,
     /// In characters.
     pub column: usize,
@@ -30,11 +31,17 @@ impl fmt::Display for Location {
 /// The origin of a setting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
+#[non_exhaustive]
 pub enum Origin {
     /// It is set in a file.
     File(Location),
     /// It is set by a container image: by its start script, or in a file of the image.
-    Image { name: String, file: Option<&'static str> },
+    Image {
+        /// The name of the image.
+        name: String,
+        /// The file in the image; `None` for its start script.
+        file: Option<&'static str>,
+    },
     /// The default of this software (`Kafka 2.5`).
     Default(String),
     /// It is derived from something else (`topic orders`, `assumed: …`).

@@ -1,39 +1,54 @@
-//! The data of a report about one finished run. Times are in µs of simulated time, and in seconds
-//! in JSON.
+//! The data of a report about one finished run. Times are simulated time since the start of the
+//! run, and are written as seconds in JSON.
 
-use serde::{Deserialize, Serialize, Serializer};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
 
 use crate::application::ApplicationReport;
 use crate::diagnosis::{Diagnosis, Subject};
+use crate::failure_id::{FailureId, FailureReason};
 use crate::known::{KnownBehaviourInfo, ViolationKind};
 use crate::not_simulated::NotSimulated;
 use crate::story::Story;
-use crate::style::{Style, seconds};
+use crate::style::Style;
+use crate::time::{optional_seconds, seconds};
 use crate::timeline::Timeline;
 
+/// The overall result of a run, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
+    /// No invariant was violated, and all expectations were met.
     Pass,
     /// Nothing failed, but the run is not the one that the scenario describes, or an expectation
     /// could not be evaluated: for example, a step never fired or had no effect.
     Inconclusive,
+    /// An invariant was violated, or an expectation was not met.
     Fail,
 }
 
-/// One finished run. Fields are never removed from the JSON format, but new ones may be added.
+/// One finished run. All times are simulated time since its start.
+///
+/// Fields are never removed from the JSON format, but new ones may be added.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Run {
+    /// The name of the scenario.
     pub scenario: String,
+    /// The seed from which all random choices were derived.
     pub seed: u64,
+    /// The overall result.
     pub verdict: Verdict,
     /// The rolling hash over all steps, as 16 hex digits. The same seed gives the same hash on
     /// every machine.
     pub fingerprint: String,
+    /// The violated invariants and unmet expectations that fail the run.
     pub violations: Vec<Violation>,
     /// Violations by known behaviours that the scenario accepts. They do not fail the run.
     pub accepted: Vec<Violation>,
-    pub inconclusive_reasons: Vec<String>,
+    /// Why the run cannot pass, even without violations.
+    pub inconclusive_reasons: Vec<InconclusiveReason>,
     /// Where real Kafka would behave differently in this run.
     pub not_simulated: Vec<NotSimulated>,
     /// `kafka-4.1-kraft`, if the platform was asked for.
@@ -42,9 +57,13 @@ pub struct Run {
     /// Unmet expectations that are no failures, because they are those of another platform.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<String>,
+    /// The periods in which clients could not work, ordered by their start.
     pub outages: Vec<Outage>,
+    /// The record accounting of each client.
     pub clients: Vec<ClientSummary>,
+    /// The record accounting of each consumer group, and of each consumer without one.
     pub readers: Vec<ReaderSummary>,
+    /// The results of the application under test, if the scenario has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub application: Option<Box<ApplicationReport>>,
     /// One for each interruption and for each check that failed, if reasons were asked for.
@@ -52,7 +71,9 @@ pub struct Run {
     pub diagnoses: Vec<Diagnosis>,
     /// When checks did not apply, in order.
     pub suspensions: Vec<Suspension>,
+    /// The steps that were executed, in order.
     pub steps: Vec<ExecutedStep>,
+    /// The result of each expected condition.
     #[serde(skip)]
     pub expectations: Vec<Expectation>,
     /// The coverage marks that were reached, sorted.
@@ -60,7 +81,7 @@ pub struct Run {
     pub marks: Vec<String>,
     /// One entry per transition, ordered by time.
     #[serde(skip)]
-    pub timeline: Timeline,
+    pub(crate) timeline: Timeline,
     /// The final state of the servers and brokers.
     #[serde(skip)]
     pub final_state: Vec<Table>,
@@ -71,6 +92,7 @@ pub struct Run {
     /// The topics at the end of the run, in the format of `kafka-topics --describe`.
     #[serde(skip)]
     pub topics: String,
+    /// The losses that the scenario allows, with the number of records that were lost.
     pub losses: Vec<AllowedLoss>,
     /// `None` unless the scenario allows the loss of the metadata.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -78,6 +100,7 @@ pub struct Run {
     /// Additional remarks: assumptions, and settings that are not simulated.
     #[serde(skip)]
     pub remarks: Vec<String>,
+    /// The size and the cost of the simulation.
     pub statistics: Statistics,
     /// The command that reproduces the run.
     #[serde(skip)]
@@ -90,58 +113,141 @@ pub struct Run {
     pub confirm: Option<String>,
     /// What the HTML report shows, if it was recorded.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub story: Option<Box<Story>>,
+    pub(crate) story: Option<Box<Story>>,
 }
 
 /// A check or an expectation that failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Violation {
     /// The check's id (`committed-write-lost`, `outage`, `expect`).
     pub check: String,
     /// The rule that was broken, in one sentence.
     #[serde(rename = "rule")]
     pub property: String,
+    /// When it was detected.
     #[serde(serialize_with = "seconds")]
-    pub at: u64,
+    pub at: Duration,
     /// What was observed.
     pub message: String,
+    /// Whether the scenario or a known behaviour of Kafka explains it.
     #[serde(flatten)]
     pub kind: ViolationKind,
+    /// Which of the ways to violate the invariant this is. See [`Self::identity`].
+    #[serde(skip)]
+    pub reason: FailureReason,
     /// The events that led to the violation, oldest first.
     #[serde(skip)]
     pub preceding_steps: Vec<String>,
 }
 
+/// Why a run is inconclusive. In JSON it is only the message.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(transparent)]
+#[non_exhaustive]
+pub struct InconclusiveReason {
+    /// The category, by which a sweep groups its inconclusive runs.
+    #[serde(skip)]
+    pub kind: InconclusiveKind,
+    /// The reason as a sentence.
+    pub message: String,
+}
+
+impl std::fmt::Display for InconclusiveReason {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+/// The categories of reasons why a run is inconclusive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum InconclusiveKind {
+    /// A topic was not created as the scenario declares it.
+    TopicNotCreated,
+    /// The trigger of a step never fired.
+    StepNotExecuted,
+    /// A step changed nothing.
+    StepHadNoEffect,
+    /// The admin tool of a step failed or did not finish.
+    StepFailed,
+    /// A step changed less than it describes.
+    StepIncomplete,
+    /// A rolling restart did not finish.
+    RollUnfinished,
+    /// The time window of `recovers` never began.
+    RecoveryNotEvaluated,
+    /// The time window of an expectation never began.
+    ExpectationNotEvaluated,
+    /// A client started too late to observe the steps, or not at all.
+    ClientStartedLate,
+    /// A guest program was still running at the end.
+    GuestUnfinished,
+    /// The results of the application could not be evaluated.
+    Application,
+    /// The trace file could not be written.
+    TraceNotWritten,
+    /// A run on real Kafka deviated from the scenario.
+    RealCluster,
+}
+
+impl InconclusiveKind {
+    /// A reason of this kind.
+    pub fn with(self, message: String) -> InconclusiveReason {
+        InconclusiveReason { kind: self, message }
+    }
+}
+
 /// A time in which some checks did not apply to a node, a partition or the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Suspension {
     /// The name of the exemption (`slow-quorum`).
     pub exemption: &'static str,
     /// `controller-1`, `orders-0`; `None` for the whole cluster.
     pub subject: Option<String>,
+    /// Why the invariants did not apply.
     pub reason: &'static str,
+    /// When it began.
     #[serde(serialize_with = "seconds")]
-    pub from: u64,
+    pub from: Duration,
     /// `None` if it lasted to the end of the run.
     #[serde(serialize_with = "optional_seconds")]
-    pub to: Option<u64>,
+    pub to: Option<Duration>,
+    /// The names of the invariants that did not apply.
     pub checks: Vec<&'static str>,
     /// Whether it only means that nothing is demanded of a node that is broken.
     #[serde(skip)]
     pub is_routine: bool,
 }
 
+impl Suspension {
+    /// An exemption of the whole cluster that lasts to the end of the run.
+    pub fn new(
+        exemption: &'static str,
+        reason: &'static str,
+        from: Duration,
+        checks: Vec<&'static str>,
+    ) -> Self {
+        Self { exemption, subject: None, reason, from, to: None, checks, is_routine: false }
+    }
+}
+
 /// A period in which a client could not do its work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Outage {
     /// `write(w1)`, `session(w1)`, `produce(p1)`
     pub operation: String,
+    /// When it began, since the start of the run.
     #[serde(serialize_with = "seconds")]
-    pub from: u64,
-    /// `None` if it lasted to the end of the run.
+    pub from: Duration,
+    /// When it ended; `None` if it lasted to the end of the run.
     #[serde(serialize_with = "optional_seconds")]
-    pub to: Option<u64>,
+    pub to: Option<Duration>,
+    /// What the client does.
     pub work: Work,
+    /// What the client noticed.
     pub symptom: Symptom,
     /// The topic of the client, if it has one.
     pub topic: Option<String>,
@@ -153,16 +259,65 @@ pub struct Outage {
     pub expected: Option<String>,
 }
 
+impl Outage {
+    /// An unexpected outage without a topic that lasts to the end of the run.
+    pub fn new(operation: String, from: Duration, work: Work, symptom: Symptom) -> Self {
+        Self {
+            operation,
+            from,
+            to: None,
+            work,
+            symptom,
+            topic: None,
+            partitions: Vec::new(),
+            topic_partitions: 0,
+            expected: None,
+        }
+    }
+}
+
 /// What a client does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
+#[non_exhaustive]
 pub enum Work {
+    /// It writes records to Kafka.
     Produce,
+    /// It reads records from Kafka.
     Consume,
+    /// It uses ZooKeeper.
     ZooKeeper,
 }
 
 impl Violation {
+    /// A violation with the default reason and without preceding events.
+    pub fn new(
+        check: String,
+        property: String,
+        at: Duration,
+        message: String,
+        kind: ViolationKind,
+    ) -> Self {
+        Self {
+            check,
+            property,
+            at,
+            message,
+            kind,
+            reason: FailureReason::default(),
+            preceding_steps: Vec::new(),
+        }
+    }
+
+    /// Equal for violations that are the same failure.
+    pub fn identity(&self) -> FailureId {
+        FailureId {
+            check: self.check.clone(),
+            kind: self.kind.clone(),
+            reason: self.reason.clone(),
+        }
+    }
+
     /// Whether it only says that an interruption was not as expected.
     pub fn is_about_outages(&self) -> bool {
         self.check == "outage"
@@ -172,6 +327,7 @@ impl Violation {
 /// What the application notices while it waits, the most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum Symptom {
     /// The process has ended with an error of its own.
     Exited,
@@ -201,6 +357,7 @@ impl Symptom {
         matches!(self, Self::Exited | Self::Fails | Self::Disconnected)
     }
 
+    /// A description that follows the name of the client: `cannot read`.
     pub fn words(self) -> &'static str {
         match self {
             Self::Exited => "has exited",
@@ -220,15 +377,19 @@ impl Symptom {
 /// The books of a consumer group, or of a consumer without one, in records:
 /// `committed` = `read` + `skipped` + `unread`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct ReaderSummary {
     /// The id of the group or of the client.
     pub name: String,
+    /// Whether it is a consumer group.
     pub is_group: bool,
+    /// The topic that it reads.
     pub topic: String,
     /// `auto.offset.reset=latest`
     pub resets_to_end: bool,
     /// Since the place at which it first started.
     pub committed: u64,
+    /// Delivered to a consumer.
     pub read: u64,
     /// It has gone past them, and will never read them.
     pub skipped: u64,
@@ -241,6 +402,7 @@ pub struct ReaderSummary {
 /// What one client has done in the whole run. Kafka's clients count records, ZooKeeper's clients
 /// count operations: `offered` = `acknowledged` + `refused` + `given_up` + `stranded` + `waiting`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct ClientSummary {
     /// `produce(p1)`
     pub operation: String,
@@ -249,6 +411,7 @@ pub struct ClientSummary {
     pub counts_records: bool,
     /// Passed to `send`, or requested.
     pub offered: u64,
+    /// Confirmed by the cluster.
     pub acknowledged: u64,
     /// Refused by the broker with an error that is not retried.
     pub refused: u64,
@@ -262,7 +425,7 @@ pub struct ClientSummary {
     pub waiting: u64,
     /// The age of the oldest of those.
     #[serde(serialize_with = "seconds")]
-    pub oldest_waiting: u64,
+    pub oldest_waiting: Duration,
     /// Those of `acknowledged` that were sent with acks=0, and that the cluster does not have.
     pub never_arrived: u64,
     /// Acknowledged, and lost later.
@@ -274,12 +437,14 @@ pub struct ClientSummary {
     /// The longest time from `send` to the answer, or from the storage of a record to its
     /// consumption.
     #[serde(serialize_with = "seconds")]
-    pub longest_wait: u64,
+    pub longest_wait: Duration,
 }
 
 /// Acknowledged records that were lost by a rule of Kafka, as the scenario allows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct AllowedLoss {
+    /// The topic that may lose records.
     pub topic: String,
     /// The rule (`E2`, `acks=1`).
     pub allowed_by: String,
@@ -287,79 +452,156 @@ pub struct AllowedLoss {
     pub records: u64,
 }
 
+impl AllowedLoss {
+    /// An allowed loss that has not happened.
+    pub fn new(topic: String, allowed_by: String) -> Self {
+        Self { topic, allowed_by, records: 0 }
+    }
+}
+
 /// What became of the metadata in a scenario that may destroy it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct AllowedMetadataLoss {
     /// When a leader first served without committed metadata; `None` if none did.
     #[serde(serialize_with = "optional_seconds")]
-    pub at: Option<u64>,
+    pub at: Option<Duration>,
     /// The checks that would have failed because of it.
     pub excused_checks: Vec<String>,
 }
 
 /// A step of the scenario that was executed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct ExecutedStep {
+    /// The id of the step in the scenario.
     pub id: String,
+    /// When it was executed.
     #[serde(serialize_with = "seconds")]
-    pub at: u64,
+    pub at: Duration,
     /// A description with the affected nodes (`kill zk-1`).
     pub action: String,
     /// The nodes to which the step was applied.
     pub nodes: Vec<String>,
+    /// What it changed.
     pub effect: StepEffect,
 }
 
 /// What a step has changed, with the reason if that is less than it says.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", content = "reason", rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum StepEffect {
+    /// It did everything that it describes.
     Full,
     /// It changed only some of its nodes.
     Partial(String),
     /// Its admin tool failed or did not end. The cluster may have acted on its request.
     Unknown(String),
+    /// It changed nothing.
     None(String),
 }
 
 impl ExecutedStep {
+    /// A step that had its full effect.
+    pub fn new(id: String, at: Duration, action: String, nodes: Vec<String>) -> Self {
+        Self { id, at, action, nodes, effect: StepEffect::Full }
+    }
+
     /// Whether it may have changed anything.
     pub fn had_effect(&self) -> bool {
         !matches!(self.effect, StepEffect::None(_))
     }
 }
 
+/// The result of one expected condition of the scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Expectation {
+    /// The condition with its keyword: `eventually zk.quorum`.
     pub condition: String,
     /// `None` if it could not be evaluated.
     pub held: Option<bool>,
+    /// Whether it is an `eventually`.
+    pub is_eventual: bool,
     /// How far into its window an `eventually` became true.
-    pub after: Option<u64>,
+    pub after: Option<Duration>,
     /// When the expectation was met, or the reason why it was not.
     pub explanation: String,
 }
 
+impl Expectation {
+    /// The result of an expectation that is not an `eventually`.
+    pub fn new(condition: String, held: Option<bool>, explanation: String) -> Self {
+        Self { condition, held, is_eventual: false, after: None, explanation }
+    }
+}
+
+/// Text in rows and columns.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Table {
+    /// The headings.
     pub columns: Vec<String>,
+    /// One cell for each column in each row.
     pub rows: Vec<Vec<String>>,
 }
 
 /// The size and the cost of the simulation. Only the first two fields are deterministic.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct Statistics {
+    /// The length of the run. See also [`Run::end`].
     pub simulated_seconds: f64,
     /// The number of inputs processed by all nodes.
     pub events: u64,
+    /// The CPU time of the simulation; 0 if it was not measured.
     pub cpu_seconds: f64,
+    /// The speed of the simulation; 0 if it was not measured.
     pub events_per_cpu_second: f64,
+    /// The speed relative to real time; 0 if it was not measured.
     pub simulated_seconds_per_cpu_second: f64,
     /// The peak resident set size of the process so far.
     pub peak_memory_bytes: u64,
 }
 
 impl Run {
+    /// A run with this verdict and no other results.
+    pub fn new(scenario: String, seed: u64, verdict: Verdict) -> Self {
+        Self {
+            scenario,
+            seed,
+            verdict,
+            fingerprint: String::new(),
+            violations: Vec::new(),
+            accepted: Vec::new(),
+            inconclusive_reasons: Vec::new(),
+            not_simulated: Vec::new(),
+            platform: None,
+            differences: Vec::new(),
+            outages: Vec::new(),
+            clients: Vec::new(),
+            readers: Vec::new(),
+            application: None,
+            diagnoses: Vec::new(),
+            suspensions: Vec::new(),
+            steps: Vec::new(),
+            expectations: Vec::new(),
+            marks: Vec::new(),
+            timeline: Timeline::default(),
+            final_state: Vec::new(),
+            read_back: None,
+            topics: String::new(),
+            losses: Vec::new(),
+            metadata_loss: None,
+            remarks: Vec::new(),
+            statistics: Statistics::default(),
+            reproduce: String::new(),
+            shrink: None,
+            confirm: None,
+            story: None,
+        }
+    }
+
     /// The scenario, with the platform if one was asked for.
     pub fn title(&self) -> String {
         match &self.platform {
@@ -378,6 +620,7 @@ impl Run {
         self.application.as_ref().is_none_or(|application| !application.has_real_clock)
     }
 
+    /// The diagnosis of an outage or a violation, if there is one.
     pub fn diagnosis(&self, subject: Subject) -> Option<&Diagnosis> {
         self.diagnoses.iter().find(|one| one.subject == subject)
     }
@@ -437,16 +680,13 @@ impl Run {
             && self.violations.iter().any(|one| one.is_about_outages() && one.at <= outage.from)
     }
 
-    pub fn length_of(&self, outage: &Outage) -> u64 {
+    /// How long an outage lasted, at most until the end of the run.
+    pub fn length_of(&self, outage: &Outage) -> Duration {
         outage.to.unwrap_or(self.end()).saturating_sub(outage.from)
     }
 
     /// When the run ended.
-    pub fn end(&self) -> u64 {
-        (self.statistics.simulated_seconds * 1e6).round() as u64
+    pub fn end(&self) -> Duration {
+        Duration::from_micros((self.statistics.simulated_seconds * 1e6).round() as u64)
     }
-}
-
-fn optional_seconds<S: Serializer>(micros: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
-    micros.map(|micros| micros as f64 / 1e6).serialize(serializer)
 }

@@ -14,6 +14,7 @@ use crate::traffic::Traffic;
 pub const STORY_VERSION: u32 = 1;
 
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Story {
     pub version: u32,
     /// What the scenario is about.
@@ -45,6 +46,7 @@ pub struct Story {
 
 /// A ZooKeeper server.
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Server {
     pub name: String,
     /// `myid`
@@ -62,6 +64,7 @@ pub struct Server {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "lowercase")]
 pub enum ServerState {
     Down,
@@ -77,6 +80,7 @@ pub enum ServerState {
 
 /// The ZooKeeper servers that know each other.
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Ensemble {
     /// A migration has both kinds.
     #[serde(default)]
@@ -89,6 +93,7 @@ pub struct Ensemble {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct EnsembleState {
     /// The server that leads and is connected to a quorum.
     pub leader: Option<usize>,
@@ -100,6 +105,7 @@ pub struct EnsembleState {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Broker {
     pub name: String,
     /// `broker.id`
@@ -117,6 +123,7 @@ pub struct Broker {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "lowercase")]
 pub enum BrokerState {
     Down,
@@ -127,6 +134,7 @@ pub enum BrokerState {
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Partition {
     /// `orders-0`
     pub name: String,
@@ -144,6 +152,7 @@ pub struct Partition {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct PartitionState {
     /// -1 if there is none.
     pub leader: i32,
@@ -151,11 +160,13 @@ pub struct PartitionState {
     pub isr: Vec<i32>,
     /// The eligible leader replicas (KIP-966).
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "typescript", ts(as = "Option<_>", optional))]
     pub elr: Vec<i32>,
 }
 
 /// The replica of a partition on one broker, as this broker sees it.
 #[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Replica {
     /// An index into [`Story::brokers`].
     pub broker: usize,
@@ -174,6 +185,7 @@ pub struct Replica {
 
 /// The end of a transaction in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Marker {
     pub offset: i64,
     /// The leader that has written it: an index into [`Story::brokers`].
@@ -183,6 +195,7 @@ pub struct Marker {
 
 /// The records `from..to` were removed from a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Truncation {
     pub at: u64,
     pub from: i64,
@@ -191,6 +204,7 @@ pub struct Truncation {
 
 /// Acknowledged records `from..to` that a new leader does not have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Loss {
     pub at: u64,
     pub from: i64,
@@ -201,6 +215,7 @@ pub struct Loss {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Client {
     /// `produce(p1)`
     pub operation: String,
@@ -224,6 +239,7 @@ pub struct Client {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "lowercase")]
 pub enum ClientState {
     /// Also before its start.
@@ -235,6 +251,7 @@ pub enum ClientState {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Destination {
     pub partition: String,
     pub to: Track<i32>,
@@ -242,6 +259,7 @@ pub struct Destination {
 
 /// A step of the scenario, with the time for which it lasts.
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Step {
     pub id: String,
     /// `kill kafka-1`
@@ -260,6 +278,7 @@ pub struct Step {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "lowercase")]
 pub enum StepKind {
     /// Its nodes do not run.
@@ -274,6 +293,7 @@ pub enum StepKind {
 
 /// Packets between two hosts are lost, in one direction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Cut {
     pub from: u32,
     pub to: u32,
@@ -283,6 +303,7 @@ pub struct Cut {
 
 /// The timeline, as columns.
 #[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Events {
     #[serde(serialize_with = "differences")]
     at: Vec<u64>,
@@ -337,6 +358,7 @@ fn index_of(list: &mut Vec<String>, text: &str) -> usize {
 
 /// A value that changes at certain times.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Track<T> {
     #[serde(serialize_with = "differences")]
     at: Vec<u64>,
@@ -386,6 +408,7 @@ impl<T: PartialEq> Track<T> {
 
 /// A number at each of the moments in [`Story::samples`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(type = "number[]"))]
 pub struct Column(Vec<(usize, i64)>);
 
 impl Column {

@@ -1,6 +1,10 @@
 //! Text layout for terminals: colours, width, wrapping and numbers. Colours never carry information
 //! that is not in the text.
 
+use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
+
+use crate::time::Micros;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Style {
     /// Whether to add colour (ANSI escapes).
@@ -65,26 +69,19 @@ impl Style {
     }
 }
 
-/// Writes µs as seconds in JSON. An `f64` has microsecond precision for the first 285 years.
-pub fn seconds<S: serde::Serializer>(micros: &u64, to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_f64(*micros as f64 / 1e6)
-}
-
-/// Wraps `text` into lines of at most `room` characters. Longer words are not split.
+/// Wraps `text` into lines of at most `room` columns. Words are not split, not even at hyphens.
 pub fn wrap_words(text: &str, room: usize) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in text.split_whitespace() {
-        let word = escape_control_chars(word);
-        let length = word.chars().count();
-        match lines.last_mut() {
-            Some(line) if line.chars().count() + 1 + length <= room => {
-                line.push(' ');
-                line.push_str(&word);
-            }
-            _ => lines.push(word),
-        }
+    let words: Vec<_> = text.split_whitespace().map(escape_control_chars).collect();
+    if words.is_empty() {
+        return Vec::new();
     }
-    lines
+    // The defaults depend on features, which another crate in a user's build may enable.
+    let options = Options::new(room)
+        .wrap_algorithm(WrapAlgorithm::FirstFit)
+        .word_separator(WordSeparator::AsciiSpace)
+        .break_words(false)
+        .word_splitter(WordSplitter::NoHyphenation);
+    textwrap::wrap(&words.join(" "), options).into_iter().map(String::from).collect()
 }
 
 /// Escapes control characters in `text`, so that names from users' files cannot send control
@@ -100,8 +97,9 @@ pub fn pad_to(text: &str, width: usize) -> String {
     format!("{text:width$}")
 }
 
-/// Formats µs as `12.345 s`, rounded down.
-pub fn format_seconds(micros: u64) -> String {
+/// Formats a time as `12.345 s`, rounded down.
+pub fn format_seconds(time: impl Micros) -> String {
+    let micros = time.micros();
     format!("{}.{:03} s", micros / 1_000_000, micros / 1_000 % 1_000)
 }
 
@@ -117,8 +115,9 @@ pub fn pluralize(number: u64, one: &str, many: &str) -> String {
     format!("{} {}", group_digits(number), if number == 1 { one } else { many })
 }
 
-/// `66 s`, `4.5 s`, `0 s`, from µs
-pub fn format_length(micros: u64) -> String {
+/// `66 s`, `4.5 s`, `0 s`
+pub fn format_length(time: impl Micros) -> String {
+    let micros = time.micros();
     let tenths = (micros + 50_000) / 100_000;
     match (tenths / 10, tenths % 10) {
         (0, 0) => "0 s".to_owned(),
@@ -137,5 +136,18 @@ pub fn first_names<T: AsRef<str>>(names: &[T], max: usize) -> String {
             format!("{} and {} more", names[..max].join(", "), names.len() - max)
         }
         [others @ .., last] => format!("{} and {last}", others.join(", ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::wrap_words;
+
+    #[test]
+    fn lines_are_filled_with_whole_words_by_their_width_in_a_terminal() {
+        assert_eq!(wrap_words("a  →\nb c kafka-10", 5), ["a → b", "c", "kafka-10"]);
+        assert_eq!(wrap_words("주문 주문", 5), ["주문", "주문"]);
+        assert_eq!(wrap_words("\u{7} a", 5), ["\\u{7}", "a"]);
+        assert!(wrap_words(" ", 5).is_empty());
     }
 }

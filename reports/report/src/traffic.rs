@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize, Serializer};
 
 #[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Traffic {
     /// The messages were sent in `from..until`.
     pub from: u64,
@@ -23,6 +24,12 @@ pub struct Traffic {
 }
 
 #[derive(Clone, Debug)]
+#[cfg_attr(
+    feature = "typescript",
+    derive(ts_rs::TS),
+    ts(type = "[from: number, to: number, sent: number, flight: number | null, \
+        meetsCut: 0 | 1, type: number, number: number | null]")
+)]
 pub struct Message {
     pub from: u32,
     pub to: u32,
@@ -48,6 +55,7 @@ impl Serialize for Message {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct MessageType {
     pub kind: MessageKind,
     pub purpose: Purpose,
@@ -60,6 +68,7 @@ pub struct MessageType {
 
 /// What a message says, and the meaning of its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "kebab-case")]
 pub enum MessageKind {
     /// An attempt to connect that has failed.
@@ -119,6 +128,7 @@ pub enum MessageKind {
 
 /// What a message serves. A lesson names those that it shows in slow motion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "kebab-case")]
 pub enum Purpose {
     /// Elections of ZooKeeper and of the controllers.
@@ -142,6 +152,7 @@ pub enum Purpose {
 
 /// See `machine::Tally`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Tally {
     pub candidate: i64,
     pub votes: usize,
@@ -150,6 +161,7 @@ pub struct Tally {
 
 /// A timeout, from when it was started until it was restarted, was stopped or has acted.
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Countdown {
     pub kind: CountdownKind,
     /// The node that waits.
@@ -163,6 +175,7 @@ pub struct Countdown {
 
 /// See `machine::Timeout`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "kebab-case")]
 pub enum CountdownKind {
     Election,

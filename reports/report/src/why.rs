@@ -1,5 +1,7 @@
 //! A diagnosis in words. The terminal, `explain` and the web page all print these.
 
+use std::time::Duration;
+
 use crate::diagnosis::{Cause, CausingStep, Diagnosis, Reason, Subject};
 use crate::run::Run;
 use crate::style::{first_names, format_length};
@@ -80,7 +82,7 @@ impl Diagnosis {
             Cause::Steps(steps) => {
                 for (place, CausingStep { step: index, left }) in steps.iter().enumerate() {
                     let without = match left {
-                        0 => "this does not happen".to_owned(),
+                        &Duration::ZERO => "this does not happen".to_owned(),
                         left => format!("the wait is {}", format_length(*left)),
                     };
                     let label = if place == 0 { Label::Cause } else { Label::FurtherCause };

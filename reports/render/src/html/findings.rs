@@ -15,7 +15,8 @@ pub struct Findings {
 pub fn findings(run: &Run) -> Findings {
     let mut answers = Vec::new();
     if !run.inconclusive_reasons.is_empty() {
-        let reasons = run.inconclusive_reasons.join("; ");
+        let reasons: Vec<_> = run.inconclusive_reasons.iter().map(ToString::to_string).collect();
+        let reasons = reasons.join("; ");
         answers.push(("What could not be judged", format!("{reasons}.")));
     }
     for (label, text) in run.application.iter().flat_map(|it| it.facts()) {

@@ -6,6 +6,7 @@ use report::story::{
     Broker, BrokerState, Ensemble, Loss, Partition, Server, ServerState, Step, StepKind, Story,
 };
 use report::style::format_length;
+use report::time::Micros;
 use serde::Serialize;
 
 use super::client_groups::{self, ClientGroup, ClientRow, Impact};
@@ -17,6 +18,7 @@ const PARTITIONS_MAX: usize = 12;
 const INTERNAL_PARTITIONS_MAX: usize = 2;
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Lane {
     /// The heading above the first lane of a group.
     pub group: &'static str,
@@ -25,16 +27,20 @@ pub struct Lane {
     /// Lanes of partitions are higher: their bars show the number of in-sync replicas, and this is
     /// `min.insync.replicas`. Both are shares of the number of replicas.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "typescript", ts(optional))]
     pub minimum: Option<f64>,
     /// `produce(p1)`, for the lane of one client.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "typescript", ts(optional))]
     pub operation: Option<String>,
     /// Whether it is only drawn on request, because the lane of its group stands for it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "typescript", ts(as = "Option<_>", optional))]
     pub is_folded: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Bar {
     /// In µs.
     pub from: u64,
@@ -46,11 +52,14 @@ pub struct Bar {
     /// and `{1}` by the values.
     text: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "typescript", ts(as = "Option<_>", optional))]
     values: Vec<String>,
     /// The index of the broker whose colour it has.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "typescript", ts(optional))]
     pub broker: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "typescript", ts(optional))]
     pub height: Option<f64>,
 }
 
@@ -106,7 +115,7 @@ pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
     lanes.extend((!losses.is_empty()).then(|| lane("Lost records", "", losses)));
     if !run.violations.is_empty() {
         let failure = |at: u64, check: &str| Bar::new(at, at, "failure", check);
-        let failures = run.violations.iter().map(|one| failure(one.at, &one.check));
+        let failures = run.violations.iter().map(|one| failure(one.at.micros(), &one.check));
         lanes.push(lane("Failed checks", "", failures.collect()));
     }
     lanes
@@ -195,10 +204,11 @@ fn works(row: &ClientRow<'_>, story: &Story) -> Option<Bar> {
 }
 
 fn stopped(outage: &Outage, run: &Run, story: &Story) -> Bar {
-    let to = outage.to.unwrap_or(story.end);
+    let from = outage.from.micros();
+    let to = outage.to.map_or(story.end, Micros::micros);
     let look = if run.is_failure(outage) { "unexpected" } else { "stopped" };
     let text = if outage.to.is_some() { "stopped {0}" } else { "stopped {0}, to the end" };
-    Bar::new(outage.from, to, look, text).with(format_length(to - outage.from))
+    Bar::new(from, to, look, text).with(format_length(to - from))
 }
 
 fn client(row: &ClientRow<'_>, run: &Run, story: &Story) -> Vec<Bar> {

@@ -11,9 +11,11 @@ mod lanes;
 mod picture;
 
 use report::known::UNEXPLAINED;
+use report::recording;
 use report::run::{Outage, Run, Verdict};
 use report::story::Story;
 use report::style::{format_length, format_seconds, pluralize};
+use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
 use serde::Serialize;
 
@@ -30,6 +32,7 @@ const EVENTS_MAX: usize = 200;
 
 /// What the interactive page knows about a run.
 #[derive(Serialize)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "Report"))]
 pub struct PageData<'r> {
     story: &'r Story,
     lanes: Vec<Lane>,
@@ -41,7 +44,7 @@ pub struct PageData<'r> {
 impl<'r> PageData<'r> {
     /// `None` if the story of the run was not recorded.
     pub fn new(run: &'r Run) -> Option<Self> {
-        let story = run.story.as_deref()?;
+        let story = recording::story(run)?;
         let headline = findings::findings(run).headline;
         let chains = run.diagnoses.iter().map(|diagnosis| &diagnosis.chain[..]).collect();
         Some(Self { story, lanes: lanes(run, story), headline, chains })
@@ -247,7 +250,9 @@ impl Writer<'_> {
     }
 
     fn group_row(&self, group: &ClientGroup<'_, '_>) -> String {
-        let length = |outage: &&Outage| outage.to.unwrap_or(self.story.end) - outage.from;
+        let length = |outage: &&Outage| {
+            outage.to.map_or(self.story.end, Micros::micros) - outage.from.micros()
+        };
         let is_typical = |outage: &&Outage| outage.to.is_none() || group.impact != Impact::Lasting;
         let what = match group.outages().filter(is_typical).max_by_key(length) {
             None => "not interrupted".to_owned(),
@@ -258,7 +263,7 @@ impl Writer<'_> {
                     Impact::Lasting => "still stopped at the end",
                     _ => "working again",
                 };
-                let seconds = longest.from as f64 / 1e6;
+                let seconds = longest.from.micros() as f64 / 1e6;
                 let length = format_length(length(&longest));
                 format!(
                     "<a class=\"{class}\" href=\"#t={seconds}\">{how}</a>, after up to {length}"
@@ -276,8 +281,8 @@ impl Writer<'_> {
     }
 
     fn outage(&self, outage: &Outage) -> String {
-        let from = outage.from;
-        let to = outage.to.unwrap_or(self.story.end);
+        let from = outage.from.micros();
+        let to = outage.to.map_or(self.story.end, Micros::micros);
         let (class, expected) = match &outage.expected {
             Some(_) => ("stopped", ", as the scenario expects"),
             None if self.run.is_failure(outage) => ("unexpected", ", not expected"),
@@ -298,7 +303,7 @@ impl Writer<'_> {
         for one in self.run.violations.iter().take(VIOLATIONS_MAX) {
             let at = format_seconds(one.at);
             let message = escape(&one.message);
-            let at = format!("<a href=\"#t={}\">{at}</a>", one.at as f64 / 1e6);
+            let at = format!("<a href=\"#t={}\">{at}</a>", one.at.micros() as f64 / 1e6);
             let (title, text) = if findings::is_expectation(&one.check) {
                 ("Not as expected".to_owned(), format!("At {at}: {message}."))
             } else {
@@ -346,7 +351,7 @@ impl Writer<'_> {
             !matches!(line.kind, TimelineKind::Event | TimelineKind::IdleStep)
         };
         self.html.push_str("<ol class=\"events\">");
-        for line in run.timeline.iter().filter(is_decisive).take(EVENTS_MAX) {
+        for line in recording::timeline(run).iter().filter(is_decisive).take(EVENTS_MAX) {
             let at = format_seconds(line.at);
             let message = escape(&line.message);
             let what = match line.kind {
