@@ -1,0 +1,128 @@
+//! Writes `[[clients]]`.
+
+use kafka_client::GroupProtocol;
+use machine::Duration;
+
+use super::table::{Table, Value};
+use crate::client::{
+    Acks, ClientEntry, ClientWorkload, ConsumerWorkload, INTERVAL, KnownServers, ProducerWorkload,
+    RECORD_BYTES, SESSION_TIMEOUT, TRANSACTIONS, ZNODE_BYTES,
+};
+
+pub fn table(client: &ClientEntry) -> Table {
+    assert!(client.member_of.is_none(), "groups are saved as they were declared");
+    let mut table = Table::from_iter([("id", &client.id.value)]);
+    table.set(client.work.keyword(), workload(&client.work));
+    table.unless_default("start", client.start.unwrap_or_default(), Duration::ZERO);
+    table.unless_default("session-timeout", client.session_timeout, SESSION_TIMEOUT);
+    match &client.servers {
+        KnownServers::All => {}
+        KnownServers::ConnectString(connect) => table.set("connect", connect),
+        KnownServers::Selected(servers) => table.set("servers", Value::text(servers)),
+        KnownServers::BootstrapServers(addresses) => {
+            table.set("bootstrap", Value::texts(addresses));
+        }
+    }
+    table
+}
+
+fn workload(work: &ClientWorkload) -> Table {
+    let znode = |path: &String, every: Duration, flag: &str, is_set: bool| {
+        let mut table = Table::from_iter([("path", path)]);
+        table.unless_default("every", every, INTERVAL);
+        table.flag(flag, is_set);
+        table
+    };
+    match work {
+        ClientWorkload::Write { path, every, bytes, checked } => {
+            let mut table = znode(path, *every, "checked", *checked);
+            table.unless_default("bytes", *bytes, ZNODE_BYTES);
+            table
+        }
+        ClientWorkload::Read { path, every, sync } => znode(path, *every, "sync", *sync),
+        ClientWorkload::Lock { path, queued } => znode(path, INTERVAL, "queued", *queued),
+        ClientWorkload::Watch { path, children } => znode(path, INTERVAL, "children", *children),
+        ClientWorkload::Sequence { path, every } | ClientWorkload::Multi { path, every } => {
+            znode(path, *every, "", false)
+        }
+        ClientWorkload::Produce(produce) => producer(produce),
+        ClientWorkload::Consume(consume) => consumer(consume),
+    }
+}
+
+fn producer(produce: &ProducerWorkload) -> Table {
+    let mut table = Table::from_iter([("topic", &produce.topic)]);
+    // The output of a consumer has no interval.
+    if ![Duration::ZERO, INTERVAL].contains(&produce.every) {
+        let per_second = 1_000_000 / produce.every.as_micros();
+        if 1_000_000_u64.checked_div(per_second) == Some(produce.every.as_micros()) {
+            table.set("rate", Value::text(format!("{per_second}/s")));
+        } else {
+            table.set("every", produce.every);
+        }
+    }
+    table.unless_default("records", produce.records, 1);
+    table.unless_default("bytes", produce.bytes, RECORD_BYTES);
+    table.optional("batches", produce.batches);
+    table.optional("partition", produce.partition);
+    table.optional("keys", produce.keys);
+    table.optional("tombstone-every", produce.tombstone_every);
+    match produce.acks {
+        // It is the default, but it decides what the run may lose.
+        Acks::All => table.set("acks", "all"),
+        Acks::Leader => table.set("acks", 1),
+        Acks::None => table.set("acks", 0),
+    }
+    match &produce.transactions {
+        None => table.optional("idempotent", produce.idempotent),
+        Some(transactions) => {
+            table.flag("transactional", transactions.id.is_none());
+            table.optional("transactional-id", transactions.id.as_ref());
+            table.unless_default("transaction-timeout", transactions.timeout, TRANSACTIONS.timeout);
+            table.unless_default("commit-after", transactions.duration, TRANSACTIONS.duration);
+            table.optional("abort-every", transactions.abort_every);
+            table.optional("transaction-version", transactions.version);
+        }
+    }
+    table.optional("retries", produce.retries);
+    table.optional("retry-backoff", produce.retry_backoff);
+    table.optional("linger", produce.linger);
+    table.optional("delivery-timeout", produce.delivery_timeout);
+    table.optional("request-timeout", produce.request_timeout);
+    table.optional("in-flight", produce.in_flight);
+    table.optional("batch-size", produce.batch_bytes);
+    table.optional("buffer-memory", produce.buffer_bytes);
+    table.optional("max-block", produce.block_max);
+    table.optional("metadata-max-age", produce.metadata_age_max);
+    table
+}
+
+fn consumer(consume: &ConsumerWorkload) -> Table {
+    let mut table = Table::from_iter([("topic", &consume.topic)]);
+    table.optional("from", (!consume.from_beginning).then_some("end"));
+    table.optional("isolation-level", consume.read_committed.then_some("read_committed"));
+    table.optional("partitions", consume.partitions.clone().map(Value::list));
+    table.optional("group", consume.group.as_ref());
+    table.optional("members", consume.members);
+    table.flag("static", consume.is_static && consume.instance_id.is_none());
+    table.optional("instance-id", consume.instance_id.as_ref());
+    match &consume.protocol {
+        None | Some(GroupProtocol::Eager) => {}
+        Some(GroupProtocol::Cooperative) => table.set("assignor", "cooperative-sticky"),
+        Some(GroupProtocol::Consumer { assignor }) => {
+            table.set("protocol", "consumer");
+            table.optional("assignor", assignor.as_ref());
+        }
+    }
+    table.optional("session-timeout", consume.session_timeout);
+    table.optional("heartbeat-interval", consume.heartbeat_interval);
+    table.optional("commit-interval", consume.commit_interval);
+    table.optional("request-timeout", consume.request_timeout);
+    table.optional("processing-time", consume.processing_time);
+    table.optional("max-poll-records", consume.poll_records_max);
+    table.optional("max-poll-interval", consume.poll_interval_max);
+    table.optional("rack", consume.rack.as_ref());
+    table.optional("metadata-max-age", consume.metadata_age_max);
+    table.optional("output", consume.output.as_deref().map(producer));
+    table
+}

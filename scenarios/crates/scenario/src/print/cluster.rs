@@ -1,0 +1,129 @@
+//! Writes `[cluster]` and topics.
+
+use cluster::Topic;
+use machine::SortedMap;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value as Json;
+
+use super::table::{Table, Value};
+use crate::cluster_section::{ClusterSection, MechanismOverrides, SERVER_LISTS, ServerSource};
+use crate::file_context::Located;
+use crate::limits;
+use crate::table_reader::keyword_of;
+use crate::topic::{MIN_INSYNC, SIZE_UNITS};
+
+pub fn table(section: &ClusterSection) -> Table {
+    let mut table = Table::default();
+    match &section.source {
+        ServerSource::Inline { zookeepers, lists } => {
+            table.set("zookeeper", *zookeepers);
+            table.unless_default("server-entries", keyword_of(&SERVER_LISTS, lists), "correct");
+        }
+        ServerSource::Controllers { voters, layout } => {
+            table.set("controllers", *voters);
+            table.flag("combined", layout.is_combined);
+            table.optional("voters", layout.is_dynamic.then_some("dynamic"));
+            table.unless_default("spare-controllers", layout.spares, 0);
+        }
+        ServerSource::Files(files) => table.set("from", Value::texts(files)),
+    }
+    table.optional("only", section.only.as_deref());
+    table.unless_default("brokers", section.brokers, 0);
+    table.optional("racks", section.racks);
+    table.unless_empty("zones", node_lists(&section.zones));
+    table.optional("kafka-version", section.kafka_version.map(|release| release.name()));
+    table.optional("zookeeper-version", section.zookeeper_version.map(|release| release.name()));
+    table.optional("platform", section.platform.map(Value::text));
+    if let Some(Located { value: (count, layout), .. }) = section.migrate_to {
+        let mut target = Table::from_iter([("controllers", count)]);
+        target.optional("voters", layout.is_dynamic.then_some("dynamic"));
+        table.set("migrate-to", target);
+    }
+    table.unless_empty("new-nodes", Value::texts(&section.new_nodes));
+    // zoo.cfg has `yes` and `no` for flags.
+    table.unless_empty("zookeeper-config", settings(&section.zookeeper_config, false));
+    table.unless_empty("kafka-config", settings(&section.kafka_config, true));
+    table.unless_empty("controller-config", settings(&section.controller_config, true));
+    table.unless_empty("zookeeper-mechanisms", mechanisms(&section.zookeeper_mechanisms));
+    table.unless_empty("kraft-mechanisms", mechanisms(&section.kraft_mechanisms));
+    table.unless_empty("kafka-mechanisms", mechanisms(&section.kafka_mechanisms));
+    table.optional("link-speed", section.link_speed);
+    table.optional("host-speed", section.host_speed);
+    table.optional("disk-speed", section.disk_speed);
+    table.optional("dns-cache", section.dns_cache);
+    let probe = section.liveness_probe.map(|limit| Table::from_iter([("fails-after", limit)]));
+    table.optional("liveness-probe", probe);
+    table.optional("zookeeper-start-time", section.zookeeper_start_time.map(Value::text));
+    table.optional("broker-start-time", section.broker_start_time.map(Value::text));
+    table.optional("controller-start-time", section.controller_start_time.map(Value::text));
+    table.optional("work-time", section.work_time.map(Value::text));
+    table.optional("catch-up-time", section.catch_up_time);
+    table.flag("only-these-topics", section.has_only_own_topics);
+    let topics = section.topics.iter().map(|topic| {
+        let mut entry = Table::from_iter([("name", &topic.name)]);
+        add_topic_options(topic, &mut entry);
+        entry.optional("size", topic.sizes.values().next().map(|bytes| size(*bytes)));
+        entry.flag("best-effort", section.best_effort_topics.contains(&topic.name));
+        entry
+    });
+    table.unless_empty("topics", Value::list(topics));
+    table
+}
+
+/// Hosts or zones.
+pub fn node_lists(lists: &SortedMap<String, Vec<Located<String>>>) -> Table {
+    lists.iter().map(|(name, nodes)| (name, Value::texts(nodes))).collect()
+}
+
+fn settings(settings: &SortedMap<String, Located<String>>, has_flags: bool) -> Table {
+    settings.iter().map(|(key, value)| (key, Value::setting(value, has_flags))).collect()
+}
+
+fn mechanisms<M: Serialize + DeserializeOwned + Default>(
+    overrides: &MechanismOverrides<M>,
+) -> Table {
+    let value = |keywords: Json| match keywords {
+        Json::Array(words) => Value::texts(words.iter().filter_map(Json::as_str)),
+        word => Value::text(word.as_str().unwrap_or_default()),
+    };
+    overrides.keywords().map(|(key, keywords)| (key, value(keywords))).collect()
+}
+
+/// Adds the keys that a topic has in `[cluster]` and in a `create-topic` step.
+pub fn add_topic_options(topic: &Topic, table: &mut Table) {
+    if topic.assignment.is_empty() {
+        table.set("partitions", topic.partitions);
+        table.set("replication-factor", topic.replication_factor);
+    } else {
+        table.set("replicas", replicas(topic.assignment.values()));
+    }
+    let mut config = topic.config.clone();
+    let min_insync = config.get(MIN_INSYNC).and_then(|text| {
+        let number: u64 = text.parse().ok()?;
+        (limits::REPLICAS.contains(&number) && number.to_string() == *text).then_some(number)
+    });
+    if let Some(number) = min_insync {
+        config.remove(MIN_INSYNC);
+        table.set("min-insync-replicas", number);
+    }
+    table.unless_empty("config", topic_config(&config));
+}
+
+pub fn topic_config(config: &SortedMap<String, String>) -> Table {
+    config.iter().map(|(key, value)| (key, Value::setting(value, true))).collect()
+}
+
+pub fn replicas<'a>(partitions: impl Iterator<Item = &'a Vec<i32>>) -> Value {
+    Value::list(partitions.map(|ids| Value::list(ids.iter().copied())))
+}
+
+/// In the largest unit that divides it.
+fn size(mut count: u64) -> Value {
+    let mut unit = 0;
+    while count.is_multiple_of(1_000) && unit + 1 < SIZE_UNITS.len() {
+        count /= 1_000;
+        unit += 1;
+    }
+    Value::text(format!("{count}{}", SIZE_UNITS[unit]))
+}

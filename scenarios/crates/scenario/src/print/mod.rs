@@ -1,0 +1,186 @@
+//! Writes a scenario as a file: the inverse of the parser. Keys with their default values are left
+//! out.
+
+mod clients;
+mod cluster;
+mod expressions;
+mod steps;
+mod table;
+
+use std::fmt::Write;
+
+use crate::application::{Application, RESTART_POLICIES};
+use crate::chaos::ChaosSection;
+use crate::expect::{
+    ALL_KNOWN, Expectations, ExpectedOutage, ExpectedRecovery, LossCause, OutageEnd,
+    WindowedCondition,
+};
+use crate::known_behaviour::KnownBehaviour;
+use crate::model::Scenario;
+use crate::table_reader::keyword_of;
+use crate::time::{DurationRange, TimePoint, Window};
+use table::{Table, Value};
+
+impl Scenario {
+    /// The text of a file from which [`crate::parse`] loads an equal scenario, if this one is
+    /// valid. The comments and the spelling of a loaded file are not kept.
+    pub fn to_toml(&self) -> String {
+        let mut top_level = Table::default();
+        top_level.set("name", &self.name.value);
+        top_level.unless_default("about", self.about.as_str(), "");
+        top_level.set("duration", self.duration.value);
+        top_level.unless_empty("guests", Value::texts(&self.guests));
+        top_level.optional("seed", self.seed);
+        top_level.optional("fingerprint", self.fingerprint.as_ref());
+
+        let mut sections = vec![("[cluster]", cluster::table(&self.cluster_section))];
+        if !self.hosts.is_empty() {
+            sections.push(("[hosts]", cluster::node_lists(&self.hosts)));
+        }
+        sections.extend(self.clients.iter().map(|client| ("[[clients]]", clients::table(client))));
+        sections.extend(self.application.as_ref().map(|own| ("[application]", application(own))));
+        if !self.steps.is_empty() {
+            let steps = (1..).zip(&self.steps).map(|(number, step)| steps::table(step, number));
+            sections.push(("[timeline]", Table::from_iter([("steps", Value::list(steps))])));
+        }
+        let expect = expectations(&self.expect);
+        sections.extend((!expect.is_empty()).then_some(("[expect]", expect)));
+        sections.extend(self.chaos.as_ref().map(|section| ("[chaos]", chaos(section))));
+
+        let mut text = String::new();
+        let written = top_level.write_lines(&mut text).and_then(|()| {
+            sections.iter().try_for_each(|(header, table)| {
+                writeln!(text, "\n{header}")?;
+                table.write_lines(&mut text)
+            })
+        });
+        written.expect("a string takes any text");
+        text
+    }
+}
+
+fn application(application: &Application) -> Table {
+    let default = Application::new("");
+    let mut table = Table::default();
+    table.set("name", &application.name);
+    table.set("command", Value::texts(&application.command));
+    table.optional("reset", application.reset.as_ref());
+    table.optional("bootstrap-variable", application.bootstrap_variable.as_ref());
+    table.unless_default("copies", application.copies, default.copies);
+    table.optional("clock", application.has_real_clock.then_some("real"));
+    let restart = |application: &Application| keyword_of(&RESTART_POLICIES, &application.restart);
+    table.unless_default("restart", restart(application), restart(&default));
+    table.optional("session-timeout", application.session_timeout);
+    table.optional("first-effect-takes", application.first_effect_takes);
+    table.optional("input", application.input.as_ref());
+    if application.samples != default.samples {
+        table.set("samples", Value::texts(&application.samples));
+    }
+    table.optional("records", application.records);
+    table.unless_default("rate", application.records_per_second, default.records_per_second);
+    table.flag("transactional-input", application.has_transactional_input);
+    table.optional("output", application.output.as_ref());
+    table.optional("dead-letters", application.dead_letters.as_ref());
+    table.optional("other-topics", application.other_topics.as_ref().map(Value::texts));
+    if application.id_location != default.id_location {
+        table.set("match", Value::text(&application.id_location));
+    }
+    table.optional("promise", application.is_exactly_once.then_some("exactly-once"));
+    table.flag("in-order", application.is_in_order);
+    table.flag("allow-at-risk", application.allows_at_risk);
+    table.optional("sends", application.sends);
+    table.unless_default("recovers-within", application.recovers_within, default.recovers_within);
+    table
+}
+
+fn expectations(expect: &Expectations) -> Table {
+    let mut table = Table::default();
+    table.unless_empty("outage", Value::list(expect.outages.iter().map(outage)));
+    table.unless_empty("eventually", Value::list(expect.eventually.iter().map(eventually)));
+    table.unless_empty("never", Value::list(expect.never.iter().map(throughout)));
+    table.unless_empty("always", Value::list(expect.always.iter().map(throughout)));
+    table.unless_empty("finally", Value::texts(expect.finally.iter().map(|stated| &stated.text)));
+    table.unless_empty("sometimes", Value::texts(&expect.sometimes));
+    let loss = |records: &str, cause: LossCause| {
+        Table::from_iter([("records", records), ("rule", cause.keyword())])
+    };
+    let losses = expect.allowed_losses.iter();
+    let losses = losses.map(|entry| loss(&format!("acked({})", entry.topic), entry.exception));
+    let metadata = expect.allows_metadata_loss.then(|| loss("metadata", LossCause::ExternalDamage));
+    table.unless_empty("allowed-losses", Value::list(losses.chain(metadata)));
+    table.optional("recovers", expect.recovery.as_ref().map(recovery));
+    if expect.are_given && table.is_empty() {
+        // No outage is allowed. Without any key, outages would only be reported.
+        table.set("outage", Value::List(Vec::new()));
+    }
+    if expect.known == KnownBehaviour::ALL {
+        table.set("known", Value::texts([ALL_KNOWN]));
+    } else {
+        table.unless_empty("known", Value::texts(expect.known.iter().map(|known| known.name())));
+    }
+    table
+}
+
+fn outage(outage: &ExpectedOutage) -> Table {
+    let mut table = Table::default();
+    table.set("operation", &outage.text);
+    table.set(if outage.must { "begins" } else { "may-begin" }, Value::text(&outage.opens));
+    let ends = match &outage.closes {
+        OutageEnd::Anytime => None,
+        OutageEnd::Never => Some("never".to_owned()),
+        OutageEnd::Within(window) if window.from == TimePoint::START => {
+            Some(format!("<= {}", window.to))
+        }
+        OutageEnd::Within(window) => Some(format!("{}..{}", window.from, window.to)),
+    };
+    table.optional("ends", ends.as_ref());
+    if outage.lasts != DurationRange::default() {
+        table.set("lasts", Value::text(outage.lasts));
+    }
+    table
+}
+
+fn eventually((stated, window): &WindowedCondition) -> Table {
+    let mut table = Table::from_iter([("condition", &stated.text.value)]);
+    if window.from == TimePoint::START {
+        table.set("by", Value::text(&window.to));
+    } else {
+        table.set("within", within(window));
+    }
+    table
+}
+
+/// `40s after up`
+fn within(window: &Window) -> Value {
+    let length = machine::Duration::from_micros(window.to.offset.abs_diff(window.from.offset));
+    Value::text(format!("{length} after {}", window.from))
+}
+
+fn throughout((stated, window): &WindowedCondition) -> Value {
+    if window.value == Window::WHOLE_RUN {
+        return Value::text(&stated.text);
+    }
+    let entries = [("condition", Value::text(&stated.text)), ("during", Value::text(window))];
+    Table::from_iter(entries).into()
+}
+
+fn recovery(recovery: &ExpectedRecovery) -> Table {
+    let mut table = Table::from_iter([("within", within(&recovery.within))]);
+    if recovery.nodes != ExpectedRecovery::all_nodes() {
+        table.set("nodes", Value::text(&recovery.nodes));
+    }
+    table.flag("ends-run", recovery.ends_run);
+    table
+}
+
+fn chaos(section: &ChaosSection) -> Table {
+    let default = ChaosSection::default();
+    let mut table = Table::default();
+    if section.faults != default.faults {
+        table.set("faults", Value::texts(section.faults.iter().map(|fault| fault.keyword())));
+    }
+    table.optional("nodes", section.nodes.as_ref().map(Value::text));
+    table.optional("at-once", section.at_once);
+    table.unless_default("lasts", section.lasts, default.lasts);
+    table
+}
