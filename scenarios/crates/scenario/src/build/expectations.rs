@@ -1,83 +1,246 @@
 //! The expectations of a scenario: one function for each key of `[expect]`.
 
-use super::value::{Table, Value, keys};
+use super::support::{Errors, collect_errors, setters, take};
+use super::{ClientOperation, ConditionArg, Nodes};
+use crate::expect::{
+    Expectations, ExpectedOutage, ExpectedRecovery, LossCause, LossEntry, OutageEnd, find_known,
+};
+use crate::time::{DurationRange, TimePoint, TimeSpan, Window};
 
 /// One entry of `[expect]`.
 #[derive(Clone, Debug)]
-pub struct ExpectEntry {
-    pub(super) key: &'static str,
-    table: Table,
+pub struct Expectation(Entry);
+
+#[derive(Clone, Debug)]
+enum Entry {
+    Outage(Box<Outage>),
+    Eventually(ConditionArg, Window),
+    Throughout(Throughout),
+    Finally(ConditionArg),
+    Sometimes(String),
+    Loss(LossEntry),
+    MetadataLoss,
+    Recovery(Recovery),
+    Known(String),
 }
 
-keys!(ExpectEntry {
-    /// The outage must begin in this window.
-    begins = "begins",
-    /// The outage may begin in this window.
-    may_begin = "may-begin",
-    /// When the outage ends: `<= up + 8s`, or `never`.
-    ends = "ends",
-    /// How long the outage lasts.
-    lasts = "lasts",
-    /// The latest time at which the condition becomes true, relative to a step: `40s after up`.
-    within = "within",
-    /// The latest time at which the condition becomes true, as a point in time.
-    by = "by",
-    /// The window in which the condition is checked.
-    during = "during",
-});
-
-impl ExpectEntry {
-    /// A condition without further keys is written as a plain string.
-    pub(super) fn value(self) -> Value {
-        match <[_; 1]>::try_from(self.table.0) {
-            Ok([(key, value)]) if key == "condition" => value,
-            Ok(one) => Table(one.into()).into(),
-            Err(entries) => Table(entries).into(),
+impl Expectation {
+    pub(super) fn add_to(self, expect: &mut Expectations, errors: &mut Errors) {
+        expect.are_given |= !matches!(self.0, Entry::Known(_));
+        match self.0 {
+            Entry::Outage(outage) => expect.outages.extend(outage.finish(errors)),
+            Entry::Eventually(condition, window) => {
+                expect.eventually.extend(take(condition.0, errors).zip(Some(window.into())));
+            }
+            Entry::Throughout(Throughout { condition, is_true, window }) => {
+                let entries = if is_true { &mut expect.always } else { &mut expect.never };
+                entries.extend(take(condition.0, errors).zip(Some(window.into())));
+            }
+            Entry::Finally(condition) => expect.finally.extend(take(condition.0, errors)),
+            Entry::Sometimes(mark) => expect.sometimes.push(mark),
+            Entry::Loss(entry) => expect.allowed_losses.push(entry),
+            Entry::MetadataLoss => expect.allows_metadata_loss = true,
+            Entry::Recovery(Recovery { nodes, within, ends_run }) => {
+                let within = within.into();
+                let nodes = take(nodes.0, errors);
+                expect.recovery = nodes.map(|nodes| ExpectedRecovery { nodes, within, ends_run });
+            }
+            Entry::Known(name) => {
+                let found = collect_errors(errors, |cx| find_known(&name.into(), cx));
+                expect.known.extend(found.into_iter().flatten());
+            }
         }
     }
 }
 
-fn expect_entry(key: &'static str, first: &str, value: &str) -> ExpectEntry {
-    ExpectEntry { key, table: Table::default() }.with(first, value)
+fn window_after(start: impl Into<TimePoint>, length: impl Into<TimeSpan>) -> Window {
+    let from = start.into();
+    Window { to: from.plus(length.into().0), from }
 }
 
-/// Clients cannot do this work for some time (`produce(p1)`).
-pub fn outage(operation: &str) -> ExpectEntry {
-    expect_entry("outage", "operation", operation)
+/// An outage that still needs its beginning; see [`outage`].
+#[derive(Clone, Debug)]
+pub struct OutageOf(ClientOperation);
+
+/// Clients cannot do this work for some time: `"produce(shop)"`. With any expectation but
+/// [`known`], an outage that is not expected fails the run.
+pub fn outage(operation: impl Into<ClientOperation>) -> OutageOf {
+    OutageOf(operation.into())
 }
+
+impl OutageOf {
+    /// The outage must begin in this window.
+    pub fn begins(self, window: impl Into<Window>) -> Outage {
+        Outage { is_required: true, ..self.may_begin(window) }
+    }
+
+    /// The outage may begin in this window.
+    pub fn may_begin(self, window: impl Into<Window>) -> Outage {
+        Outage {
+            operation: self.0,
+            is_required: false,
+            opens: window.into(),
+            closes: OutageEnd::Anytime,
+            lasts: DurationRange::default(),
+        }
+    }
+}
+
+/// An expected outage; see [`outage`].
+#[derive(Clone, Debug)]
+pub struct Outage {
+    operation: ClientOperation,
+    is_required: bool,
+    opens: Window,
+    closes: OutageEnd,
+    lasts: DurationRange,
+}
+
+impl Outage {
+    setters! {
+        /// The outage ends in this window.
+        ends(window: impl Into<Window>) => closes = OutageEnd::Within(window.into().into());
+        /// The outage lasts at least this long.
+        lasts_at_least(span: impl Into<TimeSpan>) => lasts.min = Some(span.into().0);
+        /// The outage lasts at most this long.
+        lasts_at_most(span: impl Into<TimeSpan>) => lasts.max = Some(span.into().0);
+    }
+
+    /// The outage ends at this time or earlier.
+    #[must_use]
+    pub fn ends_by(self, time: impl Into<TimePoint>) -> Self {
+        self.ends(TimePoint::START..=time.into())
+    }
+
+    /// The outage lasts until the end of the run.
+    #[must_use]
+    pub fn never_ends(self) -> Self {
+        Self { closes: OutageEnd::Never, ..self }
+    }
+
+    fn finish(self, errors: &mut Errors) -> Option<ExpectedOutage> {
+        let (work, clients) = take(self.operation.0, errors)?;
+        Some(ExpectedOutage {
+            text: format!("{work}({})", clients.join(", ")),
+            work: work.to_owned(),
+            clients,
+            must: self.is_required,
+            opens: self.opens.into(),
+            closes: self.closes,
+            lasts: self.lasts,
+        })
+    }
+}
+
+impl From<Outage> for Expectation {
+    fn from(outage: Outage) -> Self {
+        Self(Entry::Outage(Box::new(outage)))
+    }
+}
+
+/// A condition that still needs its deadline; see [`eventually`].
+#[derive(Clone, Debug)]
+pub struct Eventually(ConditionArg);
 
 /// This condition becomes true.
-pub fn eventually(condition: &str) -> ExpectEntry {
-    expect_entry("eventually", "condition", condition)
+pub fn eventually(condition: impl Into<ConditionArg>) -> Eventually {
+    Eventually(condition.into())
 }
 
-/// This condition is false after every event.
-pub fn never(condition: &str) -> ExpectEntry {
-    expect_entry("never", "condition", condition)
+impl Eventually {
+    /// At `start`, or at most `length` later: `within(secs(40), time_of("up"))`.
+    pub fn within(self, length: impl Into<TimeSpan>, start: impl Into<TimePoint>) -> Expectation {
+        Expectation(Entry::Eventually(self.0, window_after(start, length)))
+    }
+
+    /// At this time or earlier.
+    pub fn by(self, time: impl Into<TimePoint>) -> Expectation {
+        Expectation(Entry::Eventually(self.0, (TimePoint::START..=time.into()).into()))
+    }
+}
+
+/// A condition that is evaluated after every event; see [`always`] and [`never`].
+#[derive(Clone, Debug)]
+pub struct Throughout {
+    condition: ConditionArg,
+    is_true: bool,
+    window: Window,
 }
 
 /// This condition is true after every event.
-pub fn always(condition: &str) -> ExpectEntry {
-    expect_entry("always", "condition", condition)
+pub fn always(condition: impl Into<ConditionArg>) -> Throughout {
+    Throughout { condition: condition.into(), is_true: true, window: Window::WHOLE_RUN }
+}
+
+/// This condition is false after every event.
+pub fn never(condition: impl Into<ConditionArg>) -> Throughout {
+    Throughout { is_true: false, ..always(condition) }
+}
+
+impl Throughout {
+    setters! {
+        /// The window in which the condition is evaluated, instead of the whole run.
+        during(window: impl Into<Window>) => window = window.into();
+    }
+}
+
+impl From<Throughout> for Expectation {
+    fn from(throughout: Throughout) -> Self {
+        Self(Entry::Throughout(throughout))
+    }
+}
+
+/// The expectation of [`recovers`].
+#[derive(Clone, Debug)]
+pub struct Recovery {
+    nodes: Nodes,
+    within: Window,
+    ends_run: bool,
+}
+
+/// The cluster and its clients work again, at most `within` after `start`.
+pub fn recovers(within: impl Into<TimeSpan>, start: impl Into<TimePoint>) -> Recovery {
+    let nodes = ExpectedRecovery::all_nodes().into();
+    Recovery { nodes, within: window_after(start, within), ends_run: false }
+}
+
+impl Recovery {
+    setters! {
+        /// The nodes that take part again: all servers and brokers by default.
+        nodes(nodes: impl Into<Nodes>) => nodes = nodes.into();
+        /// Whether the run ends as soon as everything works.
+        ends_run(is_set: bool) => ends_run = is_set;
+    }
+}
+
+impl From<Recovery> for Expectation {
+    fn from(recovery: Recovery) -> Self {
+        Self(Entry::Recovery(recovery))
+    }
 }
 
 /// This condition is true at the end.
-pub fn finally(condition: &str) -> ExpectEntry {
-    expect_entry("finally", "condition", condition)
+pub fn finally(condition: impl Into<ConditionArg>) -> Expectation {
+    Expectation(Entry::Finally(condition.into()))
 }
 
-/// At least one run reaches this coverage mark.
-pub fn sometimes(mark: &str) -> ExpectEntry {
-    expect_entry("sometimes", "condition", mark)
+/// At least one run reaches this coverage point.
+pub fn sometimes(mark: &str) -> Expectation {
+    Expectation(Entry::Sometimes(mark.to_owned()))
 }
 
-/// Acknowledged records (`acked(orders)`) may be lost by this rule of Kafka (`E1` … `E5`,
-/// `acks=1`).
-pub fn allowed_loss(records: &str, rule: &str) -> ExpectEntry {
-    expect_entry("allowed-losses", "records", records).with("rule", rule)
+/// Acknowledged records of this topic may be lost for this reason.
+pub fn allowed_loss(topic: &str, cause: LossCause) -> Expectation {
+    Expectation(Entry::Loss(LossEntry { topic: topic.to_owned(), exception: cause }))
 }
 
-/// This known behaviour of Kafka (`hanging-transaction`) is reported, and does not fail the run.
-pub fn known(name: &str) -> ExpectEntry {
-    expect_entry("known", "condition", name)
+/// The metadata may be lost with the disks of its quorum.
+pub fn allowed_metadata_loss() -> Expectation {
+    Expectation(Entry::MetadataLoss)
+}
+
+/// This known issue of Kafka (`hanging-transaction`, or `*` for all) is reported, and does not fail
+/// the run.
+pub fn known(name: &str) -> Expectation {
+    Expectation(Entry::Known(name.to_owned()))
 }

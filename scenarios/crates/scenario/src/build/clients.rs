@@ -1,0 +1,395 @@
+//! The builders for `[[clients]]` and their workloads.
+
+use kafka_client::{GroupProtocol, TransactionConfig};
+use machine::Duration;
+
+use super::Nodes;
+use super::support::{Errors, collect_errors, setters, take};
+use crate::client::{
+    Acks, ClientEntry, ClientWorkload, ConsumerWorkload, INTERVAL, KnownServers, ProducerWorkload,
+    SESSION_TIMEOUT, TRANSACTIONS, ZNODE_BYTES, ZNODE_INTERVAL_MIN,
+};
+use crate::file_context::NOWHERE;
+use crate::time::TimeSpan;
+
+/// One of `[[clients]]`; see [`client`].
+#[derive(Clone, Debug)]
+pub struct Client {
+    id: String,
+    work: Option<ClientWorkload>,
+    start: Duration,
+    session_timeout: Duration,
+    servers: Result<KnownServers, Errors>,
+}
+
+/// A client with this name. It needs a workload ([`Client::does`]).
+pub fn client(id: &str) -> Client {
+    Client {
+        id: id.to_owned(),
+        work: None,
+        start: Duration::ZERO,
+        session_timeout: SESSION_TIMEOUT,
+        servers: Ok(KnownServers::All),
+    }
+}
+
+impl Client {
+    setters! {
+        /// The workload of the client, which it repeats.
+        does(work: impl Into<Workload>) => work = Some(work.into().0);
+        /// When the client starts.
+        start(after: impl Into<TimeSpan>) => start = after.into().0;
+        /// The session timeout that a ZooKeeper client requests.
+        session_timeout(span: impl Into<TimeSpan>) => session_timeout = span.into().0;
+        /// The connect string of a ZooKeeper client, including the chroot.
+        connect(text: &str) => servers = Ok(KnownServers::ConnectString(text.to_owned()));
+        /// The servers to which a ZooKeeper client connects.
+        servers(nodes: impl Into<Nodes>) => servers = nodes.into().0.map(KnownServers::Selected);
+        /// `bootstrap.servers` of a producer or consumer.
+        bootstrap(addresses: impl IntoIterator<Item = impl Into<String>>) => servers =
+            Ok(KnownServers::BootstrapServers(addresses.into_iter().map(Into::into).collect()));
+    }
+
+    pub(super) fn finish(self, errors: &mut Errors) -> Option<ClientEntry> {
+        let Some(work) = self.work else {
+            let message = format!("client `{}` needs something to do", self.id);
+            collect_errors(errors, |cx| {
+                _ = cx.error("E0406", &NOWHERE, message).help("call `does`")
+            });
+            return None;
+        };
+        Some(ClientEntry {
+            id: self.id.into(),
+            work,
+            session_timeout: self.session_timeout,
+            servers: take(self.servers, errors)?,
+            start: Some(self.start),
+            member_of: None,
+        })
+    }
+}
+
+/// The workload of a client: the result of [`produce`], [`consume`], [`write()`], [`read`],
+/// [`lock`], [`watch`], [`sequence`] or [`multi`].
+#[derive(Clone, Debug)]
+pub struct Workload(ClientWorkload);
+
+/// The load and the settings of a producer; see [`produce`].
+#[derive(Clone, Debug)]
+pub struct Producer(ProducerWorkload);
+
+/// Produces to a topic: by default ten batches of one record in a second, with `acks=all`.
+pub fn produce(topic: &str) -> Producer {
+    Producer(ProducerWorkload::new(topic))
+}
+
+impl Producer {
+    setters! {
+        /// The time between two batches.
+        every(span: impl Into<TimeSpan>) => 0.every = span.into().0;
+        /// Batches per second, instead of [`Self::every`].
+        rate(per_second: u64)
+            => 0.every = Duration::from_micros(1_000_000_u64.checked_div(per_second).unwrap_or(0));
+        /// The number of records in a batch.
+        records(count: u32) => 0.records = count;
+        /// The size of a record value.
+        bytes(count: u32) => 0.bytes = count;
+        /// The producer stops after this number of batches.
+        batches(count: u64) => 0.batches = Some(count);
+        /// Produces to this partition only.
+        partition(number: i32) => 0.partition = Some(number);
+        /// The number of different keys.
+        keys(count: u32) => 0.keys = Some(count);
+        /// One in this many records has no value.
+        tombstone_every(count: u32) => 0.tombstone_every = Some(count);
+        /// `acks`
+        acks(acks: Acks) => 0.acks = acks;
+        /// `enable.idempotence`
+        idempotent(is_set: bool) => 0.idempotent = Some(is_set);
+        /// `retries`
+        retries(count: u32) => 0.retries = Some(count);
+        /// `retry.backoff.ms`
+        retry_backoff(span: impl Into<TimeSpan>) => 0.retry_backoff = Some(span.into().0);
+        /// `linger.ms`
+        linger(span: impl Into<TimeSpan>) => 0.linger = Some(span.into().0);
+        /// `delivery.timeout.ms`
+        delivery_timeout(span: impl Into<TimeSpan>) => 0.delivery_timeout = Some(span.into().0);
+        /// `request.timeout.ms`
+        request_timeout(span: impl Into<TimeSpan>) => 0.request_timeout = Some(span.into().0);
+        /// `max.in.flight.requests.per.connection`
+        in_flight(count: u32) => 0.in_flight = Some(count);
+        /// `batch.size`
+        batch_size(bytes: u32) => 0.batch_bytes = Some(bytes);
+        /// `buffer.memory`
+        buffer_memory(bytes: u64) => 0.buffer_bytes = Some(bytes);
+        /// `max.block.ms`
+        max_block(span: impl Into<TimeSpan>) => 0.block_max = Some(span.into().0);
+        /// `metadata.max.age.ms`
+        metadata_max_age(span: impl Into<TimeSpan>) => 0.metadata_age_max = Some(span.into().0);
+    }
+
+    /// Writes in transactions, with the client's name as `transactional.id`. The other methods
+    /// about transactions imply this.
+    #[must_use]
+    pub fn transactional(self) -> Self {
+        self.with_transactions(|_| {})
+    }
+
+    /// `transactional.id`
+    #[must_use]
+    pub fn transactional_id(self, id: &str) -> Self {
+        self.with_transactions(|config| config.id = Some(id.to_owned()))
+    }
+
+    /// `transaction.timeout.ms`
+    #[must_use]
+    pub fn transaction_timeout(self, span: impl Into<TimeSpan>) -> Self {
+        self.with_transactions(|config| config.timeout = span.into().0)
+    }
+
+    /// The time from the first record of a transaction to its commit.
+    #[must_use]
+    pub fn commit_after(self, span: impl Into<TimeSpan>) -> Self {
+        self.with_transactions(|config| config.duration = span.into().0)
+    }
+
+    /// Aborts one in this many transactions.
+    #[must_use]
+    pub fn abort_every(self, count: u64) -> Self {
+        self.with_transactions(|config| config.abort_every = Some(count))
+    }
+
+    /// 1 for a client that does not know transactions of version 2 (KIP-890).
+    #[must_use]
+    pub fn transaction_version(self, version: u8) -> Self {
+        self.with_transactions(|config| config.version = Some(version))
+    }
+
+    fn with_transactions(mut self, change: impl FnOnce(&mut TransactionConfig)) -> Self {
+        self.0.idempotent.get_or_insert(true);
+        change(self.0.transactions.get_or_insert(TRANSACTIONS));
+        self
+    }
+
+    fn into_output(mut self) -> Box<ProducerWorkload> {
+        // An output has no interval. One that was set is kept, so that it is reported.
+        if self.0.every == INTERVAL {
+            self.0.every = Duration::ZERO;
+        }
+        Box::new(self.0)
+    }
+}
+
+/// The settings of a consumer; see [`consume`].
+#[derive(Clone, Debug)]
+pub struct Consumer(ConsumerWorkload);
+
+/// Consumes a topic, by default all of it from the beginning.
+pub fn consume(topic: &str) -> Consumer {
+    Consumer(ConsumerWorkload::new(topic))
+}
+
+impl Consumer {
+    setters! {
+        /// Whether it starts at the beginning or at the end of each partition.
+        from_beginning(is_set: bool) => 0.from_beginning = is_set;
+        /// `isolation.level=read_committed`
+        read_committed(is_set: bool) => 0.read_committed = is_set;
+        /// Consumes only these partitions.
+        partitions(numbers: impl Into<Vec<i32>>) => 0.partitions = Some(numbers.into());
+        /// `group.id`
+        group(id: &str) => 0.group = Some(id.to_owned());
+        /// The number of such consumers in the group: `ID-1`, `ID-2` and so on.
+        members(count: usize) => 0.members = Some(count);
+        /// `group.protocol` and the assignor.
+        protocol(protocol: GroupProtocol)
+            => 0.protocol = Some(protocol).filter(|chosen| *chosen != GroupProtocol::Eager);
+        /// `session.timeout.ms`
+        session_timeout(span: impl Into<TimeSpan>) => 0.session_timeout = Some(span.into().0);
+        /// `heartbeat.interval.ms`
+        heartbeat_interval(span: impl Into<TimeSpan>) => 0.heartbeat_interval = Some(span.into().0);
+        /// `auto.commit.interval.ms`
+        commit_interval(span: impl Into<TimeSpan>) => 0.commit_interval = Some(span.into().0);
+        /// `request.timeout.ms`
+        request_timeout(span: impl Into<TimeSpan>) => 0.request_timeout = Some(span.into().0);
+        /// How long the application needs for one record.
+        processing_time(span: impl Into<TimeSpan>) => 0.processing_time = Some(span.into().0);
+        /// `max.poll.records`
+        max_poll_records(count: u32) => 0.poll_records_max = Some(count);
+        /// `max.poll.interval.ms`
+        max_poll_interval(span: impl Into<TimeSpan>) => 0.poll_interval_max = Some(span.into().0);
+        /// `client.rack`
+        rack(name: &str) => 0.rack = Some(name.to_owned());
+        /// `metadata.max.age.ms`
+        metadata_max_age(span: impl Into<TimeSpan>) => 0.metadata_age_max = Some(span.into().0);
+        /// Writes one record with this producer for each one that it reads.
+        output(producer: Producer) => 0.output = Some(producer.into_output());
+    }
+
+    /// Whether each member has its own name as `group.instance.id`.
+    #[must_use]
+    pub fn static_membership(mut self, is_set: bool) -> Self {
+        self.0.is_static = is_set;
+        self.0.instance_id = None;
+        self
+    }
+
+    /// `group.instance.id`
+    #[must_use]
+    pub fn instance_id(mut self, id: &str) -> Self {
+        self.0.is_static = true;
+        self.0.instance_id = Some(id.to_owned());
+        self
+    }
+}
+
+fn znode_interval(span: impl Into<TimeSpan>) -> Duration {
+    span.into().0.max(ZNODE_INTERVAL_MIN)
+}
+
+/// The workload of [`write()`].
+#[derive(Clone, Debug)]
+pub struct Write {
+    path: String,
+    every: Duration,
+    bytes: u64,
+    checked: bool,
+}
+
+/// Repeatedly sets the data of a znode.
+pub fn write(path: &str) -> Write {
+    Write { path: path.to_owned(), every: INTERVAL, bytes: ZNODE_BYTES, checked: false }
+}
+
+impl Write {
+    setters! {
+        /// The time between two writes.
+        every(span: impl Into<TimeSpan>) => every = znode_interval(span);
+        /// The size of the data.
+        bytes(count: u64) => bytes = count;
+        /// Whether it writes only if the znode has the version that it knows.
+        checked(is_set: bool) => checked = is_set;
+    }
+}
+
+/// The workload of [`read`].
+#[derive(Clone, Debug)]
+pub struct Read {
+    path: String,
+    every: Duration,
+    sync: bool,
+}
+
+/// Repeatedly reads a znode.
+pub fn read(path: &str) -> Read {
+    Read { path: path.to_owned(), every: INTERVAL, sync: false }
+}
+
+impl Read {
+    setters! {
+        /// The time between two reads.
+        every(span: impl Into<TimeSpan>) => every = znode_interval(span);
+        /// Whether it calls `sync` before every read.
+        sync(is_set: bool) => sync = is_set;
+    }
+}
+
+/// The workload of [`lock`].
+#[derive(Clone, Debug)]
+pub struct Lock {
+    path: String,
+    queued: bool,
+}
+
+/// Holds a lock.
+pub fn lock(path: &str) -> Lock {
+    Lock { path: path.to_owned(), queued: false }
+}
+
+impl Lock {
+    setters! {
+        /// Whether it queues with sequential znodes.
+        queued(is_set: bool) => queued = is_set;
+    }
+}
+
+/// The workload of [`watch`].
+#[derive(Clone, Debug)]
+pub struct Watch {
+    path: String,
+    children: bool,
+}
+
+/// Watches a znode.
+pub fn watch(path: &str) -> Watch {
+    Watch { path: path.to_owned(), children: false }
+}
+
+impl Watch {
+    setters! {
+        /// Whether it also watches the children of the znode.
+        children(is_set: bool) => children = is_set;
+    }
+}
+
+/// The workload of [`sequence`] or [`multi`].
+#[derive(Clone, Debug)]
+pub struct Repeated {
+    path: String,
+    every: Duration,
+    is_multi: bool,
+}
+
+/// Creates sequential znodes.
+pub fn sequence(path: &str) -> Repeated {
+    Repeated { path: path.to_owned(), every: INTERVAL, is_multi: false }
+}
+
+/// Changes two znodes in one multi.
+pub fn multi(path: &str) -> Repeated {
+    Repeated { is_multi: true, ..sequence(path) }
+}
+
+impl Repeated {
+    setters! {
+        /// The time between two operations.
+        every(span: impl Into<TimeSpan>) => every = znode_interval(span);
+    }
+}
+
+macro_rules! workloads {
+    ($($pattern:pat in $builder:ty => $workload:expr,)*) => {$(
+        impl From<$builder> for Workload {
+            fn from($pattern: $builder) -> Self {
+                Self($workload)
+            }
+        }
+    )*};
+}
+
+workloads! {
+    Producer(produce) in Producer => ClientWorkload::Produce(produce),
+    Consumer(consume) in Consumer => ClientWorkload::Consume(consume),
+    Write { path, every, bytes, checked } in Write
+        => ClientWorkload::Write { path, every, bytes, checked },
+    Read { path, every, sync } in Read => ClientWorkload::Read { path, every, sync },
+    Lock { path, queued } in Lock => ClientWorkload::Lock { path, queued },
+    Watch { path, children } in Watch => ClientWorkload::Watch { path, children },
+    Repeated { path, every, is_multi } in Repeated => if is_multi {
+        ClientWorkload::Multi { path, every }
+    } else {
+        ClientWorkload::Sequence { path, every }
+    },
+}
+
+impl From<ProducerWorkload> for Producer {
+    fn from(produce: ProducerWorkload) -> Self {
+        Self(produce)
+    }
+}
+
+impl From<ConsumerWorkload> for Consumer {
+    fn from(consume: ConsumerWorkload) -> Self {
+        Self(consume)
+    }
+}

@@ -1,0 +1,301 @@
+//! The builders for `[cluster]` and for topics.
+
+use std::ops::RangeInclusive;
+
+use kafka_wire::release::KafkaRelease;
+use machine::SortedMap;
+use zookeeper::release::ZooKeeperRelease;
+
+use super::Setting;
+use super::support::{Errors, collect_errors, located_names, setters, take};
+use crate::cluster_section::{
+    ClusterSection, ControllerLayout, ServerLists, ServerSource, report_no_controllers,
+};
+use crate::file_context::NOWHERE;
+use crate::table_reader::{TableReader, look_up};
+use crate::time::{DurationRange, TimeSpan};
+use crate::topic::MIN_INSYNC;
+
+/// The key of a table of mechanisms that lists injected bugs.
+const INJECTED: &str = "injected-defects";
+
+/// `[cluster]`; see [`cluster()`].
+#[derive(Clone, Debug, Default)]
+pub struct Cluster {
+    /// Without its source and its number of brokers.
+    section: ClusterSection,
+    zookeepers: Option<u64>,
+    lists: ServerLists,
+    controllers: Option<u64>,
+    layout: ControllerLayout,
+    files: Vec<String>,
+    brokers: Option<u64>,
+    errors: Errors,
+}
+
+/// An empty cluster. It needs [`Cluster::zookeepers`], [`Cluster::controllers`] or
+/// [`Cluster::from_files`].
+pub fn cluster() -> Cluster {
+    Cluster::default()
+}
+
+fn duration_range(range: RangeInclusive<impl Into<TimeSpan>>) -> Option<DurationRange> {
+    let (min, max) = range.into_inner();
+    Some(DurationRange { min: Some(min.into().0), max: Some(max.into().0) })
+}
+
+impl Cluster {
+    setters! {
+        /// The number of ZooKeeper servers: `zk-1` and so on.
+        zookeepers(count: u64) => zookeepers = Some(count);
+        /// The `server.N` lines of the ZooKeeper servers.
+        server_entries(lists: ServerLists) => lists = lists;
+        /// The number of KRaft controllers that vote: `controller-1` and so on.
+        controllers(count: u64) => controllers = Some(count);
+        /// Whether the first brokers are also the controllers.
+        combined(is_set: bool) => layout.is_combined = is_set;
+        /// Whether voters can be added and removed (KIP-853).
+        dynamic_voters(is_set: bool) => layout.is_dynamic = is_set;
+        /// The number of further controllers that can be added to dynamic voters.
+        spare_controllers(count: u64) => layout.spares = count;
+        /// Files to import the cluster from, relative to the directory in which the test runs.
+        from_files(files: impl IntoIterator<Item = impl Into<String>>)
+            => files = files.into_iter().map(Into::into).collect();
+        /// Of several Kafka clusters in the files, the one with this node.
+        only(node: &str) => section.only = Some(node.to_owned().into());
+        /// Whether the topics in the files are left out.
+        only_these_topics(is_set: bool) => section.has_only_own_topics = is_set;
+        /// The number of brokers: `kafka-1` and so on.
+        brokers(count: u64) => brokers = Some(count);
+        /// The number of racks over which the brokers are spread.
+        racks(count: u8) => section.racks = Some(count);
+        /// Bytes per second between two hosts.
+        link_speed(bytes: u64) => section.link_speed = Some(bytes);
+        /// Bytes per second of the network card of every node.
+        host_speed(bytes: u64) => section.host_speed = Some(bytes);
+        /// Bytes per second of every disk.
+        disk_speed(bytes: u64) => section.disk_speed = Some(bytes);
+        /// For how long the name of a node with a new address resolves to the old one.
+        dns_cache(span: impl Into<TimeSpan>) => section.dns_cache = Some(span.into().0);
+        /// How long a restarted broker needs until it is in sync.
+        catch_up_time(span: impl Into<TimeSpan>) => section.catch_up_time = Some(span.into().0);
+        /// Kills and restarts a broker that does not serve this long after its start.
+        liveness_probe(span: impl Into<TimeSpan>) => section.liveness_probe = Some(span.into().0);
+        /// How long a server needs for one task.
+        work_time(range: RangeInclusive<impl Into<TimeSpan>>)
+            => section.work_time = duration_range(range);
+        /// Adds this number of static voters for a migration from ZooKeeper. A step starts them.
+        migrate_to(controllers: u64)
+            => section.migrate_to = Some((controllers, ControllerLayout::default()).into());
+        /// Names or patterns of nodes that wait for a step to start them.
+        new_nodes(nodes: impl IntoIterator<Item = impl Into<String>>)
+            => section.new_nodes = located_names(nodes);
+    }
+
+    /// The version of Kafka, such as `3.9`.
+    #[must_use]
+    pub fn kafka_version(mut self, name: &str) -> Self {
+        let releases = KafkaRelease::all().map(|release| (release.name(), release));
+        self.section.kafka_version = self.find_release("kafka-version", name, releases);
+        self
+    }
+
+    /// The version of ZooKeeper, such as `3.4.14`.
+    #[must_use]
+    pub fn zookeeper_version(mut self, name: &str) -> Self {
+        let releases = ZooKeeperRelease::all().map(|release| (release.name(), release));
+        self.section.zookeeper_version = self.find_release("zookeeper-version", name, releases);
+        self
+    }
+
+    fn find_release<R: Clone>(
+        &mut self,
+        key: &str,
+        name: &str,
+        releases: impl Iterator<Item = (&'static str, R)>,
+    ) -> Option<R> {
+        let releases: Vec<_> = releases.collect();
+        let name = name.to_owned().into();
+        collect_errors(&mut self.errors, |cx| look_up(&name, key, "E0107", &releases, cx))
+    }
+
+    /// A zone with the names or patterns of its nodes.
+    #[must_use]
+    pub fn zone(mut self, name: &str, nodes: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.section.zones.insert(name.to_owned(), located_names(nodes));
+        self
+    }
+
+    /// Adds a topic that exists before the clients start.
+    #[must_use]
+    pub fn topic(mut self, topic: Topic) -> Self {
+        if topic.is_best_effort {
+            self.section.best_effort_topics.push(topic.name.clone());
+        }
+        self.section.topics.push(topic.finish().into());
+        self
+    }
+
+    /// A key of `zoo.cfg` for every server.
+    #[must_use]
+    pub fn zookeeper_config(mut self, key: &str, value: impl Into<Setting>) -> Self {
+        self.section.zookeeper_config.insert(key.to_owned(), value.into().for_zookeeper().into());
+        self
+    }
+
+    /// A key of `server.properties` for every broker and controller.
+    #[must_use]
+    pub fn kafka_config(mut self, key: &str, value: impl Into<Setting>) -> Self {
+        self.section.kafka_config.insert(key.to_owned(), value.into().for_kafka().into());
+        self
+    }
+
+    /// A key of `server.properties` for every KRaft controller.
+    #[must_use]
+    pub fn controller_config(mut self, key: &str, value: impl Into<Setting>) -> Self {
+        self.section.controller_config.insert(key.to_owned(), value.into().for_kafka().into());
+        self
+    }
+
+    /// Overrides a mechanism of KRaft.
+    #[must_use]
+    pub fn kraft_mechanism(mut self, key: &str, word: &str) -> Self {
+        take(self.section.kraft_mechanisms.set(key, word), &mut self.errors);
+        self
+    }
+
+    /// Overrides a mechanism of the ZooKeeper version.
+    #[must_use]
+    pub fn zookeeper_mechanism(mut self, key: &str, word: &str) -> Self {
+        take(self.section.zookeeper_mechanisms.set(key, word), &mut self.errors);
+        self
+    }
+
+    /// Overrides a mechanism of the Kafka version.
+    #[must_use]
+    pub fn kafka_mechanism(mut self, key: &str, word: &str) -> Self {
+        take(self.section.kafka_mechanisms.set(key, word), &mut self.errors);
+        self
+    }
+
+    /// Injects a bug into the KRaft quorum or controller (`injected-defects`).
+    #[must_use]
+    pub fn kraft_defect(self, name: &str) -> Self {
+        self.kraft_mechanism(INJECTED, name)
+    }
+
+    /// Injects a bug into the ZooKeeper servers (`injected-defects`).
+    #[must_use]
+    pub fn zookeeper_defect(self, name: &str) -> Self {
+        self.zookeeper_mechanism(INJECTED, name)
+    }
+
+    /// Injects a bug into the brokers (`injected-defects`).
+    #[must_use]
+    pub fn kafka_defect(self, name: &str) -> Self {
+        self.kafka_mechanism(INJECTED, name)
+    }
+
+    pub(super) fn finish(mut self, errors: &mut Errors) -> ClusterSection {
+        errors.append(&mut self.errors);
+        collect_errors(errors, |cx| {
+            TableReader::check_value(cx, &NOWHERE, None, |fields| self.check_source(fields));
+        });
+        let source = match (self.zookeepers, self.controllers) {
+            (Some(zookeepers), _) => ServerSource::Inline { zookeepers, lists: self.lists },
+            (None, Some(voters)) => ServerSource::Controllers { voters, layout: self.layout },
+            (None, None) => ServerSource::Files(located_names(self.files)),
+        };
+        let brokers = self.brokers.unwrap_or(source.combined_nodes());
+        ClusterSection { source, brokers, ..self.section }
+    }
+
+    /// Reports the arguments that the source of the cluster would drop.
+    fn check_source(&self, fields: &TableReader<'_>) {
+        let zookeepers = ("zookeeper", self.zookeepers.is_some());
+        let controllers = ("controllers", self.controllers.is_some());
+        let files = ("from", !self.files.is_empty());
+        let lists = ("server-entries", self.lists != ServerLists::Correct);
+        fields.not_both_set(controllers, zookeepers);
+        fields.not_both_set(zookeepers, files);
+        fields.not_both_set(controllers, files);
+        fields.not_both_set(controllers, lists);
+        fields.not_both_set(files, lists);
+        let layout = [
+            ("combined", self.layout.is_combined),
+            ("voters", self.layout.is_dynamic),
+            ("spare-controllers", self.layout.spares > 0),
+        ];
+        for (key, is_set) in layout {
+            if is_set && self.controllers.is_none() {
+                report_no_controllers(key, fields);
+            }
+        }
+    }
+}
+
+/// A topic; see [`topic`].
+#[derive(Clone, Debug, Default)]
+pub struct Topic {
+    name: String,
+    partitions: Option<i32>,
+    replication_factor: Option<i16>,
+    assignment: SortedMap<i32, Vec<i32>>,
+    size: u64,
+    config: SortedMap<String, String>,
+    pub(super) is_best_effort: bool,
+}
+
+/// A topic with this name. By default it has one partition with one replica.
+pub fn topic(name: &str) -> Topic {
+    Topic { name: name.to_owned(), ..Topic::default() }
+}
+
+impl Topic {
+    setters! {
+        /// The number of partitions.
+        partitions(count: i32) => partitions = Some(count);
+        /// The number of replicas of each partition.
+        replication_factor(count: i16) => replication_factor = Some(count);
+        /// Broker ids by partition, the preferred leader first: `[[1, 2, 3], [2, 3, 1]]`.
+        replicas(ids: impl IntoIterator<Item = impl Into<Vec<i32>>>)
+            => assignment = (0..).zip(ids.into_iter().map(Into::into)).collect();
+        /// The bytes with which each partition begins.
+        size(bytes: u64) => size = bytes;
+        /// Whether its creation may fail.
+        best_effort(is_set: bool) => is_best_effort = is_set;
+    }
+
+    /// `min.insync.replicas`
+    #[must_use]
+    pub fn min_insync_replicas(self, count: u32) -> Self {
+        self.config(MIN_INSYNC, count)
+    }
+
+    /// Sets a topic config.
+    #[must_use]
+    pub fn config(mut self, key: &str, value: impl Into<Setting>) -> Self {
+        self.config.insert(key.to_owned(), value.into().for_kafka());
+        self
+    }
+
+    pub(super) fn finish(self) -> cluster::Topic {
+        let assigned = self.assignment.values().next().map_or(1, Vec::len);
+        let partitions = self.partitions.unwrap_or(self.assignment.len().max(1) as i32);
+        let sized = if self.size > 0 { 0..partitions } else { 0..0 };
+        cluster::Topic {
+            name: self.name,
+            partitions,
+            replication_factor: self.replication_factor.unwrap_or(assigned as i16),
+            assignment: self.assignment,
+            sizes: sized.map(|number| (number, self.size)).collect(),
+            config: self.config,
+        }
+    }
+}
+
+impl From<Topic> for cluster::Topic {
+    fn from(topic: Topic) -> Self {
+        topic.finish()
+    }
+}
