@@ -37,13 +37,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::admin::{self, AdminAction};
-use crate::client::MEMBERS_MAX;
-use crate::file_context::ReferenceKind;
+use crate::file_context::{FileContext, Located, Span};
 use crate::node_change::{self, NodeChange};
 use crate::roll::{self, Roll};
 use crate::selector::{self, NameKind, Selector};
-use crate::table_reader::{TableReader, integer, number};
-use crate::{request, time};
+use crate::table_reader::{TableReader, integer, keyword_of, look_up, number};
+use crate::{limits, request, time};
 
 /// The action of a step and the nodes to which it is applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -183,6 +182,11 @@ pub enum DiskAction {
 }
 
 impl Action {
+    /// An action with one side.
+    pub fn new(kind: ActionKind, targets: Selector) -> Self {
+        Self { kind, targets, peers: None, change: None }
+    }
+
     /// The action that undoes this one, if it was executed by `step`; `None` if it cannot be
     /// undone.
     pub fn undo(&self, step: &str) -> Option<Self> {
@@ -197,7 +201,81 @@ impl Action {
     }
 }
 
+/// The verbs that need no key besides `nodes`.
+const SIMPLE_VERBS: [(&str, ActionKind); 19] = [
+    ("kill", ActionKind::Kill),
+    ("stop", ActionKind::Stop),
+    ("restart", ActionKind::Restart),
+    ("power-on", ActionKind::Restart),
+    ("pause", ActionKind::Pause),
+    ("resume", ActionKind::Resume),
+    ("power-loss", ActionKind::PowerLoss),
+    ("wipe", ActionKind::Wipe),
+    ("force-standalone", ActionKind::ForceStandalone),
+    ("isolate", ActionKind::Isolate),
+    ("rejoin", ActionKind::Rejoin),
+    ("stall-disk", ActionKind::Disk(DiskAction::Stall)),
+    ("resume-disk", ActionKind::Disk(DiskAction::Resume)),
+    ("full-disk", ActionKind::Disk(DiskAction::Full { free: 0 })),
+    ("free-disk-space", ActionKind::Disk(DiskAction::Freed)),
+    ("repair-disk", ActionKind::Disk(DiskAction::Repair)),
+    ("lying-fsync", ActionKind::Disk(DiskAction::LyingSync { on: true })),
+    ("lose-renames", ActionKind::Disk(DiskAction::LoseRenames { on: true })),
+    ("torn-tail", ActionKind::Disk(DiskAction::TornTail { on: true })),
+];
+
+/// The znodes that a step can change.
+const ZNODES: [(&str, ()); 3] =
+    [("/controller", ()), ("/controller_epoch", ()), ("/migration", ())];
+
+/// The largest clock drift, in µs per second.
+const DRIFT_MAX: i128 = 999_999;
+
 impl ActionKind {
+    /// The action of a verb that needs no key besides `nodes`.
+    pub fn of_simple_verb(verb: &str) -> Option<Self> {
+        SIMPLE_VERBS.into_iter().find(|(known, _)| *known == verb).map(|(_, kind)| kind)
+    }
+
+    /// One of [`VERBS`].
+    ///
+    /// # Panics
+    /// If the action only exists to undo another one.
+    pub fn verb(&self) -> &'static str {
+        match self {
+            Self::Roll(_) => "roll",
+            Self::Nothing => "nothing",
+            Self::ZooKeeperShell(ShellCommand::Delete { .. }) => "delete-znode",
+            Self::ZooKeeperShell(ShellCommand::Set { .. }) => "set-znode",
+            Self::ZooKeeperShell(ShellCommand::RaiseControllerEpoch) => "raise-controller-epoch",
+            Self::Cut { .. } => "cut",
+            Self::Heal | Self::HealAll => "heal",
+            Self::Latency { bounds: Some(_) } => "latency",
+            Self::Loss { .. } => "loss",
+            Self::CorruptPacket => "corrupt-packet",
+            Self::ClockJump { .. } => "clock-jump",
+            Self::ClockDrift { .. } => "clock-drift",
+            Self::ServiceTime { .. } => "service-time",
+            Self::AddMembers { .. } => "add-members",
+            Self::Admin(admin) => admin.command.verb(),
+            Self::Request { fault: RequestFault::DropRequest, .. } => "drop-request",
+            Self::Request { fault: RequestFault::DropResponse, .. } => "drop-response",
+            Self::Request { fault: RequestFault::DelayResponse(_), .. } => "delay-response",
+            Self::Request { fault: RequestFault::AnswerError(_), .. } => "answer-error",
+            Self::Disk(DiskAction::SyncLatency { bounds: Some(_) }) => "slow-fsync",
+            Self::Disk(DiskAction::Slow { .. }) => "slow-disk",
+            Self::Disk(DiskAction::Full { .. }) => "full-disk",
+            Self::Disk(DiskAction::FailWrites | DiskAction::FailSyncs) => "fail-disk",
+            Self::Disk(DiskAction::BitRot { .. }) => "bit-rot",
+            simple => keyword_of(&SIMPLE_VERBS, simple),
+        }
+    }
+
+    /// Whether only a KRaft cluster has it.
+    pub(crate) fn needs_kraft(&self) -> bool {
+        matches!(self, Self::Admin(_) | Self::ForceStandalone) && is_kraft_verb(self.verb())
+    }
+
     /// Whether it ends a fault.
     pub fn is_repair(&self) -> bool {
         matches!(
@@ -439,16 +517,8 @@ pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
         return None;
     };
     fields.name = format!("a step that does `{verb}`");
-    if matches!(
-        verb,
-        "describe-quorum"
-            | "add-voter"
-            | "remove-voter"
-            | "force-standalone"
-            | "upgrade-features"
-            | "unregister-broker"
-    ) {
-        fields.cx.mention(ReferenceKind::KRaftWord, verb, &fields.value_span("do"));
+    if is_kraft_verb(verb) {
+        fields.cx.mention(verb, &fields.value_span("do"));
     }
     if admin::VERBS.contains(&verb) {
         let admin = admin::read(verb, fields)?;
@@ -460,24 +530,19 @@ pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
             fields.require("nodes", "as in `nodes = \"kafka-4\"`");
             targets = selector::read(fields, "nodes", "One broker")?;
         }
-        return Some(Action {
-            kind: ActionKind::Admin(Box::new(admin)),
-            targets,
-            peers: None,
-            change: None,
-        });
+        return Some(Action::new(ActionKind::Admin(Box::new(admin)), targets));
     }
     if request::VERBS.contains(&verb) {
         let (fault, lasts) = request::read_fault(verb, api, fields)?;
         let kind = ActionKind::Request { fault, lasts };
-        return Some(Action { kind, targets: Selector::NOBODY, peers: None, change: None });
+        return Some(Action::new(kind, Selector::NOBODY));
     }
     if verb == "add-members" {
-        let count = fields.number("members", "How many: 1 by default", 1..=MEMBERS_MAX);
+        let count = fields.number("members", "How many: 1 by default", limits::MEMBERS);
         let group = fields.required_text("group", "The consumer group")?;
-        fields.cx.mention(ReferenceKind::Group, &group, &group.span);
+        fields.cx.mention(&group, &group.span);
         let kind = ActionKind::AddMembers { group: group.value, count: count.unwrap_or(1) };
-        return Some(Action { kind, targets: Selector::NOBODY, peers: None, change: None });
+        return Some(Action::new(kind, Selector::NOBODY));
     }
     if matches!(verb, "delete-znode" | "set-znode" | "raise-controller-epoch" | "nothing") {
         let kind = if verb == "nothing" {
@@ -485,7 +550,7 @@ pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
         } else {
             ActionKind::ZooKeeperShell(read_shell_command(verb, fields)?)
         };
-        return Some(Action { kind, targets: Selector::NOBODY, peers: None, change: None });
+        return Some(Action::new(kind, Selector::NOBODY));
     }
     let (targets, peers) = read_targets(verb, fields);
     let kind = read_kind(verb, fields)?;
@@ -497,13 +562,80 @@ pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
     Some(Action { kind, targets, peers, change })
 }
 
+fn is_kraft_verb(verb: &str) -> bool {
+    matches!(
+        verb,
+        "describe-quorum"
+            | "add-voter"
+            | "remove-voter"
+            | "force-standalone"
+            | "upgrade-features"
+            | "unregister-broker"
+    )
+}
+
+/// Checks an action that was not read from a file.
+pub(crate) fn check(action: &Action, fields: &TableReader<'_>) {
+    let cx = fields.cx;
+    let span = &fields.span;
+    if [Some(&action.targets), action.peers.as_ref()].contains(&Some(&Selector::union([]))) {
+        cx.error(selector::CODE, span, "its list of nodes is empty");
+    }
+    if let Some(change) = &action.change {
+        node_change::check(change, fields);
+    }
+    match &action.kind {
+        ActionKind::Roll(roll) => roll::check(roll, fields),
+        ActionKind::Admin(admin) => admin::check(admin, fields),
+        ActionKind::ZooKeeperShell(
+            ShellCommand::Delete { path } | ShellCommand::Set { path, .. },
+        ) => _ = look_up(&fields.locate("path", path.clone()), "path", "E0106", &ZNODES, cx),
+        ActionKind::Latency { bounds: Some((min, max)) }
+        | ActionKind::Disk(DiskAction::SyncLatency { bounds: Some((min, max)) }) => {
+            check_bounds(&fields.locate("min", *min), &fields.locate("max", *max), cx);
+        }
+        ActionKind::Loss { per_million } => {
+            fields.check_range("per-million", Some(*per_million), limits::PER_MILLION);
+        }
+        ActionKind::Disk(DiskAction::Slow { latency, .. }) => {
+            check_disk_latency(&fields.locate("latency", *latency), cx);
+        }
+        ActionKind::ClockDrift { ppm } => check_drift((*ppm).into(), span, cx),
+        ActionKind::AddMembers { count, .. } => {
+            fields.check_range("members", Some(*count), limits::MEMBERS);
+        }
+        _ => {}
+    }
+}
+
+fn check_bounds(min: &Located<Duration>, max: &Located<Duration>, cx: &FileContext) -> Option<()> {
+    if min.value > max.value {
+        let message = format!("`max` ({}) is less than `min` ({})", max.value, min.value);
+        cx.error("E0113", &max.span, message).also(&min.span, "more than that");
+        return None;
+    }
+    Some(())
+}
+
+fn check_disk_latency(latency: &Located<Duration>, cx: &FileContext) {
+    if latency.value == Duration::ZERO {
+        cx.error("E0105", &latency.span, "a slow disk has a latency above zero");
+    }
+}
+
+fn check_drift(ppm: i128, span: &Span, cx: &FileContext) {
+    if ppm.abs() > DRIFT_MAX {
+        cx.error("E0105", span, "a clock drifts by less than 1000000 ppm in either direction");
+    }
+}
+
 fn read_shell_command(verb: &str, fields: &mut TableReader<'_>) -> Option<ShellCommand> {
-    fields.cx.mention(ReferenceKind::MigrationWord, verb, &fields.value_span("do"));
+    fields.cx.mention(verb, &fields.value_span("do"));
     if verb == "raise-controller-epoch" {
         return Some(ShellCommand::RaiseControllerEpoch);
     }
     fields.require("path", "");
-    let paths = ["/controller", "/controller_epoch", "/migration"].map(|it| (it, it.to_owned()));
+    let paths = ZNODES.map(|(path, ())| (path, path.to_owned()));
     let path = fields.word("path", "Below the chroot of the brokers", &paths);
     if verb == "delete-znode" {
         return Some(ShellCommand::Delete { path: path? });
@@ -514,17 +646,7 @@ fn read_shell_command(verb: &str, fields: &mut TableReader<'_>) -> Option<ShellC
 
 fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
     Some(match verb {
-        "kill" => ActionKind::Kill,
-        "stop" => ActionKind::Stop,
         "roll" => ActionKind::Roll(roll::read(fields).into()),
-        "restart" | "power-on" => ActionKind::Restart,
-        "pause" => ActionKind::Pause,
-        "resume" => ActionKind::Resume,
-        "power-loss" => ActionKind::PowerLoss,
-        "wipe" => ActionKind::Wipe,
-        "force-standalone" => ActionKind::ForceStandalone,
-        "isolate" => ActionKind::Isolate,
-        "rejoin" => ActionKind::Rejoin,
         "cut" => {
             ActionKind::Cut { one_way: fields.flag("one-way", "The other direction stays open") }
         }
@@ -548,26 +670,19 @@ fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
         _ => ActionKind::Disk(match verb {
             "slow-fsync" => DiskAction::SyncLatency { bounds: Some(read_latency_bounds(fields)?) },
             "slow-disk" => read_slow_disk(fields)?,
-            "stall-disk" => DiskAction::Stall,
-            "resume-disk" => DiskAction::Resume,
             "full-disk" => {
                 let free = fields.number("free-bytes", "Bytes that are left", 0..=u64::MAX);
                 DiskAction::Full { free: free.unwrap_or(0) }
             }
-            "free-disk-space" => DiskAction::Freed,
             "fail-disk" => {
                 let words = [("writes", DiskAction::FailWrites), ("syncs", DiskAction::FailSyncs)];
                 fields.word("operations", "What fails", &words).unwrap_or(DiskAction::FailWrites)
             }
-            "repair-disk" => DiskAction::Repair,
             "bit-rot" => {
                 let path = fields.required_text("path", "A part of the file's path");
                 DiskAction::BitRot { path: path.unwrap_or_default().value }
             }
-            "lying-fsync" => DiskAction::LyingSync { on: true },
-            "lose-renames" => DiskAction::LoseRenames { on: true },
-            "torn-tail" => DiskAction::TornTail { on: true },
-            other => unreachable!("`{other}` is one of the verbs"),
+            simple => return ActionKind::of_simple_verb(simple),
         }),
     })
 }
@@ -577,9 +692,7 @@ fn read_slow_disk(fields: &mut TableReader<'_>) -> Option<DiskAction> {
     let (reads, writes) = fields.word("operations", "What is slow", &words).unwrap_or((true, true));
     fields.require("latency", "as in `latency = \"2s\"`");
     let latency = fields.duration("latency", "How long they wait")?;
-    if latency.value == Duration::ZERO {
-        fields.cx.error("E0105", &latency.span, "a slow disk has a latency above zero");
-    }
+    check_disk_latency(&latency, fields.cx);
     Some(DiskAction::Slow { reads, writes, latency: latency.value })
 }
 
@@ -592,13 +705,10 @@ fn read_latency_bounds(fields: &mut TableReader<'_>) -> Option<(Duration, Durati
         return Some((latency.value, latency.value));
     }
     match (min, max) {
-        (Some(min), Some(max)) if min.value > max.value => {
-            let message = format!("`max` ({}) is less than `min` ({})", max.value, min.value);
-            let report = fields.cx.error("E0113", &max.span, message);
-            report.also(&min.span, "more than that");
-            None
+        (Some(min), Some(max)) => {
+            check_bounds(&min, &max, fields.cx).map(|()| (min.value, max.value))
         }
-        (min, Some(max)) => Some((min.map_or(Duration::ZERO, |min| min.value), max.value)),
+        (None, Some(max)) => Some((Duration::ZERO, max.value)),
         (min, None) => {
             let key = if min.is_some() { "max" } else { "latency" };
             if !fields.has(key) {
@@ -611,7 +721,7 @@ fn read_latency_bounds(fields: &mut TableReader<'_>) -> Option<(Duration, Durati
 
 fn read_loss(fields: &mut TableReader<'_>) -> Option<u32> {
     let percent: Option<u32> = fields.number("percent", "Of a hundred packets", 0..=100);
-    let per_million = fields.number("per-million", "Of a million packets", 0..=1_000_000);
+    let per_million = fields.number("per-million", "Of a million packets", limits::PER_MILLION);
     fields.not_both("percent", "per-million");
     if !fields.has("percent") && !fields.has("per-million") {
         fields.report_missing("percent").help("or give `per-million`");
@@ -620,18 +730,15 @@ fn read_loss(fields: &mut TableReader<'_>) -> Option<u32> {
 }
 
 fn read_clock_drift(fields: &mut TableReader<'_>) -> Option<i64> {
-    const MAX: i128 = 999_999;
     fields.require("ppm", "");
-    let schema = || json!({ "type": "integer", "minimum": -MAX as i64, "maximum": MAX as i64 });
+    let schema =
+        || json!({ "type": "integer", "minimum": -DRIFT_MAX as i64, "maximum": DRIFT_MAX as i64 });
     let value = fields.value("ppm", "Fast, or slow if negative, in µs per second", schema)?;
     let Some(ppm) = integer(value) else {
         number(value, "`ppm`", fields.cx);
         return None;
     };
-    if ppm.abs() > MAX {
-        let message = "a clock drifts by less than 1000000 ppm in either direction";
-        fields.cx.error("E0105", &value.span(), message);
-    }
+    check_drift(ppm, &value.span(), fields.cx);
     i64::try_from(ppm).ok()
 }
 
@@ -661,15 +768,7 @@ fn read_targets(verb: &str, fields: &mut TableReader<'_>) -> (Selector, Option<S
 /// Reads a selector of `[hosts]` entries (`h1`, `h1, h2`, `any 2 of h*`). It selects all nodes on
 /// them.
 fn read_hosts(fields: &mut TableReader<'_>) -> Option<Selector> {
-    let first = fields.cx.references.borrow().len();
     let selector = selector::read(fields, "hosts", "Which of [hosts], with all nodes on them")?;
-    for mentioned in &mut fields.cx.references.borrow_mut()[first..] {
-        match mentioned.kind {
-            ReferenceKind::Node => mentioned.kind = ReferenceKind::Host,
-            ReferenceKind::AnyOf(count) => mentioned.kind = ReferenceKind::AnyHostsOf(count),
-            _ => {}
-        }
-    }
     Some(selector.map(&mut |part| match part {
         Selector::Named(_, name) => Some(Selector::Named(NameKind::Host, name.clone())),
         Selector::Any { count, selector, .. } => match &**selector {

@@ -28,12 +28,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use toml::de::DeValue;
 
-use crate::client::read_bootstrap;
-use crate::file_context::{Located, ReferenceKind};
-use crate::node_change::read_release;
+use crate::client_checks::check_bootstrap;
+use crate::client_reader::read_bootstrap;
+use crate::file_context::Located;
+use crate::node_change::{check_release, read_release};
 use crate::selector::partition_named;
 use crate::table_reader::{TableReader, list, text};
-use crate::topic;
+use crate::{limits, topic};
 
 /// One execution of an admin tool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,7 +114,46 @@ pub enum AdminToolCommand {
     UnregisterBroker,
 }
 
+impl AdminAction {
+    /// This command with the defaults of its tool, and no expectations.
+    pub fn new(command: AdminToolCommand) -> Self {
+        Self {
+            command,
+            bootstrap: Vec::new(),
+            timeout: None,
+            expect_exit: None,
+            expected_output: Vec::new(),
+        }
+    }
+
+    pub fn is_expected_to_fail(&self) -> bool {
+        self.expect_exit.is_some_and(|code| code != 0)
+    }
+}
+
 impl AdminToolCommand {
+    /// One of [`VERBS`].
+    pub fn verb(&self) -> &'static str {
+        match self {
+            Self::CreateTopic(_) => "create-topic",
+            Self::DeleteTopic { .. } => "delete-topic",
+            Self::DescribeTopic { .. } => "describe-topic",
+            Self::AddPartitions { .. } => "add-partitions",
+            Self::ReassignPartitions { .. } | Self::VerifyReassignment { .. } => {
+                "reassign-partitions"
+            }
+            Self::AlterConfig { .. } => "alter-config",
+            Self::ElectLeaders { .. } => "elect-leaders",
+            Self::ListTopics => "list-topics",
+            Self::DeleteGroup { .. } => "delete-group",
+            Self::ReadBack => "read-back",
+            Self::DescribeQuorum => "describe-quorum",
+            Self::AddVoter => "add-voter",
+            Self::RemoveVoter => "remove-voter",
+            Self::UpgradeFeatures { .. } => "upgrade-features",
+            Self::UnregisterBroker => "unregister-broker",
+        }
+    }
     /// The topic of the command, if it has one.
     pub fn topic(&self) -> Option<&str> {
         match self {
@@ -265,13 +305,48 @@ pub fn read(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminAction> {
     let expect_exit = fields.number("expect-exit", "The exit code it must end with", 0..=255);
     let expect_exit = expect_exit.map(|code: u8| i32::from(code));
     let expected_output = read_expected_output(fields);
-    let first = fields.cx.references.borrow().len();
-    let command = read_command(verb, fields)?;
-    // A command that is expected to fail may refer to a topic that does not exist.
-    if expect_exit.is_some_and(|code| code != 0) {
-        fields.cx.references.borrow_mut().truncate(first);
-    }
+    let command = if expect_exit.is_some_and(|code| code != 0) {
+        fields.cx.without_mentions(|| read_command(verb, fields))?
+    } else {
+        read_command(verb, fields)?
+    };
     Some(AdminAction { command, bootstrap, timeout, expect_exit, expected_output })
+}
+
+/// Checks a command that was not read from a file.
+pub(crate) fn check(admin: &AdminAction, fields: &TableReader<'_>) {
+    if !admin.bootstrap.is_empty() {
+        check_bootstrap(&admin.bootstrap, fields);
+    }
+    match &admin.command {
+        AdminToolCommand::CreateTopic(topic) => {
+            fields.reject_key("size", !topic.sizes.is_empty());
+            return topic::check(topic, fields);
+        }
+        AdminToolCommand::AddPartitions { partitions, .. } => {
+            fields.check_range("partitions", Some(*partitions), limits::PARTITIONS);
+        }
+        AdminToolCommand::ReassignPartitions { replicas, is_admin_client, throttle, .. } => {
+            let first = replicas.keys().next().copied();
+            fields.check_range("partition", first, limits::PARTITION_NUMBER);
+            fields.check_range("throttle", *throttle, limits::THROTTLE);
+            topic::check_assignment(false, replicas.values().flatten(), fields);
+            let throttle = ("throttle", throttle.is_some());
+            fields.not_both_set(throttle, ("cancel", replicas.values().all(Option::is_none)));
+            fields.not_both_set(throttle, ("admin-client", *is_admin_client));
+        }
+        AdminToolCommand::AlterConfig { config, .. } => topic::check_config(config, fields),
+        AdminToolCommand::ElectLeaders { topic, partitions, .. } => {
+            fields.not_both_set(("topic", topic.is_some()), ("partitions", partitions.is_some()));
+        }
+        AdminToolCommand::UpgradeFeatures { release, .. } => {
+            check_release(release, "release", KafkaRelease::has_kraft, fields);
+        }
+        _ => {}
+    }
+    if let Some(name) = admin.command.topic() {
+        topic::check_name(&fields.locate("topic", name.to_owned()), fields.cx);
+    }
 }
 
 fn read_expected_output(fields: &mut TableReader<'_>) -> Vec<String> {
@@ -293,7 +368,7 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
         "delete-group" => {
             fields.require("group", "");
             let group = fields.text("group", "The consumer group")?;
-            fields.cx.mention(ReferenceKind::Group, &group, &group.span);
+            fields.cx.mention(&group, &group.span);
             return Some(AdminToolCommand::DeleteGroup { group: group.value });
         }
         "describe-quorum" => return Some(AdminToolCommand::DescribeQuorum),
@@ -321,7 +396,7 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
     if let Some(topic) = &topic {
         topic::check_name(topic, fields.cx);
         if verb != "create-topic" {
-            fields.cx.mention(ReferenceKind::Topic, topic, &topic.span);
+            fields.cx.mention(topic, &topic.span);
         }
     }
     let topic = topic.map(|topic| topic.value);
@@ -334,7 +409,7 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
         "add-partitions" => {
             let about = "The new number of partitions";
             fields.require("partitions", about);
-            let partitions = fields.number("partitions", about, 1..=topic::PARTITIONS_MAX)?;
+            let partitions = fields.number("partitions", about, limits::PARTITIONS)?;
             AdminToolCommand::AddPartitions { topic: name(), partitions }
         }
         "reassign-partitions" => read_reassignment(name(), fields)?,
@@ -347,7 +422,7 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
             let partitions = fields.texts("partitions", "Of these partitions: [\"orders-0\"]");
             fields.not_both("topic", "partitions");
             let partition = |name: &Located<String>| {
-                fields.cx.mention(ReferenceKind::Partition, name, &name.span);
+                fields.cx.mention(name, &name.span);
                 partition_named(&Located { value: name, span: name.span.clone() }, fields.cx)
             };
             let partitions = partitions.iter().filter_map(partition).collect();
@@ -359,12 +434,12 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
 
 fn read_reassignment(topic: String, fields: &mut TableReader<'_>) -> Option<AdminToolCommand> {
     let about = "The partition with which `replicas` begins, or the only one to cancel";
-    let first: Option<i32> = fields.number("partition", about, 0..=9_999);
+    let first: Option<i32> = fields.number("partition", about, limits::PARTITION_NUMBER);
     let cancels = fields.flag("cancel", "Returns to the replicas before the reassignment");
     let about = "Sends the request of Kafka's admin client, which may name brokers that are down";
     let is_admin_client = fields.flag("admin-client", about);
     let targets = topic::read_replicas(false, fields)?;
-    let throttle = fields.number("throttle", "Bytes per second for each broker", 1..=1 << 40);
+    let throttle = fields.number("throttle", "Bytes per second for each broker", limits::THROTTLE);
     if fields.flag("verify", "Removes the throttles, if all reassignments are complete") {
         for key in ["replicas", "partition", "cancel", "admin-client", "throttle"] {
             fields.not_both("verify", key);
@@ -385,7 +460,7 @@ fn read_reassignment(topic: String, fields: &mut TableReader<'_>) -> Option<Admi
         (first.unwrap_or(0)..).zip(targets.into_values().map(Some)).collect()
     };
     if let Some(last) = replicas.keys().next_back() {
-        fields.cx.mention(ReferenceKind::PartitionNumber, &format!("{topic}-{last}"), &fields.span);
+        fields.cx.mention(&format!("{topic}-{last}"), &fields.span);
     }
     Some(AdminToolCommand::ReassignPartitions { topic, replicas, is_admin_client, throttle })
 }

@@ -1,10 +1,14 @@
 //! `[application]`: a program of the user that runs as nodes of the world, and what it promises.
 
+use std::fmt;
+use std::str::FromStr;
+
 use cluster::RestartPolicy;
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 
-use crate::file_context::{Located, ReferenceKind};
+use crate::file_context::{FileContext, Located, NOWHERE};
+use crate::limits;
 use crate::table_reader::TableReader;
 
 /// The keys are described where they are read.
@@ -41,14 +45,91 @@ pub struct Application {
 /// `match`: where an output names its input.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IdLocation {
+    /// In the key.
     Key,
+    /// In the value.
     Value,
+    /// In the header with this name.
     Header(String),
-    /// As a JSON Pointer (RFC 6901).
+    /// In a field of the JSON value, given as a JSON Pointer (RFC 6901): `/order/id`.
     JsonField(String),
 }
 
+/// A text that is not an [`IdLocation`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct InvalidIdLocation;
+
+impl fmt::Display for InvalidIdLocation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("write `key`, `value`, `header:order-id` or `json:order.id`")
+    }
+}
+
+impl std::error::Error for InvalidIdLocation {}
+
+impl FromStr for IdLocation {
+    type Err = InvalidIdLocation;
+
+    fn from_str(text: &str) -> Result<Self, InvalidIdLocation> {
+        match text.split_once(':') {
+            None if text == "key" => Ok(Self::Key),
+            None if text == "value" => Ok(Self::Value),
+            Some(("header", name)) => Ok(Self::Header(name.to_owned())),
+            Some(("json", path)) => Ok(Self::JsonField(format!("/{}", path.replace('.', "/")))),
+            _ => Err(InvalidIdLocation),
+        }
+    }
+}
+
+impl fmt::Display for IdLocation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Key => f.write_str("key"),
+            Self::Value => f.write_str("value"),
+            Self::Header(name) => write!(f, "header:{name}"),
+            Self::JsonField(pointer) => {
+                write!(f, "json:{}", pointer.strip_prefix('/').unwrap_or(pointer).replace('/', "."))
+            }
+        }
+    }
+}
+
+/// The values of `restart`. The first one is the default.
+pub const RESTART_POLICIES: [(&str, RestartPolicy); 3] = [
+    ("on-failure", RestartPolicy::OnFailure { max_retries: 0 }),
+    ("always", RestartPolicy::Always),
+    ("never", RestartPolicy::No),
+];
+
 impl Application {
+    /// An application with all defaults. It still needs a command and a topic.
+    pub fn new(name: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            command: Vec::new(),
+            reset: None,
+            bootstrap_variable: None,
+            copies: 1,
+            has_real_clock: false,
+            restart: RESTART_POLICIES[0].1,
+            session_timeout: None,
+            first_effect_takes: None,
+            input: None,
+            samples: vec![r#"{"id":{id}}"#.to_owned()],
+            records: None,
+            records_per_second: 20,
+            has_transactional_input: false,
+            output: None,
+            dead_letters: None,
+            other_topics: None,
+            id_location: IdLocation::Key,
+            is_exactly_once: false,
+            is_in_order: false,
+            allows_at_risk: false,
+            sends: None,
+            recovers_within: Duration::from_secs(120),
+        }
+    }
     /// The names of its copies.
     pub fn nodes(&self) -> Vec<String> {
         (1..=self.copies).map(|copy| format!("{}-{copy}", self.name)).collect()
@@ -68,25 +149,49 @@ impl Application {
     }
 }
 
-pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Located<Application>> {
-    let name = fields.required_text("name", "Its copies are the nodes NAME-1, NAME-2, …");
-    let restart_policies = [
-        ("on-failure", RestartPolicy::OnFailure { max_retries: 0 }),
-        ("always", RestartPolicy::Always),
-        ("never", RestartPolicy::No),
-    ];
+/// Changes to the `[application]` of a file, such as those of command-line options. The table may
+/// be incomplete or missing without them.
+#[derive(Clone, Copy)]
+pub struct ApplicationOverrides<'a> {
+    /// The name, unless the file has one.
+    pub default_name: &'a str,
+    pub apply: &'a dyn Fn(&mut Application),
+}
+
+impl ApplicationOverrides<'_> {
+    /// The application of a file without that table.
+    pub(crate) fn alone(self, cx: &FileContext) -> Located<Application> {
+        let mut application = Application::new(self.default_name);
+        (self.apply)(&mut application);
+        let subject = Some(("application", self.default_name));
+        TableReader::check_value(cx, &NOWHERE, subject, |fields| check(&application, fields));
+        application.into()
+    }
+}
+
+pub(crate) fn read(
+    fields: &mut TableReader<'_>,
+    overrides: Option<ApplicationOverrides<'_>>,
+) -> Option<Located<Application>> {
+    let name = match overrides {
+        Some(overrides) if !fields.has("name") => Some(overrides.default_name.to_owned().into()),
+        _ => fields.required_text("name", "Its copies are the nodes NAME-1, NAME-2, …"),
+    };
+    let default = Application::new("");
     let clocks = [("simulated", false), ("real", true)];
     let promises = [("at-least-once", false), ("exactly-once", true)];
     let other_topics = texts(fields, "other-topics", "Creates no other topics of the cluster");
-    let application = Application {
+    let mut application = Application {
         command: texts(fields, "command", "The program and its arguments"),
         reset: text(fields, "reset", "A shell command that is run before each run"),
         bootstrap_variable: text(fields, "bootstrap-variable", "Also gets the brokers' addresses"),
-        copies: fields.number("copies", "How many processes: 1 by default", 1..=16).unwrap_or(1),
+        copies: fields
+            .number("copies", "How many processes: 1 by default", limits::INSTANCES)
+            .unwrap_or(default.copies),
         has_real_clock: fields.word("clock", "Simulated by default", &clocks).unwrap_or(false),
         restart: fields
-            .word("restart", "When it is started again after it has exited", &restart_policies)
-            .unwrap_or(restart_policies[0].1),
+            .word("restart", "When it is started again after it has exited", &RESTART_POLICIES)
+            .unwrap_or(default.restart),
         session_timeout: fields
             .duration("session-timeout", "Replaces its session.timeout.ms on the wire")
             .map(|it| it.value),
@@ -94,14 +199,20 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Located<Application>>
             .duration("first-effect-takes", "Holds up its first `done`")
             .map(|it| it.value),
         input: topic(fields, "input", "The topic that is fed with numbered records"),
-        samples: read_samples(fields),
-        records: fields.number("records", "Ends the run after these and all steps", 1..=1_000_000),
-        records_per_second: fields.number("rate", "Records a second: 20", 1..=10_000).unwrap_or(20),
+        samples: read_samples(fields).unwrap_or(default.samples),
+        records: fields.number(
+            "records",
+            "Ends the run after these and all steps",
+            limits::INPUT_RECORDS,
+        ),
+        records_per_second: fields
+            .number("rate", "Records a second: 20", limits::INPUT_RATE)
+            .unwrap_or(default.records_per_second),
         has_transactional_input: fields.flag("transactional-input", "Some of the input is aborted"),
         output: topic(fields, "output", "The topic of its results"),
         dead_letters: topic(fields, "dead-letters", "A result may be in this topic instead"),
         other_topics: fields.has("other-topics").then_some(other_topics),
-        id_location: read_id_location(fields).unwrap_or(IdLocation::Key),
+        id_location: read_id_location(fields).unwrap_or(default.id_location),
         is_exactly_once: fields
             .word("promise", "At least once by default", &promises)
             .unwrap_or(false),
@@ -110,14 +221,23 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Located<Application>>
         sends: fields.number("sends", "Without input: it must not finish with fewer", 0..=u64::MAX),
         recovers_within: fields
             .duration("recovers-within", "How long it may make no progress: 120s")
-            .map_or(Duration::from_secs(120), |it| it.value),
+            .map_or(default.recovers_within, |it| it.value),
         name: name.as_ref()?.value.clone(),
     };
+    if let Some(overrides) = overrides {
+        (overrides.apply)(&mut application);
+    }
     check(&application, fields);
     Some(Located { value: application, span: name?.span })
 }
 
-fn check(application: &Application, fields: &TableReader<'_>) {
+pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
+    fields.check_range("copies", Some(application.copies), limits::INSTANCES);
+    fields.check_range("records", application.records, limits::INPUT_RECORDS);
+    fields.check_range("rate", Some(application.records_per_second), limits::INPUT_RATE);
+    if application.samples.is_empty() {
+        fields.report_missing("samples");
+    }
     if application.command.is_empty() {
         fields.report_missing("command").help("as in `command = [\"python\", \"shop.py\"]`");
     }
@@ -132,13 +252,22 @@ fn check(application: &Application, fields: &TableReader<'_>) {
             "input, output and dead letters need different topics",
         );
     }
-    for key in ["samples", "transactional-input"] {
-        if fields.has(key) && application.input.is_none() {
+    let has_samples = fields.has("samples") || application.samples != Application::new("").samples;
+    for (key, is_set) in
+        [("samples", has_samples), ("transactional-input", application.has_transactional_input)]
+    {
+        if is_set && application.input.is_none() {
             fields.cx.error("E0101", &fields.key_span(key), format!("`{key}` needs an `input`"));
         }
     }
-    fields.not_both("input", "sends");
-    fields.not_both("output", "first-effect-takes");
+    fields.not_both_set(
+        ("input", application.input.is_some()),
+        ("sends", application.sends.is_some()),
+    );
+    fields.not_both_set(
+        ("output", application.output.is_some()),
+        ("first-effect-takes", application.first_effect_takes.is_some()),
+    );
 }
 
 fn text(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Option<String> {
@@ -151,28 +280,21 @@ fn texts(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Vec<St
 
 fn topic(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Option<String> {
     let name = fields.text(key, about)?;
-    fields.cx.mention(ReferenceKind::Topic, &name, &name.span);
+    fields.cx.mention(&name, &name.span);
     Some(name.value)
 }
 
-fn read_samples(fields: &mut TableReader<'_>) -> Vec<String> {
+fn read_samples(fields: &mut TableReader<'_>) -> Option<Vec<String>> {
     let samples = texts(fields, "samples", "The values of the input in turn; `{id}` is its number");
-    if samples.is_empty() { vec![r#"{"id":{id}}"#.to_owned()] } else { samples }
+    (!samples.is_empty()).then_some(samples)
 }
 
 fn read_id_location(fields: &mut TableReader<'_>) -> Option<IdLocation> {
     let about = "Where an output names its input: key, value, header:NAME or json:FIELD";
     let text = fields.text("match", about)?;
-    Some(match text.split_once(':') {
-        None if *text == "key" => IdLocation::Key,
-        None if *text == "value" => IdLocation::Value,
-        Some(("header", name)) => IdLocation::Header(name.to_owned()),
-        Some(("json", path)) => IdLocation::JsonField(format!("/{}", path.replace('.', "/"))),
-        _ => {
-            let message = format!("`match` cannot be `{}`", text.value);
-            let help = "write `key`, `value`, `header:order-id` or `json:order.id`";
-            fields.cx.error("E0106", &text.span, message).help(help);
-            return None;
-        }
-    })
+    let report = |error: InvalidIdLocation| {
+        let message = format!("`match` cannot be `{}`", text.value);
+        fields.cx.error("E0106", &text.span, message).help(error.to_string());
+    };
+    text.parse().map_err(report).ok()
 }

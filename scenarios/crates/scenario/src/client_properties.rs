@@ -1,15 +1,16 @@
 //! The `config` of a producer or consumer: settings under Kafka's own names. Each stands for a key
 //! of the scenario language, and is read as if that key were written in its place.
 
+use machine::SortedMap;
 use serde_json::json;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::file_context::Located;
-use crate::table_reader::{TableReader, settings, toml_string};
+use crate::table_reader::{TableReader, settings};
 
 /// A setting of Kafka's clients, and the key that has the same meaning.
-type Property = (&'static str, &'static str);
+pub(crate) type Property = (&'static str, &'static str);
 
 pub(crate) const PRODUCER: &[Property] = &[
     ("acks", "acks"),
@@ -49,6 +50,9 @@ pub(crate) const CONSUMER: &[Property] = &[
 /// Ten years, which stand for more: `Long.MAX_VALUE` is a common timeout.
 const FOREVER_MS: i64 = 10 * 365 * 86_400_000;
 
+/// Settings of a Kafka client under their own names, as in a `.properties` file.
+pub type ClientProperties = SortedMap<String, String>;
+
 /// Reads a table whose `config` may have these properties.
 pub(crate) fn read_with<T>(
     properties: &[Property],
@@ -62,7 +66,7 @@ pub(crate) fn read_with<T>(
     let about = "Settings under Kafka's own names";
     let Some(config) = fields.value("config", about, schema) else { return read(fields) };
     let cx = fields.cx;
-    let mut translated: Vec<(Located<&str>, String)> = Vec::new();
+    let mut translated: Vec<(Located<&str>, Translated)> = Vec::new();
     let mut names = Vec::new();
     for (name, value) in settings(config, "`config`", cx, ["false", "true"], &|_, _| {}) {
         let Some((_, key)) = properties.iter().find(|(known, _)| *known == name) else {
@@ -78,12 +82,19 @@ pub(crate) fn read_with<T>(
         }
         names.push((name.to_string(), value.span.clone()));
         translated
-            .push((Located { value: key, span: value.span }, to_toml(&name, key, &value.value)));
+            .push((Located { value: key, span: value.span }, translate(&name, key, &value.value)));
     }
     let mut table: DeTable<'_> = fields.entries().clone();
     table.remove("config");
-    for (key, text) in &translated {
-        let value = DeValue::parse(text).expect("it was written as TOML").into_inner();
+    for (key, value) in &translated {
+        let value = match value {
+            Translated::Text(text) => DeValue::String(text.into()),
+            Translated::Flag(flag) => DeValue::Boolean(*flag),
+            // The TOML crate has no other constructor for integers.
+            Translated::Digits(digits) => {
+                DeValue::parse(digits).expect("it is an i64").into_inner()
+            }
+        };
         table.insert(
             Spanned::new(key.span.clone(), key.value.into()),
             Spanned::new(key.span.clone(), value),
@@ -103,23 +114,29 @@ pub(crate) fn read_with<T>(
     TableReader::new(cx, &table, fields.span.clone(), &fields.name).read_all(read)
 }
 
+/// A value of the scenario language.
+enum Translated {
+    Text(String),
+    Flag(bool),
+    Digits(String),
+}
+
 /// The value of `key` that the text of a property stands for.
-fn to_toml(name: &str, key: &str, text: &str) -> String {
+fn translate(name: &str, key: &str, text: &str) -> Translated {
     let word = text.trim().to_lowercase();
     let number = word.parse::<i64>().ok();
-    let text = match (key, word.as_str()) {
+    Translated::Text(match (key, word.as_str()) {
         ("group" | "instance-id" | "rack" | "transactional-id", _) => text.to_owned(),
         ("from", "earliest") => "beginning".to_owned(),
         ("from", "latest") => "end".to_owned(),
         ("assignor", _) => assignor(&word).to_owned(),
-        (_, "true" | "false") => return word,
+        (_, "true" | "false") => return Translated::Flag(word == "true"),
         _ => match number {
             Some(number) if name.ends_with(".ms") => format!("{}ms", number.min(FOREVER_MS)),
-            Some(number) => return number.to_string(),
+            Some(number) => return Translated::Digits(number.to_string()),
             None => word.replace('-', "_"),
         },
-    };
-    toml_string(&text)
+    })
 }
 
 /// The first of a list decides, by the name of its Java class or as librdkafka calls it. A name

@@ -12,29 +12,28 @@ use zookeeper::release::ZooKeeperRelease;
 pub use crate::generated_nodes::{ControllerLayout, ServerLists, add_voters, client_address};
 pub use crate::mechanisms::MechanismOverrides;
 
-use crate::file_context::{Located, ReferenceKind};
+use crate::file_context::{FileContext, Located};
 use crate::generated_nodes::{self, set_property};
+use crate::limits;
 use crate::platform::Platform;
 use crate::selector::matches_pattern;
 use crate::table_reader::{self, TableReader};
 use crate::time::{self, DurationRange};
-use crate::topic;
+use crate::topic::{self, SettingsOf};
 
 pub type ZooKeeperOverrides = MechanismOverrides<zookeeper::mechanism::Mechanisms>;
 pub type KRaftOverrides = MechanismOverrides<kraft::mechanism::Mechanisms>;
 pub type KafkaOverrides = MechanismOverrides<broker::mechanism::Mechanisms>;
 
 /// The `[cluster]` table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterSection {
     pub source: ServerSource,
     /// The platform to which the cluster is moved, from the one that the scenario is written for.
     pub platform: Option<Platform>,
-    /// The keys that were written and that not all platforms have.
-    pub(crate) platform_keys: Vec<Located<&'static str>>,
     /// A node of the Kafka cluster to import, if the files describe several.
     pub only: Option<Located<String>>,
-    /// `None` uses the version in the files, or `fixed`.
+    /// `None` uses the version in the files, or [`ZooKeeperRelease::DEFAULT`].
     pub zookeeper_version: Option<&'static ZooKeeperRelease>,
     /// Keys of `zoo.cfg` that override those of every server.
     pub zookeeper_config: SortedMap<String, Located<String>>,
@@ -45,7 +44,7 @@ pub struct ClusterSection {
     pub racks: Option<u8>,
     /// The names or patterns of the nodes in each zone.
     pub zones: SortedMap<String, Vec<Located<String>>>,
-    /// `None` uses the version in the files, or `fixed`.
+    /// `None` uses the version in the files, or the newest one for the kind of quorum.
     pub kafka_version: Option<&'static KafkaRelease>,
     /// Keys of `server.properties` that override those of every broker and controller.
     pub kafka_config: SortedMap<String, Located<String>>,
@@ -88,6 +87,29 @@ pub enum ServerSource {
     Files(Vec<Located<String>>),
 }
 
+impl ServerSource {
+    /// The number of controllers that are also brokers.
+    pub(crate) fn combined_nodes(&self) -> u64 {
+        match self {
+            Self::Controllers { voters, layout } if layout.is_combined => voters + layout.spares,
+            _ => 0,
+        }
+    }
+}
+
+pub(crate) const SERVER_LISTS: [(&str, ServerLists); 3] = [
+    ("correct", ServerLists::Correct),
+    ("none", ServerLists::None),
+    ("localhost", ServerLists::Localhost),
+];
+
+impl Default for ServerSource {
+    /// No servers yet.
+    fn default() -> Self {
+        Self::Files(Vec::new())
+    }
+}
+
 const ZOOKEEPER_KEYS: [&str; 5] = [
     "zookeeper-version",
     "zookeeper-config",
@@ -111,13 +133,63 @@ impl ClusterSection {
     }
 
     /// The keys that have no effect on the platform of this cluster.
-    pub fn ignored_keys(&self, cluster: &Cluster) -> Vec<&Located<&'static str>> {
-        let is_ignored = |key: &&Located<&str>| match key.value {
+    pub fn ignored_keys(&self, cluster: &Cluster) -> Vec<&'static str> {
+        let is_ignored = |key: &&str| match *key {
             "kafka-version" => self.version_on(cluster).is_none(),
             _ if cluster.is_migrating() => false,
             key => ZOOKEEPER_KEYS.contains(&key) == cluster.is_kraft(),
         };
-        self.platform_keys.iter().filter(is_ignored).collect()
+        platform_keys().filter(|key| self.has(key)).filter(is_ignored).collect()
+    }
+
+    /// Whether this key has another value than its default. Only knows the keys that not every
+    /// cluster can have.
+    fn has(&self, key: &str) -> bool {
+        let (lists, layout) = match self.source {
+            ServerSource::Inline { lists, .. } => (lists, ControllerLayout::default()),
+            ServerSource::Controllers { layout, .. } => (ServerLists::Correct, layout),
+            ServerSource::Files(_) => (ServerLists::Correct, ControllerLayout::default()),
+        };
+        match key {
+            "zookeeper" => matches!(self.source, ServerSource::Inline { .. }),
+            "controllers" => matches!(self.source, ServerSource::Controllers { .. }),
+            "from" => matches!(&self.source, ServerSource::Files(files) if !files.is_empty()),
+            "only" => self.only.is_some(),
+            "server-entries" => lists != ServerLists::Correct,
+            "zookeeper-version" => self.zookeeper_version.is_some(),
+            "zookeeper-config" => !self.zookeeper_config.is_empty(),
+            "zookeeper-mechanisms" => !self.zookeeper_mechanisms.is_empty(),
+            "zookeeper-start-time" => self.zookeeper_start_time.is_some(),
+            "combined" => layout.is_combined,
+            "voters" => layout.is_dynamic,
+            "spare-controllers" => layout.spares > 0,
+            "controller-config" => !self.controller_config.is_empty(),
+            "kraft-mechanisms" => !self.kraft_mechanisms.is_empty(),
+            "controller-start-time" => self.controller_start_time.is_some(),
+            "kafka-version" => self.kafka_version.is_some(),
+            "kafka-config" => !self.kafka_config.is_empty(),
+            "kafka-mechanisms" => !self.kafka_mechanisms.is_empty(),
+            "topics" => !self.topics.is_empty(),
+            "migrate-to" => self.migrate_to.is_some(),
+            other => unreachable!("no check asks for `{other}`"),
+        }
+    }
+
+    /// Takes the cluster from these files instead of generating its nodes.
+    pub fn import_from(&mut self, files: impl IntoIterator<Item = String>) {
+        self.source = ServerSource::Files(files.into_iter().map(Located::from).collect());
+        self.brokers = 0;
+    }
+
+    /// `zookeeper-config`, `kafka-config` and `controller-config`.
+    pub fn settings_mut(&mut self) -> [&mut SortedMap<String, Located<String>>; 3] {
+        [&mut self.zookeeper_config, &mut self.kafka_config, &mut self.controller_config]
+    }
+
+    /// Keeps the topics that are wanted.
+    pub fn retain_topics(&mut self, is_wanted: impl Fn(&str) -> bool) {
+        self.topics.retain(|topic| is_wanted(&topic.name));
+        self.best_effort_topics.retain(|name| is_wanted(name));
     }
 
     /// The version that the scenario asks for, unless the cluster cannot have it.
@@ -137,7 +209,7 @@ impl ClusterSection {
         Some(if self.platform.map_or(layout.is_some(), |platform| platform.is_kraft) {
             generated_nodes::kraft_cluster(count, self.brokers, layout.unwrap_or_default())
         } else {
-            let version = self.zookeeper_version.unwrap_or(ZooKeeperRelease::FIXED);
+            let version = self.zookeeper_version.unwrap_or(ZooKeeperRelease::DEFAULT);
             generated_nodes::zookeeper_ensemble(count, lists, version)
         })
     }
@@ -256,6 +328,11 @@ impl ClusterSection {
     }
 }
 
+/// The keys that not all platforms have.
+fn platform_keys() -> impl Iterator<Item = &'static str> {
+    ZOOKEEPER_KEYS.into_iter().chain(LAYOUT_KEYS).chain(KRAFT_KEYS).chain(["kafka-version"])
+}
+
 /// The nodes of a cluster that match one of these names or patterns.
 pub fn nodes_matching<'p>(
     cluster: &Cluster,
@@ -296,13 +373,154 @@ const CONFIG_KEYS: [&str; 15] = [
     "cnxTimeout",
 ];
 
-/// Whether a scenario may set this key of `zoo.cfg`: one of [`CONFIG_KEYS`], or one for a certain
-/// server or group (`server.4`, `group.1`, `weight.9`).
-fn is_config_key(name: &str) -> bool {
+/// Returns whether a scenario may set this key of `zoo.cfg`: one of [`CONFIG_KEYS`], or one for a
+/// certain server or group (`server.4`, `group.1`, `weight.9`). Reports any other.
+fn check_config_key(name: &Located<String>, cx: &FileContext) -> bool {
     let is_numbered = name.split_once('.').is_some_and(|(key, number)| {
         matches!(key, "server" | "group" | "weight") && number.parse::<u8>().is_ok()
     });
-    is_numbered || CONFIG_KEYS.contains(&name)
+    let is_known = is_numbered || CONFIG_KEYS.contains(&name.as_str());
+    if !is_known {
+        let message = format!("`{}` of zoo.cfg is not modelled", name.value);
+        cx.error("E0108", &name.span, message).suggest(name, CONFIG_KEYS);
+    }
+    is_known
+}
+
+/// Checks a table that was not read from a file.
+pub(crate) fn check(section: &ClusterSection, fields: &TableReader<'_>) {
+    let cx = fields.cx;
+    let has = |key: &str| section.has(key);
+    check_source_keys(&has, fields);
+    match section.source {
+        ServerSource::Inline { zookeepers, .. } => {
+            fields.check_range("zookeeper", Some(zookeepers), limits::SERVERS);
+        }
+        ServerSource::Controllers { voters, layout } => {
+            fields.check_range("controllers", Some(voters), limits::SERVERS);
+            fields.check_range("spare-controllers", Some(layout.spares), limits::NODES);
+            check_spares(layout, fields);
+        }
+        ServerSource::Files(_) => {}
+    }
+    fields.check_range("brokers", Some(section.brokers), limits::NODES);
+    check_brokers(section.brokers, Some(&section.source), fields);
+    check_needs_brokers(section.brokers, &has, fields);
+    fields.check_range("racks", section.racks, limits::RACKS);
+    fields.not_both_set(("racks", section.racks.is_some()), ("zones", !section.zones.is_empty()));
+    if let Some(version) = section.kafka_version {
+        check_version(version, &section.source, fields);
+    }
+    let key_of = |(key, value): (&String, &Located<String>)| Located {
+        value: key.clone(),
+        span: value.span.clone(),
+    };
+    for key in section.zookeeper_config.iter().map(key_of) {
+        check_config_key(&key, cx);
+    }
+    for key in section.kafka_config.iter().chain(&section.controller_config).map(key_of) {
+        SettingsOf::Brokers.check_key(&key, cx);
+    }
+    check_topic_names(&section.topics, cx);
+    fields.check_range("link-speed", section.link_speed, limits::SPEED);
+    fields.check_range("disk-speed", section.disk_speed, limits::SPEED);
+    fields.check_range("host-speed", section.host_speed, limits::SPEED);
+    if let Some(limit) = section.liveness_probe {
+        check_probe(&fields.locate("liveness-probe", limit), cx);
+    }
+    let migration_controllers = section.migrate_to.as_ref().map(|target| target.0);
+    fields.check_range("migrate-to", migration_controllers, limits::MIGRATION_CONTROLLERS);
+    section.work_time.iter().for_each(|range| range.check(&fields.span, cx));
+}
+
+/// Reports keys that do not go with the kind of cluster.
+fn check_source_keys(has: &dyn Fn(&str) -> bool, fields: &TableReader<'_>) {
+    let not_both = |one, other| fields.not_both_set((one, has(one)), (other, has(other)));
+    not_both("zookeeper", "only");
+    for key in ["zookeeper", "from", "only"].into_iter().chain(ZOOKEEPER_KEYS) {
+        not_both("controllers", key);
+    }
+    if has("controllers") {
+        return;
+    }
+    let mut keys = LAYOUT_KEYS.to_vec();
+    if !has("from") && !has("migrate-to") {
+        keys.extend(KRAFT_KEYS);
+    }
+    keys.into_iter().filter(|key| has(key)).for_each(|key| report_no_controllers(key, fields));
+    not_both("zookeeper", "from");
+    not_both("from", "server-entries");
+    if !has("from") && !has("zookeeper") {
+        let report = fields.cx.error("E0102", &fields.span, "[cluster] needs servers");
+        report
+            .help("write `zookeeper = 3`, `controllers = 3` or `from = [\"docker-compose.yml\"]`");
+    }
+}
+
+pub(crate) fn report_no_controllers(key: &str, fields: &TableReader<'_>) {
+    let message = format!("[cluster] has `{key}` but no `controllers`");
+    let report = fields.cx.error("E0319", &fields.key_span(key), message);
+    report.help("`controllers = 3` makes a KRaft cluster, instead of `zookeeper` or `from`");
+}
+
+/// Reports keys that need brokers, if there are none. `None` if an error was reported.
+fn check_needs_brokers(
+    brokers: u64,
+    has: &dyn Fn(&str) -> bool,
+    fields: &TableReader<'_>,
+) -> Option<()> {
+    let kafka_keys: &[&str] = if has("controllers") {
+        &["topics"]
+    } else {
+        &["kafka-version", "kafka-config", "kafka-mechanisms", "topics"]
+    };
+    if brokers == 0
+        && !has("from")
+        && let Some(key) = kafka_keys.iter().find(|key| has(key))
+    {
+        let message = format!("[cluster] has `{key}` but no brokers");
+        fields.cx.error("E0311", &fields.key_span(key), message).help("write `brokers = 3`");
+        return None;
+    }
+    Some(())
+}
+
+fn check_topic_names(topics: &[Located<Topic>], cx: &FileContext) {
+    let mut seen = SortedMap::new();
+    for topic in topics {
+        if let Some(first) = seen.get(&topic.name) {
+            let message = format!("there is already a topic `{}`", topic.name);
+            let report = cx.error("E0309", &topic.span, message);
+            report.label("the second of that name").also(*first, "the first");
+        }
+        seen.entry(&topic.name).or_insert(&topic.span);
+    }
+}
+
+fn check_probe(limit: &Located<Duration>, cx: &FileContext) {
+    if limit.value < Duration::from_secs(1) {
+        cx.error("E0105", &limit.span, "a probe fails after 1s at the earliest");
+    }
+}
+
+fn check_spares(layout: ControllerLayout, fields: &TableReader<'_>) {
+    if layout.spares > 0 && !layout.is_dynamic {
+        let message = "a static set of voters cannot have spare controllers";
+        let report = fields.cx.error("E0319", &fields.key_span("spare-controllers"), message);
+        report.help("write `voters = \"dynamic\"`");
+    }
+}
+
+fn check_brokers(brokers: u64, source: Option<&ServerSource>, fields: &TableReader<'_>) {
+    let has_files = fields.has("from")
+        || matches!(source, Some(ServerSource::Files(files)) if !files.is_empty());
+    fields.not_both_set(("from", has_files), ("brokers", brokers > 0));
+    let combined = source.map_or(0, ServerSource::combined_nodes);
+    if brokers < combined {
+        let message = format!("{combined} combined controllers are also {combined} brokers");
+        let report = fields.cx.error("E0105", &fields.value_span("brokers"), message);
+        report.label("too few").help("`brokers` counts the combined nodes, too; leave it out");
+    }
 }
 
 /// Reads the `[cluster]` table.
@@ -311,7 +529,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let source = read_source(fields);
     let about = "Of several Kafka clusters in the files, the one with this node";
     let only = fields.text("only", about);
-    fields.not_both("zookeeper", "only");
+
     let versions: Vec<_> =
         ZooKeeperRelease::all().map(|release| (release.name(), release)).collect();
     let about = "The version of ZooKeeper";
@@ -326,10 +544,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
         fields.value("zookeeper-config", "Keys of zoo.cfg for every server", schema);
     let zookeeper_config = zookeeper_config.map(|value| {
         table_reader::settings(value, "`zookeeper-config`", cx, ["no", "yes"], &|name, value| {
-            if !is_config_key(name.as_str()) {
-                let message = format!("`{}` of zoo.cfg is not modelled", name.value);
-                cx.error("E0108", &name.span, message).suggest(name, CONFIG_KEYS);
-            } else if table_reader::integer(value).is_some() {
+            if check_config_key(name, cx) && table_reader::integer(value).is_some() {
                 table_reader::number(value, &format!("`{}`", name.value), cx);
             }
         })
@@ -338,7 +553,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let zookeeper_mechanisms = MechanismOverrides::read(fields, "zookeeper-mechanisms", about);
 
     let brokers = read_brokers(fields, source.as_ref());
-    let racks = fields.number("racks", "Spreads the brokers over the racks a, b, …", 1..=26);
+    let racks = fields.number("racks", "Spreads the brokers over the racks a, b, …", limits::RACKS);
     let about = "Zones with the names or patterns of their nodes: brokers, controllers, ZooKeepers";
     let zones = fields.node_lists("zones", "zone", about);
     let zones = zones.into_iter().map(|(zone, nodes)| (zone.value, nodes)).collect();
@@ -354,8 +569,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let platform = fields.one_of("platform", about, "E0107", &platforms);
     let mut settings = |key, about| {
         let value = fields.value(key, about, || json!({ "$ref": "#/$defs/broker-settings" }))?;
-        let is_known = broker::config::is_broker_key;
-        Some(topic::read_settings(value, &format!("`{key}`"), cx, "brokers", is_known))
+        Some(SettingsOf::Brokers.read(value, &format!("`{key}`"), cx))
     };
     let kafka_config = settings("kafka-config", "Keys of server.properties for every Kafka node");
     let controller_config = settings("controller-config", "Such keys for KRaft controllers only");
@@ -369,14 +583,8 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let best_effort = entries.iter().filter(|entry| entry.is_best_effort);
     let best_effort_topics = best_effort.map(|entry| entry.topic.name.clone()).collect();
     let topics: Vec<_> = entries.into_iter().map(|entry| entry.topic).collect();
-    for (index, topic) in topics.iter().enumerate() {
-        if let Some(first) = topics[..index].iter().find(|before| before.name == topic.name) {
-            let message = format!("there is already a topic `{}`", topic.name);
-            let report = cx.error("E0309", &topic.span, message);
-            report.label("the second of that name").also(&first.span, "the first");
-        }
-    }
-    let mut speed = |key, about| fields.number(key, about, 1_000..=1 << 40);
+    check_topic_names(&topics, cx);
+    let mut speed = |key, about| fields.number(key, about, limits::SPEED);
     let link_speed =
         speed("link-speed", "Bytes per second between two hosts (125000000: 1 Gbit/s)");
     let disk_speed = speed("disk-speed", "Bytes per second of every disk (200000000)");
@@ -399,29 +607,17 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let about = "Adds controllers for a migration from ZooKeeper. A step starts them";
     let migrate_to = fields.table("migrate-to", about, read_migration_target);
     let new_nodes = fields.texts("new-nodes", "Nodes that do not run until a step starts them");
-    new_nodes.iter().for_each(|node| cx.mention(ReferenceKind::Node, node, &node.span));
+    new_nodes.iter().for_each(|node| cx.mention(node, &node.span));
     let has_only_own_topics = fields.flag("only-these-topics", "Leaves out those in the files");
-    let kafka_keys: &[&str] = if fields.has("controllers") {
-        &["topics"]
-    } else {
-        &["kafka-version", "kafka-config", "kafka-mechanisms", "topics"]
-    };
-    if brokers == 0
-        && !fields.has("from")
-        && let Some(key) = kafka_keys.iter().find(|key| fields.has(key))
-    {
-        let message = format!("[cluster] has `{key}` but no brokers");
-        cx.error("E0311", &fields.key_span(key), message).help("write `brokers = 3`");
-        return None;
+    check_needs_brokers(brokers, &|key| fields.has(key), fields)?;
+    for key in platform_keys().filter(|key| fields.has(key)) {
+        cx.mention(key, &fields.key_span(key));
     }
-    let keys = [&ZOOKEEPER_KEYS[..], &LAYOUT_KEYS, &KRAFT_KEYS, &["kafka-version"]].concat();
-    let keys = keys.into_iter().filter(|key| fields.has(key));
     Some(ClusterSection {
         source: source?,
         platform,
         racks,
         zones,
-        platform_keys: keys.map(|value| Located { value, span: fields.key_span(value) }).collect(),
         controller_config: controller_config.unwrap_or_default(),
         kraft_mechanisms,
         controller_start_time,
@@ -453,50 +649,26 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
 fn read_liveness_probe(fields: &mut TableReader<'_>) -> Option<Duration> {
     fields.require("fails-after", "as in `fails-after = \"40s\"`");
     let limit = fields.duration("fails-after", "The time from its start until it has to serve")?;
-    if limit.value < Duration::from_secs(1) {
-        fields.cx.error("E0105", &limit.span, "a probe fails after 1s at the earliest");
-    }
+    check_probe(&limit, fields.cx);
     Some(limit.value)
 }
 
 fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
     let zookeepers =
-        fields.number("zookeeper", "How many ZooKeeper servers: zk-1, zk-2, …", 1..=99);
+        fields.number("zookeeper", "How many ZooKeeper servers: zk-1, zk-2, …", limits::SERVERS);
     let files = fields.texts("from", "Files to take the cluster from, relative to the scenario");
-    let words = [
-        ("correct", ServerLists::Correct),
-        ("none", ServerLists::None),
-        ("localhost", ServerLists::Localhost),
-    ];
-    let lists = fields.word("server-entries", "What the `server.N` lines of zoo.cfg say", &words);
+    let lists =
+        fields.word("server-entries", "What the `server.N` lines of zoo.cfg say", &SERVER_LISTS);
     let about = "How many KRaft controllers vote: controller-1, controller-2, …";
-    let voters = fields.number("controllers", about, 1..=99);
+    let voters = fields.number("controllers", about, limits::SERVERS);
     let layout = read_layout(fields);
     fields.needs_one_of(&["zookeeper", "controllers", "from"]);
-    for key in ["zookeeper", "from", "only"].into_iter().chain(ZOOKEEPER_KEYS) {
-        fields.not_both("controllers", key);
-    }
+    check_source_keys(&|key| fields.has(key), fields);
     if fields.has("controllers") {
         return Some(ServerSource::Controllers { voters: voters?, layout });
     }
-    let mut keys = LAYOUT_KEYS.to_vec();
-    if !fields.has("from") && !fields.has("migrate-to") {
-        keys.extend(KRAFT_KEYS);
-    }
-    for key in keys.into_iter().filter(|key| fields.has(key)) {
-        let message = format!("[cluster] has `{key}` but no `controllers`");
-        let report = fields.cx.error("E0319", &fields.key_span(key), message);
-        report.help("`controllers = 3` makes a KRaft cluster, instead of `zookeeper` or `from`");
-    }
-    fields.not_both("zookeeper", "from");
-    fields.not_both("from", "server-entries");
     if fields.has("from") {
         return Some(ServerSource::Files(files));
-    }
-    if !fields.has("zookeeper") {
-        let report = fields.cx.error("E0102", &fields.span, "[cluster] needs servers");
-        report
-            .help("write `zookeeper = 3`, `controllers = 3` or `from = [\"docker-compose.yml\"]`");
     }
     Some(ServerSource::Inline { zookeepers: zookeepers?, lists: lists.unwrap_or_default() })
 }
@@ -506,7 +678,11 @@ fn read_migration_target(fields: &mut TableReader<'_>) -> Option<Located<(u64, C
     let is_dynamic =
         fields.word("voters", "`static` by default", &[("static", false), ("dynamic", true)]);
     let layout = ControllerLayout { is_dynamic: is_dynamic == Some(true), ..Default::default() };
-    let count = fields.number("controllers", "How many: controller-1, controller-2, …", 1..=9)?;
+    let count = fields.number(
+        "controllers",
+        "How many: controller-1, controller-2, …",
+        limits::MIGRATION_CONTROLLERS,
+    )?;
     Some(Located { value: (count, layout), span: fields.span.clone() })
 }
 
@@ -515,32 +691,17 @@ fn read_layout(fields: &mut TableReader<'_>) -> ControllerLayout {
     let about = "Whether voters can be added and removed (KIP-853): `static` by default";
     let is_dynamic = fields.word("voters", about, &[("static", false), ("dynamic", true)]);
     let about = "Further controllers that only observe until a step adds them to the voters";
-    let spares = fields.number("spare-controllers", about, 0..=99).unwrap_or(0);
-    if spares > 0 && is_dynamic != Some(true) {
-        let message = "a static set of voters cannot have spare controllers";
-        let report = fields.cx.error("E0319", &fields.key_span("spare-controllers"), message);
-        report.help("write `voters = \"dynamic\"`");
-    }
-    ControllerLayout { is_combined, is_dynamic: is_dynamic.unwrap_or(false), spares }
+    let spares = fields.number("spare-controllers", about, limits::NODES).unwrap_or(0);
+    let layout = ControllerLayout { is_combined, is_dynamic: is_dynamic == Some(true), spares };
+    check_spares(layout, fields);
+    layout
 }
 
 fn read_brokers(fields: &mut TableReader<'_>, source: Option<&ServerSource>) -> u64 {
-    let combined = match source {
-        Some(ServerSource::Controllers { voters, layout }) if layout.is_combined => {
-            voters + layout.spares
-        }
-        _ => 0,
-    };
-    let brokers = fields.number("brokers", "How many brokers: kafka-1, kafka-2, …", 0..=99);
+    let combined = source.map_or(0, ServerSource::combined_nodes);
+    let brokers = fields.number("brokers", "How many brokers: kafka-1, kafka-2, …", limits::NODES);
     let brokers = brokers.unwrap_or(combined);
-    if brokers > 0 {
-        fields.not_both("from", "brokers");
-    }
-    if brokers < combined {
-        let message = format!("{combined} combined controllers are also {combined} brokers");
-        let report = fields.cx.error("E0105", &fields.value_span("brokers"), message);
-        report.label("too few").help("`brokers` counts the combined nodes, too; leave it out");
-    }
+    check_brokers(brokers, source, fields);
     brokers.max(combined)
 }
 

@@ -34,9 +34,9 @@ use zookeeper::client::SessionState;
 use crate::cluster_query::{
     ClusterQuery, GroupMetric, MigrationMetric, MigrationPhase, ProducerMetric,
 };
-use crate::file_context::{FileContext, Located, ReferenceKind, Span};
+use crate::file_context::{FileContext, Located, NOWHERE, Span};
 use crate::lexer::{Lexer, Parse, SyntaxError, parse_text};
-use crate::selector::{self, NameKind, NodeState, Selector};
+use crate::selector::{self, NameKind, NodeState, QuorumName, Selector};
 
 /// A condition together with its text in the scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,12 +45,18 @@ pub struct StatedCondition {
     pub condition: Condition,
 }
 
+impl From<Condition> for StatedCondition {
+    fn from(condition: Condition) -> Self {
+        Self { text: condition.to_string().into(), condition }
+    }
+}
+
 /// A condition that is evaluated at a point in time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Condition {
     /// The ZooKeeper servers or KRaft controllers have a leader with a quorum.
-    Quorum,
+    Quorum(QuorumName),
     Not(Box<Condition>),
     All(Vec<Condition>),
     Any(Vec<Condition>),
@@ -89,6 +95,7 @@ pub enum NumericExpr {
     Literal(u64),
     /// The epoch of the last established quorum leader, or the highest epoch of these servers.
     Epoch {
+        quorum: QuorumName,
         seen_by: Option<Box<Selector>>,
     },
     /// The high watermark or the end of the metadata log: the leader's, or the highest of these.
@@ -162,13 +169,43 @@ pub enum ComparisonOperator {
 }
 
 impl Condition {
+    /// `done(step)`
+    pub fn done(step: &str) -> Self {
+        Self::Done(step.to_owned())
+    }
+
+    /// `self and other`
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        let parts = [self, other].into_iter().flat_map(|part| match part {
+            Self::All(parts) => parts,
+            single => vec![single],
+        });
+        Self::All(parts.collect())
+    }
+
+    /// `self or other`
+    #[must_use]
+    pub fn or(self, other: Self) -> Self {
+        Self::Any(vec![self, other])
+    }
+
+    /// `not self`
+    #[must_use]
+    pub fn negated(self) -> Self {
+        match self {
+            Self::Not(inner) => *inner,
+            condition => Self::Not(Box::new(condition)),
+        }
+    }
+
     /// Whether the condition is currently true.
     ///
     /// # Panics
     /// If a selector contains patterns. They are resolved when the plan is made.
     pub fn is_true(&self, cluster: &dyn ClusterQuery) -> bool {
         match self {
-            Self::Quorum => cluster.has_quorum(),
+            Self::Quorum(_) => cluster.has_quorum(),
             Self::Not(inner) => !inner.is_true(cluster),
             Self::All(parts) => parts.iter().all(|part| part.is_true(cluster)),
             Self::Any(parts) => parts.iter().any(|part| part.is_true(cluster)),
@@ -199,7 +236,7 @@ impl Condition {
     /// Calls `visit` with a mutable reference to every selector in the condition.
     pub fn visit_selectors(&mut self, visit: &mut dyn FnMut(&mut Selector)) {
         match self {
-            Self::Quorum | Self::TopicExists(_) | Self::Done(_) | Self::Migration(_) => {}
+            Self::Quorum(_) | Self::TopicExists(_) | Self::Done(_) | Self::Migration(_) => {}
             Self::Not(inner) => inner.visit_selectors(visit),
             Self::All(parts) | Self::Any(parts) => {
                 parts.iter_mut().for_each(|part| part.visit_selectors(visit));
@@ -213,6 +250,13 @@ impl Condition {
                 right.visit_selectors(visit);
             }
         }
+    }
+}
+
+impl Selector {
+    /// `self is state`
+    pub fn is(self, state: NodeState) -> Condition {
+        Condition::Is { selector: self, negated: false, predicate: Predicate::Role(state) }
     }
 }
 
@@ -234,12 +278,37 @@ impl Predicate {
 }
 
 impl NumericExpr {
+    /// The sum of a counter over the clients with these names or patterns.
+    pub fn total<N: Into<String>>(
+        metric: ClientMetric,
+        clients: impl IntoIterator<Item = N>,
+    ) -> Self {
+        let kind =
+            if metric.needs_session() { NameKind::ClientWithSession } else { NameKind::Client };
+        Self::ClientTotal(metric, clients_named(kind, clients))
+    }
+
+    /// `self = number`
+    pub fn equals(self, number: u64) -> Condition {
+        self.compared(ComparisonOperator::Equal, number)
+    }
+
+    /// `self > number`
+    pub fn exceeds(self, number: u64) -> Condition {
+        self.compared(ComparisonOperator::More, number)
+    }
+
+    /// `self operator number`
+    pub fn compared(self, operator: ComparisonOperator, number: u64) -> Condition {
+        Condition::Compare { left: self, operator, right: Self::Literal(number) }
+    }
+
     /// The current value; `None` if it does not exist.
     fn value(&self, cluster: &dyn ClusterQuery) -> Option<u64> {
         Some(match self {
             Self::Literal(number) => *number,
-            Self::Epoch { seen_by: None } => cluster.epoch(),
-            Self::Epoch { seen_by: Some(observers) } => {
+            Self::Epoch { seen_by: None, .. } => cluster.epoch(),
+            Self::Epoch { seen_by: Some(observers), .. } => {
                 let observers = observers.resolve(cluster);
                 observers.iter().map(|server| cluster.epoch_seen_by(server)).max().unwrap_or(0)
             }
@@ -283,7 +352,7 @@ impl NumericExpr {
 
     fn visit_selectors(&mut self, visit: &mut dyn FnMut(&mut Selector)) {
         match self {
-            Self::Epoch { seen_by: Some(selector) }
+            Self::Epoch { seen_by: Some(selector), .. }
             | Self::MetadataOffset { seen_by: Some(selector), .. }
             | Self::PartitionMetric { seen_by: Some(selector), .. } => visit(selector),
             Self::Size(selector) | Self::ClientTotal(_, selector) => visit(selector),
@@ -297,7 +366,7 @@ impl NumericExpr {
 }
 
 impl ClientMetric {
-    const ALL: [(&str, Self); 11] = [
+    pub(crate) const ALL: [(&str, Self); 11] = [
         ("acked", Self::Acked),
         ("failed", Self::Failed),
         ("events", Self::Events),
@@ -324,27 +393,14 @@ impl ClientMetric {
         }
     }
 
-    /// The kind of clients that have this counter.
-    fn counted_clients(self) -> ReferenceKind {
-        match self {
-            Self::Acked | Self::Failed => ReferenceKind::Client,
-            Self::Events | Self::Expirations => ReferenceKind::ClientWithSession,
-            Self::Consumed | Self::Assigned => ReferenceKind::ClientWithWorkload("consume"),
-            Self::Producer(ProducerMetric::Reprocessed) => {
-                ReferenceKind::ClientWithSetting("output")
-            }
-            Self::Producer(ProducerMetric::Commits | ProducerMetric::Aborts) => {
-                ReferenceKind::ClientWithSetting("transactional")
-            }
-            Self::Duplicated | Self::Producer(ProducerMetric::Reordered) => {
-                ReferenceKind::ClientWithWorkload("produce")
-            }
-        }
+    /// Whether only clients with a ZooKeeper session have this counter.
+    fn needs_session(self) -> bool {
+        matches!(self, Self::Events | Self::Expirations)
     }
 }
 
 impl PartitionMetric {
-    const ALL: [(&str, Self); 3] = [
+    pub(crate) const ALL: [(&str, Self); 3] = [
         ("leader-epoch", Self::LeaderEpoch),
         ("high-watermark", Self::HighWatermark),
         ("log-end", Self::LogEndOffset),
@@ -367,6 +423,14 @@ impl PartitionMetric {
     }
 }
 
+/// The numbers about the whole cluster, with their keywords.
+pub(crate) const CLUSTER_NUMBERS: [(&str, NumericExpr); 4] = [
+    ("controller-epoch", NumericExpr::ControllerEpoch),
+    ("offline-partitions", NumericExpr::OfflinePartitions),
+    ("under-replicated-partitions", NumericExpr::UnderReplicatedPartitions),
+    ("reassigning-partitions", NumericExpr::ReassigningPartitions),
+];
+
 /// The error code for invalid conditions.
 const CODE: &str = "E0202";
 
@@ -378,6 +442,9 @@ pub fn parse(text: Located<String>, cx: &FileContext) -> Option<StatedCondition>
 /// The location of each comparison, in source order. A comparison is everything except `and`, `or`,
 /// `not` and parentheses around them. `source` is the text of the whole file.
 pub fn comparison_spans(stated: &StatedCondition, source: &str) -> Vec<Span> {
+    if stated.text.span == NOWHERE {
+        return Vec::new();
+    }
     let cx = FileContext::new("", source);
     let Ok(mut lexer) = Lexer::new(&stated.text, &cx) else { return Vec::new() };
     parse_or(&mut lexer).map_or_else(|SyntaxError| Vec::new(), |_| lexer.comparisons)
@@ -427,22 +494,18 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Condition> {
 
 /// Parses a condition that contains no other conditions.
 fn parse_comparison_or_state(lexer: &mut Lexer<'_>) -> Parse<Condition> {
-    if matches!(lexer.peek(), "controller.quorum" | "controller.epoch") {
-        let span = lexer.span_since(lexer.position());
-        lexer.cx.mention(ReferenceKind::QuorumSynonym, lexer.peek(), &span);
-    }
     if lexer.take_call("done") {
         let step = lexer.take_word("a step", CODE)?;
-        lexer.cx.mention(ReferenceKind::Step, &step, &step.span);
+        lexer.cx.mention(&step, &step.span);
         lexer.expect(")", CODE)?;
         return Ok(Condition::Done(step.to_string()));
     }
-    if take_migration_word("migration", lexer) {
+    if lexer.take_keyword("migration") {
         lexer.expect("is", CODE)?;
         return parse_keyword(&MigrationPhase::ALL, "a phase", lexer).map(Condition::Migration);
     }
-    if lexer.take_if("zk.quorum") || lexer.take_if("controller.quorum") {
-        return Ok(Condition::Quorum);
+    if let Some(quorum) = take_quorum_word("zk.quorum", "controller.quorum", lexer) {
+        return Ok(Condition::Quorum(quorum));
     }
     if lexer.take_call("topic") {
         let topic = lexer.take_topic(CODE)?;
@@ -454,7 +517,7 @@ fn parse_comparison_or_state(lexer: &mut Lexer<'_>) -> Parse<Condition> {
     }
     for word in ["session", "lock"] {
         if lexer.take_call(word) {
-            let selector = parse_clients(&ReferenceKind::ClientWithSession, lexer)?;
+            let selector = clients_named(NameKind::ClientWithSession, parse_clients(lexer)?);
             let negated = parse_is(lexer)?;
             let predicate = if word == "lock" {
                 parse_keyword(&[("held", Predicate::HoldsLock)], "`held`", lexer)?
@@ -480,13 +543,16 @@ fn parse_comparison_or_state(lexer: &mut Lexer<'_>) -> Parse<Condition> {
     Ok(Condition::Is { selector, negated, predicate: parse_predicate(lexer)? })
 }
 
-fn take_migration_word(word: &str, lexer: &mut Lexer<'_>) -> bool {
-    let first = lexer.position();
-    let is_next = lexer.take_if(word);
-    if is_next {
-        lexer.cx.mention(ReferenceKind::MigrationWord, word, &lexer.span_since(first));
+/// Consumes `zk_word` or `controller_word`, if one of them is next.
+fn take_quorum_word(
+    zk_word: &str,
+    controller_word: &str,
+    lexer: &mut Lexer<'_>,
+) -> Option<QuorumName> {
+    if lexer.take_if(zk_word) {
+        return Some(QuorumName::Zk);
     }
-    is_next
+    lexer.take_keyword(controller_word).then_some(QuorumName::Controller)
 }
 
 /// Parses `is` or `is not`. Returns `true` for `is not`.
@@ -498,18 +564,13 @@ fn parse_is(lexer: &mut Lexer<'_>) -> Parse<bool> {
 fn parse_predicate(lexer: &mut Lexer<'_>) -> Parse<Predicate> {
     if let Some((word, state)) = NodeState::ALL.iter().find(|(word, _)| *word == lexer.peek()) {
         if state.is_only_on_kraft() {
-            lexer.take_kraft_word(word)
+            lexer.take_keyword(word)
         } else {
             lexer.take_if(word)
         };
         return Ok(Predicate::Role(*state));
     }
-    let those = selector::parse_union(lexer)?;
-    if let (Selector::Named(..), Some(last)) = (&those, lexer.cx.references.borrow_mut().last_mut())
-    {
-        last.kind = ReferenceKind::NodeOrState;
-    }
-    Ok(Predicate::OneOf(those))
+    selector::parse_union(lexer).map(Predicate::OneOf)
 }
 
 fn parse_keyword<T: Clone>(words: &[(&str, T)], what: &str, lexer: &mut Lexer<'_>) -> Parse<T> {
@@ -528,14 +589,14 @@ fn parse_keyword<T: Clone>(words: &[(&str, T)], what: &str, lexer: &mut Lexer<'_
 }
 
 /// Parses `w1, w2)`: the clients after an opening parenthesis.
-fn parse_clients(kind: &ReferenceKind, lexer: &mut Lexer<'_>) -> Parse<Selector> {
-    let name_kind = match kind {
-        ReferenceKind::ClientWithSession => NameKind::ClientWithSession,
-        _ => NameKind::Client,
-    };
-    let names = selector::parse_clients(lexer, kind)?.into_iter();
+fn parse_clients(lexer: &mut Lexer<'_>) -> Parse<Vec<String>> {
+    let names = selector::parse_clients(lexer)?;
     lexer.expect(")", CODE)?;
-    Ok(Selector::Union(names.map(|name| Selector::Named(name_kind, name)).collect()))
+    Ok(names)
+}
+
+fn clients_named<N: Into<String>>(kind: NameKind, names: impl IntoIterator<Item = N>) -> Selector {
+    Selector::Union(names.into_iter().map(|name| Selector::Named(kind, name.into())).collect())
 }
 
 fn parse_comparison(left: NumericExpr, lexer: &mut Lexer<'_>) -> Parse<Condition> {
@@ -567,32 +628,26 @@ fn parse_number(lexer: &mut Lexer<'_>) -> Parse<Option<NumericExpr>> {
         return Ok(Some(NumericExpr::Literal(literal)));
     }
     for (word, is_log_end) in [("metadata.high-watermark", false), ("metadata.log-end", true)] {
-        if lexer.take_kraft_word(word) {
-            let seen_by = selector::parse_seen_by(lexer, ReferenceKind::Node)?;
+        if lexer.take_keyword(word) {
+            let seen_by = selector::parse_seen_by(lexer)?;
             return Ok(Some(NumericExpr::MetadataOffset { is_log_end, seen_by }));
         }
     }
-    if lexer.take_if("zk.epoch") || lexer.take_if("controller.epoch") {
-        let seen_by = selector::parse_seen_by(lexer, ReferenceKind::Node)?;
-        return Ok(Some(NumericExpr::Epoch { seen_by }));
+    if let Some(quorum) = take_quorum_word("zk.epoch", "controller.epoch", lexer) {
+        let seen_by = selector::parse_seen_by(lexer)?;
+        return Ok(Some(NumericExpr::Epoch { quorum, seen_by }));
     }
     if lexer.peek_second() == ".size" {
         let selector = selector::parse_union(lexer)?;
         lexer.expect(".size", CODE)?;
         return Ok(Some(NumericExpr::Size(selector)));
     }
-    let words = [
-        ("controller-epoch", NumericExpr::ControllerEpoch),
-        ("offline-partitions", NumericExpr::OfflinePartitions),
-        ("under-replicated-partitions", NumericExpr::UnderReplicatedPartitions),
-        ("reassigning-partitions", NumericExpr::ReassigningPartitions),
-    ];
-    if let Some((word, number)) = words.into_iter().find(|(known, _)| *known == word) {
+    if let Some((word, number)) = CLUSTER_NUMBERS.into_iter().find(|(known, _)| *known == word) {
         lexer.take_if(word);
         return Ok(Some(number));
     }
     for (word, metric) in MigrationMetric::ALL {
-        if take_migration_word(word, lexer) {
+        if lexer.take_keyword(word) {
             return Ok(Some(NumericExpr::Migration(metric)));
         }
     }
@@ -619,8 +674,7 @@ fn parse_number(lexer: &mut Lexer<'_>) -> Parse<Option<NumericExpr>> {
     }
     for (name, metric) in ClientMetric::ALL {
         if lexer.take_call(name) {
-            let clients = parse_clients(&metric.counted_clients(), lexer)?;
-            return Ok(Some(NumericExpr::ClientTotal(metric, clients)));
+            return Ok(Some(NumericExpr::total(metric, parse_clients(lexer)?)));
         }
     }
     Ok(None)

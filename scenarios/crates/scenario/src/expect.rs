@@ -18,7 +18,7 @@ use serde_json::json;
 
 use crate::client::{workload_named, workload_names};
 use crate::condition::{self, StatedCondition};
-use crate::file_context::{Located, ReferenceKind};
+use crate::file_context::{FileContext, Located};
 use crate::known_behaviour::KnownBehaviour;
 use crate::lexer::{Lexer, Parse, SyntaxError};
 use crate::selector::{self, Selector, parse_clients};
@@ -71,6 +71,13 @@ pub struct ExpectedRecovery {
     pub ends_run: bool,
 }
 
+impl ExpectedRecovery {
+    /// The default of `nodes`.
+    pub(crate) fn all_nodes() -> Selector {
+        Selector::union([Selector::Servers, Selector::Brokers])
+    }
+}
+
 /// A period in which a client cannot do work that succeeded before. If it is relative to a repeated
 /// step, there is one for each firing of the step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,6 +108,7 @@ pub struct LossEntry {
 /// and acks=1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum LossCause {
+    /// A replica outside the ISR was elected as leader.
     #[serde(rename = "E1")]
     UncleanElection,
     /// An in-sync replica that had lost data on its disk was elected as leader.
@@ -109,6 +117,7 @@ pub enum LossCause {
     /// Like E2, and that replica was the only one in sync when the record was acknowledged.
     #[serde(rename = "E3")]
     LastReplica,
+    /// Retention has removed the record, or its topic was deleted.
     #[serde(rename = "E4")]
     RetentionOrDeletion,
     /// A corrupt disk, two brokers with the same id, or data loss in ZooKeeper.
@@ -243,7 +252,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
     let marks = || json!({ "enum": COVERAGE_MARKS[..] });
     let read_mark = |value: Value<'_>| {
         let mark = text(value, "each of `sometimes`", cx)?;
-        cx.mention(ReferenceKind::Mark, &mark, &mark.span);
+        cx.mention(&mark, &mark.span);
         Some(mark.value)
     };
     let finally = fields.texts("finally", "Conditions at the end").into_iter();
@@ -279,18 +288,24 @@ fn read_known(fields: &mut TableReader<'_>) -> Vec<KnownBehaviour> {
     let schema = || json!({ "enum": names().chain([ALL_KNOWN]).collect::<Vec<_>>() });
     let read = |value: Value<'_>| {
         let name = text(value, "each of `known`", cx)?;
-        if name.value == ALL_KNOWN {
-            return Some(KnownBehaviour::ALL.to_vec());
-        }
-        let found = KnownBehaviour::named(&name.value);
-        if found.is_none() {
-            let message = format!("there is no known behaviour `{}`", name.value);
-            cx.error("E0106", &name.span, message).suggest(&name, names());
-        }
-        Some(vec![found?])
+        find_known(&name, cx)
     };
     let about = "Known behaviours of Kafka that do not fail the run";
     all(fields.list("known", about, schema, read)).concat()
+}
+
+/// The known issues that an entry of `known` stands for. Reports an unknown name.
+pub(crate) fn find_known(name: &Located<String>, cx: &FileContext) -> Option<Vec<KnownBehaviour>> {
+    if name.value == ALL_KNOWN {
+        return Some(KnownBehaviour::ALL.to_vec());
+    }
+    let found = KnownBehaviour::named(name);
+    if found.is_none() {
+        let message = format!("there is no known behaviour `{}`", name.value);
+        let names = KnownBehaviour::ALL.iter().map(|known| known.name());
+        cx.error("E0106", &name.span, message).suggest(name, names);
+    }
+    Some(vec![found?])
 }
 
 /// Everything that could be parsed.
@@ -323,8 +338,8 @@ fn read_recovery(fields: &mut TableReader<'_>) -> Option<ExpectedRecovery> {
     let about = "The nodes that take part again: all servers and brokers by default";
     let nodes = selector::read(fields, "nodes", about);
     let ends_run = fields.flag("ends-run", "Ends the run as soon as everything works");
-    let all = || Selector::Union(vec![Selector::Servers, Selector::Brokers]);
-    Some(ExpectedRecovery { nodes: nodes.unwrap_or_else(all), within: within?, ends_run })
+    let nodes = nodes.unwrap_or_else(ExpectedRecovery::all_nodes);
+    Some(ExpectedRecovery { nodes, within: within?, ends_run })
 }
 
 fn read_throughout(fields: &mut TableReader<'_>) -> Option<WindowedCondition> {
@@ -401,11 +416,11 @@ fn read_loss(fields: &mut TableReader<'_>) -> Option<WrittenLoss> {
 }
 
 /// Parses `write(w1)`, `read(*)`, `session(lock1)` or `produce(orders)`.
-fn parse_client_work(lexer: &mut Lexer<'_>) -> Parse<(&'static str, Vec<String>)> {
+pub(crate) fn parse_client_work(lexer: &mut Lexer<'_>) -> Parse<(&'static str, Vec<String>)> {
     let word = lexer.take_word("the work of a client", "E0203")?;
-    let (work, kind) = match workload_named(&word) {
-        Some(work) => (work, ReferenceKind::ClientWithWorkload(work)),
-        None if word.value == "session" => ("session", ReferenceKind::ClientWithSession),
+    let work = match workload_named(&word) {
+        Some(work) => work,
+        None if word.value == "session" => "session",
         None => {
             let message = format!("`{}` is not something clients do", word.value);
             let report = lexer.cx.error("E0203", &word.span, message);
@@ -414,7 +429,7 @@ fn parse_client_work(lexer: &mut Lexer<'_>) -> Parse<(&'static str, Vec<String>)
         }
     };
     lexer.expect("(", "E0203")?;
-    let clients = parse_clients(lexer, &kind)?;
+    let clients = parse_clients(lexer)?;
     lexer.expect(")", "E0203")?;
     Ok((work, clients))
 }

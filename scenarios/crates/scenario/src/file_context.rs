@@ -1,5 +1,5 @@
-//! The scenario file that is being parsed: its text, the names it refers to, and the diagnostics
-//! found.
+//! The scenario file that is being parsed: its text, the locations of its names, and the
+//! diagnostics found.
 //!
 //! The error codes are explained in [`cluster::diagnostic::codes`]: `E00` syntax, `E01` keys and
 //! values, `E02` expressions in strings, `E03` names, `E04` combinations of keys, `E05` times and
@@ -12,12 +12,16 @@ use std::sync::Arc;
 
 use cluster::diagnostic::{Diagnostic, Severity};
 use cluster::did_you_mean;
+use machine::SortedMap;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use toml::de::DeTable;
 
 /// A byte range of the scenario file.
 pub type Span = Range<usize>;
+
+/// The location of a value that is not from a file.
+pub const NOWHERE: Span = usize::MAX..usize::MAX;
 
 /// A value with its location. Comparisons and serialization ignore the location.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -26,6 +30,13 @@ pub struct Located<T> {
     pub value: T,
     #[serde(skip)]
     pub span: Span,
+}
+
+impl<T> From<T> for Located<T> {
+    /// A value that is not from a file.
+    fn from(value: T) -> Self {
+        Self { value, span: NOWHERE }
+    }
 }
 
 impl<T> Deref for Located<T> {
@@ -50,92 +61,72 @@ impl<T: PartialEq> PartialEq for Located<T> {
 
 impl<T: Eq> Eq for Located<T> {}
 
-/// Whether `inner` is within `outer`.
-pub fn is_within(inner: &Span, outer: &Span) -> bool {
-    outer.start <= inner.start && inner.end <= outer.end
+/// The file from which a scenario was loaded, for diagnostics. It is not part of the scenario's
+/// value: all sources are equal, and editing a scenario does not change its source.
+#[derive(Clone, Debug, Default)]
+pub struct Source {
+    /// The name of the file. Files that the scenario names are relative to it.
+    pub file: String,
+    /// Empty if the scenario was not loaded.
+    pub(crate) text: Arc<str>,
+    /// The locations of each name and keyword that a later check may report, in reading order.
+    pub(crate) mentions: Arc<SortedMap<String, Vec<Span>>>,
 }
 
-/// A name used in the file. It is checked when all names are known.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NameReference {
-    pub kind: ReferenceKind,
-    /// The name or pattern.
-    pub name: String,
-    pub span: Span,
+impl PartialEq for Source {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
-/// What a name must refer to.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ReferenceKind {
-    /// A server, broker or client, or a pattern that matches at least one.
-    Node,
-    /// Like `Node`, but the word could also be a state.
-    NodeOrState,
-    /// A broker, or a pattern that matches only brokers.
-    Broker,
-    /// A topic of the cluster, or one created by a step.
-    Topic,
-    /// A partition of a topic (`orders-0`).
-    Partition,
-    /// A partition of a topic that is checked separately.
-    PartitionNumber,
-    /// The group of a consumer.
-    Group,
-    /// A client, or a topic used by clients.
-    Client,
-    /// A client with this workload, or a topic that selects all clients with this workload on it.
-    ClientWithWorkload(&'static str),
-    /// A client with `output`, or one that is `transactional`.
-    ClientWithSetting(&'static str),
-    /// Kafka clients, or copies of the application.
-    Sender,
-    /// A client with a ZooKeeper session.
-    ClientWithSession,
-    /// A word that only has a meaning on KRaft.
-    KRaftWord,
-    /// A word that needs both ZooKeeper and controllers.
-    MigrationWord,
-    /// Another word for one about ZooKeeper, so it needs a cluster with only one quorum.
-    QuorumSynonym,
-    /// One of [`crate::expect::COVERAGE_MARKS`].
-    Mark,
-    Step,
-    /// A step with target nodes.
-    StepWithVictims,
-    /// A step with two sides.
-    StepWithPeers,
-    /// A step with `on`.
-    StepWithMark,
-    /// An entry of `[hosts]`.
-    Host,
-    /// `any N of` this pattern, which must match at least N nodes.
-    AnyOf(u64),
-    /// `any N of` these entries of `[hosts]`, of which there must be at least N.
-    AnyHostsOf(u64),
-}
+impl Eq for Source {}
 
 /// Formats diagnostics as text, one after the other. `colour` does not change the text itself.
 pub fn render(diagnostics: &[Diagnostic], colour: bool) -> String {
     diagnostics.iter().map(|one| one.render(colour) + "\n").collect()
 }
 
-/// Collects diagnostics and references while a file is parsed.
+/// Collects diagnostics while a scenario is parsed or checked.
 #[derive(Debug)]
 pub struct FileContext {
     file: String,
     source: Arc<str>,
     found: RefCell<Vec<Diagnostic>>,
-    /// The names used so far.
-    pub references: RefCell<Vec<NameReference>>,
+    mentions: RefCell<Vec<Located<String>>>,
 }
 
 impl FileContext {
-    pub fn new(file: &str, source: &str) -> Self {
+    pub fn new(file: &str, source: impl Into<Arc<str>>) -> Self {
         Self {
             file: file.to_string(),
-            source: Arc::from(source),
+            source: source.into(),
             found: RefCell::default(),
-            references: RefCell::default(),
+            mentions: RefCell::default(),
+        }
+    }
+
+    /// A context for checking a scenario that has this source.
+    pub fn of(source: &Source) -> Self {
+        Self::new(&source.file, source.text.clone())
+    }
+
+    /// The file with the locations that were recorded so far.
+    pub fn to_source(&self) -> Source {
+        let mut mentions: SortedMap<String, Vec<Span>> = SortedMap::new();
+        for Located { value, span } in self.mentions.take() {
+            mentions.entry(value).or_default().push(span);
+        }
+        Source { file: self.file.clone(), text: self.source.clone(), mentions: mentions.into() }
+    }
+
+    /// Runs checks on one part of a scenario. Diagnostics without a location start with `subject`.
+    pub fn about(&self, subject: impl Fn() -> String, check: impl FnOnce()) {
+        let first = self.found.borrow().len();
+        check();
+        for diagnostic in &mut self.found.borrow_mut()[first..] {
+            if diagnostic.source.is_empty() {
+                diagnostic.message = format!("{}: {}", subject(), diagnostic.message);
+            }
         }
     }
 
@@ -157,8 +148,16 @@ impl FileContext {
         message: impl Into<String>,
     ) -> DiagnosticBuilder<'_> {
         let mut found = self.found.borrow_mut();
-        let place = (self.file.as_str(), self.source.clone());
-        let error = Diagnostic::error(code, place, span.clone(), message);
+        let error = if *span == NOWHERE {
+            Diagnostic::error(code, (self.file.as_str(), Arc::from("")), 0..0, message)
+        } else {
+            Diagnostic::error(
+                code,
+                (self.file.as_str(), self.source.clone()),
+                span.clone(),
+                message,
+            )
+        };
         found.push(Diagnostic { label: "here".to_string(), ..error });
         DiagnosticBuilder { found: &self.found, index: found.len() - 1 }
     }
@@ -173,10 +172,17 @@ impl FileContext {
         self.error(code, span, message).edit(|one| one.severity = Severity::Warning)
     }
 
-    /// Records a name to be checked later.
-    pub fn mention(&self, kind: ReferenceKind, name: &str, span: &Span) {
-        let reference = NameReference { kind, name: name.to_string(), span: span.clone() };
-        self.references.borrow_mut().push(reference);
+    /// Records where a name or keyword is written.
+    pub fn mention(&self, name: &str, span: &Span) {
+        self.mentions.borrow_mut().push(Located { value: name.to_string(), span: span.clone() });
+    }
+
+    /// Runs `read` without recording locations, for names that are never checked.
+    pub fn without_mentions<T>(&self, read: impl FnOnce() -> T) -> T {
+        let count = self.mentions.borrow().len();
+        let value = read();
+        self.mentions.borrow_mut().truncate(count);
+        value
     }
 
     pub fn has_errors(&self) -> bool {
@@ -193,6 +199,11 @@ impl FileContext {
             Some(read) if !self.has_errors() => Ok(read),
             _ => Err(self.take_sorted()),
         }
+    }
+
+    /// The errors that were reported, if any.
+    pub fn into_result(self) -> Result<(), Vec<Diagnostic>> {
+        self.finish(Some(()))
     }
 
     /// Returns all diagnostics, ordered by location.
@@ -226,7 +237,7 @@ impl DiagnosticBuilder<'_> {
     /// Adds a related location with a message, unless it is the same location.
     pub fn also(self, span: &Span, label: impl Into<String>) -> Self {
         self.edit(|one| {
-            if *span != one.span {
+            if *span != one.span && *span != NOWHERE && !one.source.is_empty() {
                 one.related.push((span.clone(), label.into()));
             }
         })

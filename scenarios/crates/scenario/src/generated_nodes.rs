@@ -138,7 +138,9 @@ pub fn add_brokers(cluster: &mut Cluster, count: u64) {
         ];
         let from = "brokers = N of the scenario";
         let properties = settings.iter().map(|(key, value)| property(key, value, from)).collect();
-        cluster.brokers.push(Broker { properties, ..Broker::new(&name, KafkaRelease::FIXED) });
+        cluster
+            .brokers
+            .push(Broker { properties, ..Broker::new(&name, KafkaRelease::LAST_WITH_ZOOKEEPER) });
     }
 }
 
@@ -228,7 +230,7 @@ pub fn add_voters(cluster: &mut Cluster, count: u64) {
         host.networks.dedup_by(|added, own| added.name == own.name);
     }
     let places = add_hosts(cluster, "new-voter", count);
-    let release = cluster.zookeepers.first().map_or(ZooKeeperRelease::FIXED, |one| one.release);
+    let release = cluster.zookeepers.first().map_or(ZooKeeperRelease::DEFAULT, |one| one.release);
     cluster.zookeepers = zookeepers(&places, ServerLists::Correct, release);
     cluster.connect_string = connect_string(cluster);
     for broker in &mut cluster.brokers {
@@ -313,7 +315,7 @@ pub fn move_to(cluster: &mut Cluster, platform: Platform) {
     if platform.is_kraft {
         return add_controllers(cluster, &places, places.len(), ControllerLayout::default());
     }
-    cluster.zookeepers = zookeepers(&places, ServerLists::Correct, ZooKeeperRelease::FIXED);
+    cluster.zookeepers = zookeepers(&places, ServerLists::Correct, ZooKeeperRelease::DEFAULT);
     cluster.connect_string = connect_string(cluster);
     for broker in &mut cluster.brokers {
         let id = broker.id().unwrap_or(-1).to_string();

@@ -1,59 +1,83 @@
 //! Makes a client of each member of a consumer group: of those that `members = 3` declares, and of
 //! those that `add-members` steps start.
 
+use std::borrow::Cow;
+
 use kafka_client::GroupProtocol;
 
 use crate::action::ActionKind;
 use crate::client::{ClientEntry, ClientWorkload, ConsumerWorkload};
 use crate::file_context::FileContext;
+use crate::model::Scenario;
 use crate::selector::Selector;
-use crate::step::{StepEntry, StepTime};
+use crate::step::StepTime;
 
-/// Also sets the targets of `add-members` steps. New members are like the first one of their group.
-pub fn expand(clients: &mut Vec<ClientEntry>, steps: &mut [StepEntry], cx: &FileContext) {
-    let declared = std::mem::take(clients);
-    let first_of = |group: &str| declared.iter().find(|one| one.work.group() == Some(group));
-    for client in &declared {
-        match client.work {
-            ClientWorkload::Consume(ConsumerWorkload { members: Some(count), .. }) => {
-                clients.extend((1..=count).map(|number| member(client, number)));
-            }
-            _ => clients.push(client.clone()),
+impl Scenario {
+    /// This scenario with a client for each member of a group, and with the new members as the
+    /// targets of `add-members` steps. New members are like the first one of their group.
+    ///
+    /// The result is for planning and checking. It cannot be edited or saved.
+    pub fn with_members(&self) -> Cow<'_, Self> {
+        let is_expanded = self.clients.iter().any(|client| client.member_of.is_some());
+        if is_expanded || self.clients.iter().all(|client| client.work.group().is_none()) {
+            return Cow::Borrowed(self);
         }
-        if let Some(first) = client.work.group().and_then(first_of)
-            && first.work.topic() != client.work.topic()
-        {
+        let mut clients = Vec::new();
+        for client in &self.clients {
+            match declared_members(client) {
+                Some(count) => clients.extend((1..=count).map(|number| member(client, number))),
+                None => clients.push(client.clone()),
+            }
+        }
+        let mut expanded = Self { clients, ..self.clone() };
+        for step in &mut expanded.steps {
+            let ActionKind::AddMembers { group, count } = &step.action.kind else { continue };
+            // An unknown group is reported with the other names.
+            let Some(first) = self.first_member_of(group) else { continue };
+            let is_like_first = |client: &&ClientEntry| {
+                *client.member_of.as_ref().unwrap_or(&client.id) == *first.id
+            };
+            let known = expanded.clients.iter().filter(is_like_first).count();
+            let added = (known + 1..=known + count).map(|number| member(first, number));
+            step.action.targets = Selector::Nodes(added.clone().map(|new| new.id.value).collect());
+            expanded.clients.extend(added.map(|new| ClientEntry { start: None, ..new }));
+        }
+        Cow::Owned(expanded)
+    }
+
+    fn first_member_of(&self, group: &str) -> Option<&ClientEntry> {
+        self.clients.iter().find(|client| client.work.group() == Some(group))
+    }
+}
+
+/// Reports groups that are not simulated. `expanded` is the result of `script.with_members()`.
+pub fn check(script: &Scenario, expanded: &Scenario, cx: &FileContext) {
+    for client in &script.clients {
+        let first = client.work.group().and_then(|group| script.first_member_of(group));
+        let Some(first) = first else { continue };
+        if first.work.topic() != client.work.topic() {
             let message = "members of one group with different topics are not simulated";
             let report = cx.error("E0408", &client.id.span, message);
             report.also(&first.id.span, "in the same group").help("give each topic its own group");
         }
-        if let Some(first) = client.work.group().and_then(first_of)
-            && protocol_of(first) != protocol_of(client)
-        {
+        if protocol_of(first) != protocol_of(client) {
             let message =
                 "members of one group with different protocols or assignors are not simulated";
             cx.error("E0408", &client.id.span, message).also(&first.id.span, "in the same group");
         }
     }
-    for step in steps {
-        let ActionKind::AddMembers { group, count } = &step.action.kind else { continue };
-        if !matches!(
-            step.when,
-            StepTime::At(_)
-                | StepTime::Mark { .. }
-                | StepTime::Request { .. }
-                | StepTime::Condition { times: 1, .. }
-        ) {
+    for step in &script.steps {
+        let fires_once = match step.when {
+            StepTime::At(_) | StepTime::Mark { .. } | StepTime::Request { .. } => true,
+            StepTime::Condition { times, .. } => times == 1,
+            StepTime::Every { .. } => false,
+        };
+        if matches!(step.action.kind, ActionKind::AddMembers { .. }) && !fires_once {
             let report = cx.error("E0408", step.when.span(), "`add-members` cannot be repeated");
             report.help("write one step for each time");
         }
-        // An unknown group is reported with the other names.
-        let Some(first) = first_of(group) else { continue };
-        let known = clients.iter().filter(|one| one.id.span == first.id.span).count();
-        let added = (known + 1..=known + count).map(|number| member(first, number));
-        step.action.targets = Selector::Nodes(added.clone().map(|one| one.id.value).collect());
-        clients.extend(added.map(|one| ClientEntry { start: None, ..one }));
     }
+    let clients = &expanded.clients;
     for (index, client) in clients.iter().enumerate() {
         if let Some(instance @ (_, id)) = instance_of(client)
             && clients[..index].iter().any(|other| instance_of(other) == Some(instance))
@@ -64,6 +88,13 @@ pub fn expand(clients: &mut Vec<ClientEntry>, steps: &mut [StepEntry], cx: &File
             report.help("`static = true` gives each member its own");
             return;
         }
+    }
+}
+
+fn declared_members(client: &ClientEntry) -> Option<usize> {
+    match client.work {
+        ClientWorkload::Consume(ConsumerWorkload { members, .. }) => members,
+        _ => None,
     }
 }
 

@@ -1,7 +1,7 @@
 //! The lexer for expressions in strings (times, selectors, conditions). Its tokens have locations
 //! in the file.
 
-use crate::file_context::{FileContext, Located, ReferenceKind, Span};
+use crate::file_context::{FileContext, Located, Span};
 
 /// A token, and its range in the string.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -147,7 +147,7 @@ impl<'t> Lexer<'t> {
     /// Parses `name)`: a topic after an opening parenthesis.
     pub fn take_topic(&mut self, code: &'static str) -> Parse<String> {
         let topic = self.take_name("a topic", code)?;
-        self.cx.mention(ReferenceKind::Topic, &topic, &topic.span);
+        self.cx.mention(&topic, &topic.span);
         self.expect(")", code)?;
         Ok(topic.to_string())
     }
@@ -155,15 +155,16 @@ impl<'t> Lexer<'t> {
     /// Takes the name of a consumer group and the closing parenthesis.
     pub fn take_group(&mut self, code: &'static str) -> Parse<String> {
         let group = self.take_name("a consumer group", code)?;
-        self.cx.mention(ReferenceKind::Group, &group, &group.span);
+        self.cx.mention(&group, &group.span);
         self.expect(")", code)?;
         Ok(group.to_string())
     }
 
-    /// Consumes the next token if it is `word`, which only has a meaning on KRaft.
-    pub fn take_kraft_word(&mut self, word: &str) -> bool {
+    /// Consumes the next token if it is `word`, which not every cluster has, and records its
+    /// location.
+    pub fn take_keyword(&mut self, word: &str) -> bool {
         if self.peek() == word {
-            self.cx.mention(ReferenceKind::KRaftWord, word, &self.span_since(self.next));
+            self.cx.mention(word, &self.span_since(self.next));
         }
         self.take_if(word)
     }
@@ -233,6 +234,11 @@ impl<'t> Lexer<'t> {
         self.cx.error(code, &self.span_since(self.next), message).label("unexpected");
         Err(SyntaxError)
     }
+}
+
+/// Whether `text` is a single name, number or keyword.
+pub fn is_word(text: &str) -> bool {
+    text != "-" && text.starts_with(is_word_letter) && token_length(text) == text.len()
 }
 
 fn is_word_letter(letter: char) -> bool {

@@ -1,4 +1,4 @@
-//! The scenario language: parses scenario files ([`ScenarioFile`]) and turns them into
+//! The scenario language: parses scenario files ([`Scenario`]) and turns them into
 //! deterministic plans ([`plan`]).
 //!
 //! ```toml
@@ -27,8 +27,9 @@
 //! eventually = [{ condition = "isr(orders-0).size >= 2", within = "25s after down" }]
 //! ```
 //!
-//! [`parse`] reads and validates a file. [`ScenarioFile::check`] checks its names against an
-//! imported cluster.
+//! Text exists only where a scenario is loaded ([`parse`]) or saved ([`Scenario::to_toml`]).
+//! Analyses construct values with [`build`] and edit their fields. [`Scenario::check`]
+//! validates any value against a cluster, with the diagnostics of the parser.
 
 pub mod action;
 pub mod admin;
@@ -37,30 +38,34 @@ pub mod application_secrets;
 pub mod build;
 pub mod chaos;
 pub mod client;
+mod client_checks;
 mod client_properties;
+mod client_reader;
 pub mod cluster_query;
 pub mod cluster_section;
 pub mod condition;
 pub mod expect;
-mod expectation_writer;
 mod file_context;
 mod formatter;
 mod generated_nodes;
 mod group_members;
 pub mod known_behaviour;
 mod lexer;
+mod limits;
 mod lint;
 pub mod mechanisms;
+mod model;
 mod names;
 pub mod node_change;
 mod parser;
 pub mod plan;
 pub mod platform;
+mod print;
 pub mod record;
+mod references;
 mod request;
 pub mod roll;
 mod scenario_error;
-mod scenario_file;
 pub mod schema;
 mod seeds;
 pub mod selector;
@@ -71,16 +76,19 @@ pub mod target_cluster;
 pub mod time;
 mod time_checks;
 mod topic;
+mod validation;
 
 pub use action::VERBS;
+pub use client_properties::ClientProperties;
 pub use cluster::diagnostic::Diagnostic;
-pub use expectation_writer::add_expected_outages;
-pub use file_context::{Located, Span, render};
+pub use file_context::{Located, Source, Span, render};
 pub use formatter::format_source;
+pub use model::Scenario;
 pub use names::ScenarioNames;
-pub use parser::{parse, read_cluster};
+pub use parser::{parse, parse_with_application, parse_with_patches, read_cluster};
 pub use scenario_error::{ScenarioError, render_diagnostics};
-pub use scenario_file::ScenarioFile;
 pub use seeds::parse_seeds;
 pub use table_reader::toml_string;
 pub use target_cluster::{TargetCluster, move_to_platform};
+
+pub use validation::ParsedSelector;

@@ -2,19 +2,56 @@
 //!
 //! The keywords are the serde names of [`zookeeper::mechanism`] and [`broker::mechanism`], in lower
 //! case and with hyphens.
+use std::fmt;
 use std::marker::PhantomData;
 
+use cluster::diagnostic::Diagnostic;
 use machine::SortedMap;
-use serde::de::DeserializeOwned;
+use serde::de::value::MapDeserializer;
+use serde::de::{self, DeserializeOwned, IntoDeserializer};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
 use crate::file_context::{FileContext, Located};
-use crate::table_reader::{TableReader, Value, entries, list, text};
+use crate::table_reader::{TableReader, Value, entries, list, look_up, text};
 
 /// The keyword for a serde name: `diff-nolog` for `DIFF_NOLOG`.
 fn scenario_word(name: &str) -> String {
     name.to_lowercase().replace('_', "-")
+}
+
+/// The serde name of a mechanism, its default, and the serde names of its values.
+type Mechanism = (String, Json, &'static [&'static str]);
+
+/// A deserialization error that keeps the variants of the enum that has rejected a name.
+#[derive(Debug)]
+struct Rejection(&'static [&'static str]);
+
+impl fmt::Display for Rejection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected one of {:?}", self.0)
+    }
+}
+
+impl std::error::Error for Rejection {}
+
+impl de::Error for Rejection {
+    fn custom<T: fmt::Display>(_: T) -> Self {
+        Self(&[])
+    }
+
+    fn unknown_variant(_: &str, expected: &'static [&'static str]) -> Self {
+        Self(expected)
+    }
+}
+
+/// The variants of the enum in the field `key` of `M`, found by giving it a name that it lacks.
+fn variants<'de, M: DeserializeOwned>(
+    key: &'de str,
+    unknown: impl IntoDeserializer<'de, Rejection>,
+) -> &'static [&'static str] {
+    let rejected = M::deserialize(MapDeserializer::new(std::iter::once((key, unknown)))).err();
+    rejected.map_or(&[], |Rejection(variants)| variants)
 }
 
 /// Overrides of a version's mechanisms, by key. Lists are appended to those of the version.
@@ -33,6 +70,13 @@ impl<M> Default for MechanismOverrides<M> {
 }
 
 impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
+    /// Overrides that replace every mechanism of a version by that of `mechanisms`.
+    pub fn all_of(mechanisms: &M) -> Self {
+        let all = serde_json::to_value(mechanisms).expect("mechanisms are words");
+        let Json::Object(all) = all else { unreachable!("mechanisms have names") };
+        Self { values: all.into_iter().collect(), mechanisms: PhantomData }
+    }
+
     pub fn is_empty(&self) -> bool {
         self.values.is_empty()
     }
@@ -53,24 +97,22 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
     }
 
     /// All keys, each with its default and its possible values.
-    fn known() -> Vec<(String, Json, Vec<String>)> {
+    fn known() -> Vec<Mechanism> {
         let defaults = serde_json::to_value(M::default()).expect("mechanisms are words");
         let Json::Object(defaults) = defaults else { unreachable!("mechanisms have names") };
         let with_words = |(key, default): (String, Json)| {
-            let wrong = if default.is_array() { json!(["?"]) } else { json!("?") };
-            let mut all = serde_json::to_value(M::default()).expect("mechanisms are words");
-            all[&key] = wrong;
-            // serde's error message lists the valid names in backquotes, after the invalid one.
-            let error = serde_json::from_value::<M>(all).err().map(|error| error.to_string());
-            let error = error.unwrap_or_default();
-            let words = error.split('`').skip(1).step_by(2).skip(1).map(str::to_string).collect();
+            let words = if default.is_array() {
+                variants::<M>(&key, vec![""])
+            } else {
+                variants::<M>(&key, "")
+            };
             (key, default, words)
         };
         defaults.into_iter().map(with_words).collect()
     }
 
     fn schema() -> Json {
-        let property = |(key, default, words): (String, Json, Vec<String>)| {
+        let property = |(key, default, words): Mechanism| {
             let all = words.iter().map(|word| scenario_word(word)).collect::<Vec<_>>();
             let word = json!({ "enum": all });
             let schema =
@@ -88,14 +130,7 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
         let cx = fields.cx;
         let known = Self::known();
         for (key, value) in entries(value, &format!("`{key}`"), cx) {
-            let found = known.iter().find(|(name, ..)| scenario_word(name) == key.value);
-            let Some((name, default, words)) = found else {
-                let message = format!("there is no mechanism `{}`", key.value);
-                let report = cx.error("E0101", &key.span, message).label("unknown key");
-                let names: Vec<_> = known.iter().map(|(name, ..)| scenario_word(name)).collect();
-                report.suggest(&key, names.iter().map(String::as_str));
-                continue;
-            };
+            let Some((name, default, words)) = find_mechanism(&key, &known, cx) else { continue };
             let chosen = if default.is_array() {
                 let values = list(value, &format!("`{}`", key.value), cx).into_iter();
                 Some(values.filter_map(|value| read_word(value, &key, words, cx)).collect())
@@ -106,13 +141,65 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
         }
         overrides
     }
+
+    /// Overrides one mechanism, or adds to its list.
+    ///
+    /// # Errors
+    /// There is no such key or keyword.
+    pub fn set(&mut self, key: &str, word: &str) -> Result<(), Vec<Diagnostic>> {
+        let cx = FileContext::new("", "");
+        cx.finish(self.try_set(key, word, &cx))
+    }
+
+    fn try_set(&mut self, key: &str, word: &str, cx: &FileContext) -> Option<()> {
+        let known = Self::known();
+        let (name, default, words) = find_mechanism(&key.into(), &known, cx)?;
+        let word = find_word(&word.to_owned().into(), key, words, cx)?;
+        if default.is_array() {
+            let list = self.values.entry(name.clone()).or_insert_with(|| json!([]));
+            list.as_array_mut().expect("its default is a list").push(word);
+        } else {
+            self.values.insert(name.clone(), word);
+        }
+        Some(())
+    }
+
+    /// Each key with its keyword, or with a list of keywords.
+    pub(crate) fn keywords(&self) -> impl Iterator<Item = (String, Json)> {
+        fn keywords(value: &Json) -> Json {
+            match value {
+                Json::Array(words) => words.iter().map(keywords).collect(),
+                word => scenario_word(word.as_str().expect("mechanisms are words")).into(),
+            }
+        }
+        self.values.iter().map(|(key, value)| (scenario_word(key), keywords(value)))
+    }
 }
 
-/// The keys of a table of mechanisms, each with the words that differ from the default behaviour.
-pub fn deviations<M: Serialize + DeserializeOwned + Default>() -> Vec<(String, Vec<String>)> {
+fn find_mechanism<'k>(
+    key: &Located<&str>,
+    known: &'k [Mechanism],
+    cx: &FileContext,
+) -> Option<&'k Mechanism> {
+    let found = known.iter().find(|(name, ..)| scenario_word(name) == key.value);
+    if found.is_none() {
+        let message = format!("there is no mechanism `{}`", key.value);
+        let report = cx.error("E0101", &key.span, message).label("unknown key");
+        let names: Vec<_> = known.iter().map(|(name, ..)| scenario_word(name)).collect();
+        report.suggest(key, names.iter().map(String::as_str));
+    }
+    found
+}
+
+/// The keys of a table of mechanisms, each with the words that differ from `baseline`.
+pub fn deviations<M: Serialize + DeserializeOwned + Default>(
+    baseline: &M,
+) -> Vec<(String, Vec<String>)> {
+    let baseline = serde_json::to_value(baseline).expect("mechanisms are words");
     let known = MechanismOverrides::<M>::known().into_iter();
-    let deviations = known.map(|(key, default, words)| {
-        let words = words.iter().filter(|word| default != ***word).map(|word| scenario_word(word));
+    let deviations = known.map(|(key, _, words)| {
+        let words =
+            words.iter().filter(|word| baseline[&key] != **word).map(|word| scenario_word(word));
         (scenario_word(&key), words.collect())
     });
     deviations.collect()
@@ -121,16 +208,15 @@ pub fn deviations<M: Serialize + DeserializeOwned + Default>() -> Vec<(String, V
 fn read_word(
     value: Value<'_>,
     key: &Located<&str>,
-    words: &[String],
+    words: &[&str],
     cx: &FileContext,
 ) -> Option<Json> {
-    let text = text(value, &format!("`{}`", key.value), cx)?;
-    let found = words.iter().find(|word| scenario_word(word) == text.value);
-    if found.is_none() {
-        let message = format!("`{}` cannot be `{}`", key.value, text.value);
-        let names: Vec<_> = words.iter().map(|word| scenario_word(word)).collect();
-        let report = cx.error("E0106", &text.span, message);
-        report.suggest(&text, names.iter().map(String::as_str));
-    }
-    found.map(|word| word.as_str().into())
+    find_word(&text(value, &format!("`{}`", key.value), cx)?, key, words, cx)
+}
+
+/// The serde name for a keyword.
+fn find_word(word: &Located<String>, key: &str, names: &[&str], cx: &FileContext) -> Option<Json> {
+    let keywords: Vec<_> = names.iter().map(|name| scenario_word(name)).collect();
+    let words: Vec<_> = keywords.iter().map(String::as_str).zip(names.iter().copied()).collect();
+    look_up(word, key, "E0106", &words, cx).map(Json::from)
 }

@@ -11,12 +11,13 @@ use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
 use machine::{SortedMap, SortedSet};
 
-use crate::ScenarioFile;
-use crate::admin::{AdminAction, AdminToolCommand};
+use crate::Scenario;
+use crate::admin::AdminToolCommand;
 use crate::client::{ClientEntry, ClientWorkload};
 use crate::cluster_section::{ServerSource, nodes_matching};
-use crate::file_context::{FileContext, Located, NameReference, ReferenceKind, Span, is_within};
+use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::ServerLists;
+use crate::references::{self, NameReference, Owner, ReferenceKind};
 use crate::selector::{NameKind, NodeState, Selector, is_pattern, matches_pattern};
 use crate::step::StepTime;
 
@@ -72,7 +73,8 @@ impl ScenarioNames {
         }
     }
 
-    pub fn new(script: &ScenarioFile, cluster: &Cluster) -> Self {
+    pub fn new(script: &Scenario, cluster: &Cluster) -> Self {
+        let script = &*script.with_members();
         let topic_of = |client: &ClientEntry| {
             Some((client.id.value.clone(), client.work.topic()?.to_string()))
         };
@@ -251,7 +253,7 @@ impl ScenarioNames {
 }
 
 /// The topics of a scenario on this cluster, each with the maximum number of partitions.
-fn topics(script: &ScenarioFile, cluster: &Cluster) -> SortedMap<String, Option<i32>> {
+fn topics(script: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i32>> {
     let mut topics: SortedMap<String, Option<i32>> = SortedMap::new();
     let mut grow = |topic: &str, partitions: i32| {
         let known = topics.entry(topic.to_string()).or_default();
@@ -287,7 +289,7 @@ fn topics(script: &ScenarioFile, cluster: &Cluster) -> SortedMap<String, Option<
 }
 
 /// Keywords that cannot be used as names.
-const RESERVED: [&str; 11] = [
+pub(crate) const RESERVED: [&str; 11] = [
     "start",
     "end",
     "clients",
@@ -318,7 +320,9 @@ pub fn check_id(what: &str, id: &str, span: &Span, cx: &FileContext) {
 }
 
 /// Checks all names used in the scenario. Names of nodes are only checked if the cluster is known.
-pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext) {
+///
+/// `script` is the result of `declared.with_members()`.
+pub fn check(declared: &Scenario, script: &Scenario, cluster: Option<&Cluster>, cx: &FileContext) {
     let mut programs = script.guests.clone();
     if let Some(application) = &script.application {
         for client in &script.clients {
@@ -346,8 +350,6 @@ pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext)
         check_client_defaults(script, cluster, cx);
         if cluster.is_kraft() {
             checker.check_fits_kraft();
-        } else {
-            checker.check_fits_zookeeper(cluster);
         }
         checker.check_cluster(cluster);
         checker.check_node_changes(cluster);
@@ -360,17 +362,40 @@ pub fn check(script: &ScenarioFile, cluster: Option<&Cluster>, cx: &FileContext)
             };
             cx.error("E0309", &id.span, format!("`{}` is already the name of a {what}", id.value));
         }
-        script.references.iter().for_each(|reference| checker.check(reference));
-    } else {
-        let checker = NameChecker { script, names: &ScenarioNames::default(), cx };
-        for reference in &script.references {
-            checker.check_in_script(reference);
+    }
+    let names = names.unwrap_or_default();
+    let checker = NameChecker { script, names: &names, cx };
+    for reference in references::of_scenario(declared) {
+        let check = || match cluster {
+            Some(cluster) => checker.check(&reference, cluster),
+            None => _ = checker.check_in_script(&reference),
+        };
+        match reference.owner {
+            Owner::Client(index) => {
+                cx.about(|| format!("client `{}`", declared.clients[index].id), check);
+            }
+            Owner::Trigger(index) | Owner::Action(index) => {
+                cx.about(|| format!("step `{}`", declared.steps[index].id), check);
+            }
+            Owner::Expected(_) | Owner::Other => check(),
         }
     }
 }
 
+/// Checks references that are not part of the scenario, such as those of a command-line option.
+pub fn check_references(
+    references: &[NameReference],
+    script: &Scenario,
+    cluster: &Cluster,
+    cx: &FileContext,
+) {
+    let script = &*script.with_members();
+    let checker = NameChecker { script, names: &ScenarioNames::new(script, cluster), cx };
+    references.iter().for_each(|reference| checker.check(reference, cluster));
+}
+
 /// Kafka's client fails with `UnsupportedVersionException`, or has no such assignor.
-fn check_protocols(script: &ScenarioFile, cluster: &Cluster, cx: &FileContext) {
+fn check_protocols(script: &Scenario, cluster: &Cluster, cx: &FileContext) {
     for client in &script.clients {
         let transactions = client.work.producer().and_then(|it| it.transactions.as_ref());
         let protocol = match &client.work {
@@ -403,7 +428,7 @@ fn check_protocols(script: &ScenarioFile, cluster: &Cluster, cx: &FileContext) {
 }
 
 /// Settings that Kafka's clients refuse together with the defaults of their release.
-fn check_client_defaults(script: &ScenarioFile, cluster: &Cluster, cx: &FileContext) {
+fn check_client_defaults(script: &Scenario, cluster: &Cluster, cx: &FileContext) {
     let Some(broker) = cluster.brokers.first() else { return };
     let defaults = &broker.release.client_defaults;
     for client in &script.clients {
@@ -429,7 +454,7 @@ fn check_client_defaults(script: &ScenarioFile, cluster: &Cluster, cx: &FileCont
     }
 }
 
-fn check_zones(script: &ScenarioFile, cluster: &Cluster, cx: &FileContext) {
+fn check_zones(script: &Scenario, cluster: &Cluster, cx: &FileContext) {
     let mut placed: SortedSet<String> = SortedSet::new();
     for pattern in script.cluster_section.zones.values().flatten() {
         let nodes = nodes_matching(cluster, std::iter::once(pattern.as_str()));
@@ -462,13 +487,13 @@ fn check_ids(what: &str, ids: &[&Located<String>], cx: &FileContext) {
 
 /// Validates the references of a scenario and reports errors.
 struct NameChecker<'s> {
-    script: &'s ScenarioFile,
+    script: &'s Scenario,
     names: &'s ScenarioNames,
     cx: &'s FileContext,
 }
 
 impl NameChecker<'_> {
-    fn check(&self, reference: &NameReference) {
+    fn check(&self, reference: &NameReference, cluster: &Cluster) {
         let name = reference.name.as_str();
         let span = &reference.span;
         let names = self.names;
@@ -519,6 +544,22 @@ impl NameChecker<'_> {
             }
             ReferenceKind::AnyHostsOf(wanted) => {
                 self.check_count(wanted, &names.hosts(name), reference);
+            }
+            ReferenceKind::MigrationWord if !cluster.is_migrating() => {
+                let message = format!("only a migration has `{name}`");
+                self.cx.error("E0319", span, message).help(MIGRATE_TO);
+            }
+            ReferenceKind::QuorumSynonym if cluster.is_migrating() => {
+                let report = self.cx.error("E0319", span, format!("a migration has no `{name}`"));
+                report.help("it has `controllers`, `controller.leader` and `kraft-epoch`");
+            }
+            ReferenceKind::KRaftWord if !cluster.is_kraft() => {
+                // A scenario that was written for KRaft may still expect it.
+                let is_moved = self.script.cluster_section.is_moved_to(cluster);
+                if !is_moved || reference.owner.step().is_some() {
+                    let report = self.cx.error("E0319", span, format!("only KRaft has `{name}`"));
+                    report.help("`controllers = 3` in [cluster] makes a KRaft cluster");
+                }
             }
             _ => {}
         }
@@ -789,28 +830,6 @@ impl NameChecker<'_> {
             let message = "only brokers of Kafka 3.9 with ZooKeeper can migrate";
             self.cx.error("E0319", &target.span, message).help("write `kafka-version = \"3.9\"`");
         }
-        for NameReference { kind, name, span } in &self.script.references {
-            if *kind == ReferenceKind::MigrationWord && !cluster.is_migrating() {
-                self.cx
-                    .error("E0319", span, format!("only a migration has `{name}`"))
-                    .help(MIGRATE_TO);
-            } else if *kind == ReferenceKind::QuorumSynonym && cluster.is_migrating() {
-                let report = self.cx.error("E0319", span, format!("a migration has no `{name}`"));
-                report.help("it has `controllers`, `controller.leader` and `kraft-epoch`");
-            }
-        }
-    }
-
-    /// Reports what needs KRaft. A scenario that was written for KRaft may still expect it.
-    fn check_fits_zookeeper(&self, cluster: &Cluster) {
-        let is_moved = self.script.cluster_section.is_moved_to(cluster);
-        for NameReference { kind, name, span } in &self.script.references {
-            let is_in_step = || self.script.steps.iter().any(|step| is_within(span, &step.span));
-            if *kind == ReferenceKind::KRaftWord && (!is_moved || is_in_step()) {
-                let report = self.cx.error("E0319", span, format!("only KRaft has `{name}`"));
-                report.help("`controllers = 3` in [cluster] makes a KRaft cluster");
-            }
-        }
     }
 
     /// Checks that every node in `[hosts]` exists and is on a single host.
@@ -849,7 +868,7 @@ impl NameChecker<'_> {
                 );
             }
         }
-        for (step, AdminAction { command, expect_exit, .. }) in self.script.admin_steps() {
+        for (step, admin) in self.script.admin_steps() {
             // The clients that create the topics of the cluster are also nodes.
             let mut topics = cluster.topics.iter();
             let creates = topics.any(|topic| *step.id == format!("create-{}", topic.name));
@@ -858,8 +877,8 @@ impl NameChecker<'_> {
                 let report = self.cx.error("E0309", &step.id.span, message);
                 report.help("the admin tool of a step is a node named after the step");
             }
-            let fails = expect_exit.is_some_and(|code| code != 0);
-            match command {
+            let fails = admin.is_expected_to_fail();
+            match &admin.command {
                 AdminToolCommand::CreateTopic(topic) => {
                     let has_brokers = !self.reports_no_brokers(&step.span);
                     if has_brokers && !fails {

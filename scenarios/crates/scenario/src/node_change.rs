@@ -10,9 +10,10 @@ use machine::SortedMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::file_context::{FileContext, Span};
 use crate::generated_nodes::set_property;
-use crate::table_reader::TableReader;
-use crate::topic;
+use crate::table_reader::{TableReader, look_up};
+use crate::topic::SettingsOf;
 
 /// They decide to which cluster a node belongs, which the history takes as fixed.
 const KEYS_OF_MEMBERSHIP: [&str; 4] = [
@@ -89,9 +90,12 @@ pub(crate) fn read_release(
 pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
     let cx = fields.cx;
     let mut change = NodeChange {
-        kafka_version: read_release(fields, "kafka-version", "The release from now on", |it| {
-            it.broker.has_topic_ids
-        }),
+        kafka_version: read_release(
+            fields,
+            "kafka-version",
+            "The release from now on",
+            is_upgrade_target,
+        ),
         mode: fields.word(
             "mode",
             "Its file in that phase of a migration",
@@ -104,26 +108,62 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
     let mut lines: Vec<_> = removed.into_iter().map(|key| (key.value, None, key.span)).collect();
     let schema = || json!({ "$ref": "#/$defs/broker-settings" });
     if let Some(value) = fields.value("kafka-config", "Keys of server.properties to set", schema) {
-        let settings = topic::read_settings(value, "`kafka-config`", cx, "brokers", is_broker_key);
+        let settings = SettingsOf::Brokers.read(value, "`kafka-config`", cx);
         let known = settings.into_iter().filter(|(key, _)| is_broker_key(key));
         lines.extend(known.map(|(key, value)| (key, Some(value.value), value.span)));
     }
     for (key, value, span) in lines {
-        let message = format!("a change of `{key}` is not simulated");
-        if key == PROTOCOL_VERSION {
-            if value.as_deref().is_some_and(|it| {
-                ProtocolVersion::parse(it).and_then(ProtocolVersion::release).is_none()
-            }) {
-                cx.error("E0108", &span, message).help("only versions from 2.8 on are simulated");
-            }
-        } else if is_key_of_one_node(&key) || KEYS_OF_MEMBERSHIP.contains(&key.as_str()) {
-            cx.error("E0108", &span, message)
-                .help("a node keeps its id, rack, listeners and folders; `mode` migrates it");
-        } else if KafkaRelease::all().flat_map(broker_keys_of).all(|it| it != key) {
-            cx.error("E0108", &span, message)
-                .help("simulated nodes do not read this key; leave it out to rehearse the restart");
-        }
+        check_setting(&key, value.as_deref(), &span, cx);
         change.kafka_config.insert(key, value);
     }
     (change != NodeChange::default()).then(|| change.into())
+}
+
+/// Whether a restart can change a node to this release.
+pub(crate) fn is_upgrade_target(release: &KafkaRelease) -> bool {
+    release.broker.has_topic_ids
+}
+
+/// Checks a change that was not read from a file.
+pub(crate) fn check(change: &NodeChange, fields: &TableReader<'_>) {
+    if let Some(name) = &change.kafka_version {
+        check_release(name, "kafka-version", is_upgrade_target, fields);
+    }
+    for (key, value) in &change.kafka_config {
+        if value.is_some() && !is_broker_key(key) {
+            SettingsOf::Brokers.check_key(&fields.locate("kafka-config", key.clone()), fields.cx);
+        } else {
+            check_setting(key, value.as_deref(), &fields.span, fields.cx);
+        }
+    }
+}
+
+/// Reports a name that [`read_release`] would reject.
+pub(crate) fn check_release(
+    name: &str,
+    key: &str,
+    is_possible: fn(&KafkaRelease) -> bool,
+    fields: &TableReader<'_>,
+) {
+    let releases = KafkaRelease::all().filter(|release| is_possible(release));
+    let names: Vec<_> = releases.map(|release| (release.name(), ())).collect();
+    look_up(&fields.locate(key, name.to_owned()), key, "E0107", &names, fields.cx);
+}
+
+/// Reports a setting that cannot be changed. `value` is `None` if it is removed.
+fn check_setting(key: &str, value: Option<&str>, span: &Span, cx: &FileContext) {
+    let message = format!("a change of `{key}` is not simulated");
+    if key == PROTOCOL_VERSION {
+        if value.is_some_and(|it| {
+            ProtocolVersion::parse(it).and_then(ProtocolVersion::release).is_none()
+        }) {
+            cx.error("E0108", span, message).help("only versions from 2.8 on are simulated");
+        }
+    } else if is_key_of_one_node(key) || KEYS_OF_MEMBERSHIP.contains(&key) {
+        cx.error("E0108", span, message)
+            .help("a node keeps its id, rack, listeners and folders; `mode` migrates it");
+    } else if KafkaRelease::all().flat_map(broker_keys_of).all(|it| it != key) {
+        cx.error("E0108", span, message)
+            .help("simulated nodes do not read this key; leave it out to rehearse the restart");
+    }
 }

@@ -1,118 +1,107 @@
-//! Parses and validates scenario files ([`ScenarioFile`]).
+//! Reads the text of a scenario file into a [`Scenario`], and reports its mistakes by position.
 
-use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
-use machine::{Duration, SortedMap};
+use machine::SortedMap;
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
 
-use crate::action::ActionKind;
+use crate::application::ApplicationOverrides;
 use crate::cluster_section::{self, ClusterSection};
-use crate::file_context::{FileContext, Located};
-use crate::scenario_file::ScenarioFile;
+use crate::file_context::{FileContext, Located, NOWHERE};
+use crate::model::Scenario;
 use crate::table_reader::TableReader;
-use crate::{
-    application, chaos, client, condition, expect, group_members, names, step, time, time_checks,
-};
-
-impl ScenarioFile {
-    /// Reports everything in the scenario that does not fit this cluster, such as unknown names.
-    pub fn check(&self, cluster: &Cluster) -> Vec<Diagnostic> {
-        let cx = FileContext::new(&self.file, &self.source);
-        names::check(self, Some(cluster), &cx);
-        cx.take_sorted()
-    }
-
-    /// Returns this scenario with one more step, given as a TOML value (`{ do = "kill", nodes =
-    /// "zk-1" }`).
-    ///
-    /// # Errors
-    /// The errors of [`parse`] and [`Self::check`]. Locations refer to the TOML value.
-    pub fn with_step(&self, written: &str, cluster: &Cluster) -> Result<Self, Vec<Diagnostic>> {
-        let number = self.steps.len() + 1;
-        self.with_fragment("step", written, cluster, |fields, script| {
-            let value = fields.value("step", "", step::schema)?;
-            let read = |fields: &mut TableReader<'_>| step::read(fields, number);
-            let step = TableReader::read(value, "a step", fields.cx, read)?;
-            if matches!(step.action.kind, ActionKind::AddMembers { .. }) {
-                let report = fields.cx.error("E0402", &step.span, "a run cannot get new clients");
-                report.help("put `add-members` into the timeline of the scenario");
-            }
-            if matches!(step.action.kind, ActionKind::Request { .. }) {
-                let report = fields.cx.error("E0402", &step.span, "this step waits for a request");
-                report.help("put it into the timeline of the scenario");
-            }
-            script.steps.push(step);
-            Some(())
-        })
-    }
-
-    /// Returns this scenario with this condition as its only `finally`.
-    ///
-    /// # Errors
-    /// The errors of [`Self::with_step`].
-    pub fn with_condition(&self, words: &str, cluster: &Cluster) -> Result<Self, Vec<Diagnostic>> {
-        // JSON strings are valid TOML strings.
-        let written = serde_json::Value::from(words).to_string();
-        self.with_fragment("condition", &written, cluster, |fields, script| {
-            let words = fields.text("condition", "")?;
-            script.expect.finally = vec![condition::parse(words, fields.cx)?];
-            Some(())
-        })
-    }
-
-    fn with_fragment(
-        &self,
-        what: &str,
-        written: &str,
-        cluster: &Cluster,
-        read: impl FnOnce(&mut TableReader<'_>, &mut Self) -> Option<()>,
-    ) -> Result<Self, Vec<Diagnostic>> {
-        let source = format!("{what} = {written}");
-        let cx = FileContext::new(what, &source);
-        let document = cx.parse_toml(&source);
-        let mut script = self.clone();
-        let mut fields = TableReader::new(&cx, document.get_ref(), 0..0, what);
-        let was_read = !cx.has_errors() && read(&mut fields, &mut script).is_some();
-        script.references.append(&mut cx.references.borrow_mut());
-        if was_read && !cx.has_errors() {
-            names::check(&script, Some(cluster), &cx);
-        }
-        cx.finish(was_read.then_some(script))
-    }
-}
+use crate::{application, chaos, client_reader, expect, names, step, validation};
 
 /// Parses and validates a scenario. Returns all errors, ordered by location.
 ///
 /// Names of nodes are only checked if the cluster is defined in the file itself. Otherwise use
-/// [`ScenarioFile::check`].
-pub fn parse(source: &str, file: &str) -> Result<ScenarioFile, Vec<Diagnostic>> {
+/// [`Scenario::check`].
+pub fn parse(source: &str, file: &str) -> Result<Scenario, Vec<Diagnostic>> {
+    parse_changed(source, file, &[], None)
+}
+
+/// As [`parse`], with the keys of each patch in the place of the file's own. Tables are merged, and
+/// all other values are replaced.
+pub fn parse_with_patches(
+    source: &str,
+    file: &str,
+    patches: &[&DeTable<'_>],
+) -> Result<Scenario, Vec<Diagnostic>> {
+    parse_changed(source, file, patches, None)
+}
+
+/// As [`parse`], for a scenario that gets an application whether or not the file has one.
+pub fn parse_with_application(
+    source: &str,
+    file: &str,
+    overrides: ApplicationOverrides<'_>,
+) -> Result<Scenario, Vec<Diagnostic>> {
+    parse_changed(source, file, &[], Some(overrides))
+}
+
+fn parse_changed(
+    source: &str,
+    file: &str,
+    patches: &[&DeTable<'_>],
+    overrides: Option<ApplicationOverrides<'_>>,
+) -> Result<Scenario, Vec<Diagnostic>> {
     let cx = FileContext::new(file, source);
-    let document = cx.parse_toml(source);
+    let mut document = cx.parse_toml(source);
+    patches.iter().for_each(|patch| merge(document.get_mut(), patch));
     let mut script = None;
     if !cx.has_errors() {
-        script =
-            TableReader::read_document(&cx, &document, "a scenario", |fields| read(fields, file));
+        let read = |fields: &mut TableReader<'_>| read(fields, overrides);
+        script = TableReader::read_document(&cx, &document, "a scenario", read);
     }
-    if let Some(script) = &mut script {
-        group_members::expand(&mut script.clients, &mut script.steps, &cx);
-        script.references = cx.references.take();
-        names::check(script, script.build_cluster(None).as_ref(), &cx);
-        time_checks::check(script, &cx);
+    if let Some(script) = &script {
+        validation::check_relations(script, script.build_cluster(None).as_ref(), &cx);
     }
     cx.finish(script)
 }
 
-/// Parses only the `[cluster]` table of a file, which need not be a complete scenario.
+fn merge<'a>(table: &mut DeTable<'a>, patch: &DeTable<'a>) {
+    for (key, value) in patch {
+        let own = table.get_mut(key.get_ref().as_ref()).map(Spanned::get_mut);
+        if let (Some(DeValue::Table(own)), DeValue::Table(patch)) = (own, value.get_ref()) {
+            merge(own, patch);
+        } else {
+            table.insert(Spanned::new(NOWHERE, key.get_ref().clone()), without_locations(value));
+        }
+    }
+}
+
+/// The locations of a patch refer to another file.
+fn without_locations<'a>(value: &Spanned<DeValue<'a>>) -> Spanned<DeValue<'a>> {
+    let value = match value.get_ref() {
+        DeValue::Array(items) => DeValue::Array(items.iter().map(without_locations).collect()),
+        DeValue::Table(entries) => {
+            let mut table = DeTable::new();
+            merge(&mut table, entries);
+            DeValue::Table(table)
+        }
+        scalar => scalar.clone(),
+    };
+    Spanned::new(NOWHERE, value)
+}
+
+/// Parses only the `[cluster]` and `[hosts]` tables of a file, which need not be a complete
+/// scenario. The result has no name and no duration yet.
 ///
 /// # Errors
 /// The file is not valid TOML, or its `[cluster]` table is missing or invalid.
-pub fn read_cluster(source: &str, file: &str) -> Result<ClusterSection, Vec<Diagnostic>> {
+pub fn read_cluster(source: &str, file: &str) -> Result<Scenario, Vec<Diagnostic>> {
     let cx = FileContext::new(file, source);
     let document = cx.parse_toml(source);
-    let section = TableReader::read_document(&cx, &document, "the file", |fields| {
+    let script = TableReader::read_document(&cx, &document, "the file", |fields| {
         fields.ignore_others();
-        read_cluster_section(fields)
+        Some(Scenario {
+            cluster_section: read_cluster_section(fields)?,
+            hosts: read_hosts(fields),
+            source: fields.cx.to_source(),
+            ..Scenario::default()
+        })
     });
-    cx.finish(section)
+    cx.finish(script)
 }
 
 fn read_cluster_section(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
@@ -123,24 +112,29 @@ fn read_cluster_section(fields: &mut TableReader<'_>) -> Option<ClusterSection> 
 }
 
 /// Reads all tables of a scenario. References to names are checked later.
-pub(crate) fn read(fields: &mut TableReader<'_>, file: &str) -> Option<ScenarioFile> {
+pub(crate) fn read(
+    fields: &mut TableReader<'_>,
+    overrides: Option<ApplicationOverrides<'_>>,
+) -> Option<Scenario> {
     let cx = fields.cx;
     let name =
         fields.required_text("name", "Lower-case words joined by `-`, as the file is called");
     let about = fields.text("about", "What the scenario is about");
     fields.require("duration", "as in `duration = \"60s\"`");
     let duration = fields.duration("duration", "How long it runs, in simulated time");
-    if let Some(duration) = duration.as_ref().filter(|one| one.value == Duration::ZERO) {
-        let report = cx.error(time::CODE, &duration.span, "a scenario of no length tests nothing");
-        report.label("no time").help("brokers need about 20 s to start and to create topics");
-    }
+    duration.iter().for_each(|duration| validation::check_duration(duration, cx));
     let cluster_section = read_cluster_section(fields);
     let hosts = read_hosts(fields);
-    let client = |value| TableReader::read(value, "a client", cx, client::read);
-    let clients = fields.list("clients", "Clients, each with a workload", client::schema, client);
+    let client = |value| TableReader::read(value, "a client", cx, client_reader::read);
+    let clients =
+        fields.list("clients", "Clients, each with a workload", client_reader::schema, client);
     let guests = fields.texts("guests", "Programs that a test brings along");
     let about_application = "A program of your own. Running the scenario executes it";
-    let application = fields.table("application", about_application, application::read);
+    let application = match overrides {
+        Some(overrides) if !fields.has("application") => Some(overrides.alone(cx)),
+        _ => fields
+            .table("application", about_application, |fields| application::read(fields, overrides)),
+    };
     let steps = fields.table("timeline", "What happens", |fields| {
         let values = fields.list("steps", "What happens, in any order", step::schema, Some);
         let steps = (1..).zip(values.into_iter().flatten()).map(|(number, value)| {
@@ -161,9 +155,8 @@ pub(crate) fn read(fields: &mut TableReader<'_>, file: &str) -> Option<ScenarioF
     }
     // Only check names if everything could be parsed. Otherwise one mistake would cause many
     // errors.
-    Some(ScenarioFile {
-        file: file.to_string(),
-        source: cx.source().to_string(),
+    Some(Scenario {
+        source: cx.to_source(),
         name: name?,
         about: about.map_or_else(String::new, |about| about.trim().to_string()),
         duration: duration?,
@@ -177,7 +170,6 @@ pub(crate) fn read(fields: &mut TableReader<'_>, file: &str) -> Option<ScenarioF
         chaos,
         seed,
         fingerprint: fingerprint.map(|text| text.value),
-        references: Vec::new(),
     })
 }
 

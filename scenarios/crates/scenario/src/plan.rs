@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 pub use crate::condition::StatedCondition as PlannedCondition;
 pub use crate::expect::{Expectations, ExpectedOutage, WindowedCondition};
 
-use crate::ScenarioFile;
+use crate::Scenario;
 use crate::action::{Action, ActionKind};
 use crate::admin::{AdminAction, AdminToolCommand};
 use crate::application::Application;
@@ -209,8 +209,10 @@ impl Plan {
 const REPETITIONS_MAX: u64 = 10_000;
 
 /// Makes the plan of a scenario on a cluster. The scenario must have passed
-/// [`ScenarioFile::check`]. The result is deterministic.
-pub fn make_plan(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> Plan {
+/// [`Scenario::check`]. The result is deterministic.
+pub fn make_plan(script: &Scenario, cluster: &Cluster, seed: u64) -> Plan {
+    let not_simulated = script.not_simulated(cluster);
+    let script = &*script.with_members();
     let names = ScenarioNames::new(script, cluster);
 
     let mut planner = Planner {
@@ -247,12 +249,12 @@ pub fn make_plan(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> Plan {
         steps: script.steps.iter().flat_map(|step| planner.step(step)).collect(),
         left_out: Vec::new(),
         expectations: planner.expectations(),
-        not_simulated: script.not_simulated(cluster),
+        not_simulated,
     }
 }
 
 /// Groups nodes by host: first as defined in `[hosts]`, all other nodes as in the cluster.
-fn power_groups(script: &ScenarioFile, names: &ScenarioNames) -> SortedMap<String, Vec<String>> {
+fn power_groups(script: &Scenario, names: &ScenarioNames) -> SortedMap<String, Vec<String>> {
     let placed = script.hosts.values().flatten().flat_map(|pattern| names.nodes(pattern));
     let placed: Vec<_> = placed.collect();
     let mut hosts = names.hosts.clone();
@@ -266,7 +268,7 @@ fn power_groups(script: &ScenarioFile, names: &ScenarioNames) -> SortedMap<Strin
 }
 
 struct Planner<'n> {
-    script: &'n ScenarioFile,
+    script: &'n Scenario,
     names: &'n ScenarioNames,
     /// The addresses of all brokers.
     broker_addresses: Vec<String>,
@@ -279,7 +281,7 @@ struct Planner<'n> {
 
 impl<'n> Planner<'n> {
     fn rng(&self, whose: &str, purpose: &'static str) -> Rng {
-        let component = xxhash_rust::xxh3::xxh3_64(whose.as_bytes());
+        let component = twox_hash::XxHash3_64::oneshot(whose.as_bytes());
         Rng::for_key(self.seed, "plan", 0, RngKey { component, purpose })
     }
 

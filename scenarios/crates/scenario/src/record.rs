@@ -6,81 +6,91 @@ use cluster::Cluster;
 use cluster::setting_origins::modelled_keys;
 use report::run::Run;
 
-use crate::build::{Builder, toml_string};
+use crate::application_secrets::{RedactedCommands, Secrets};
+use crate::cluster_section::{ServerLists, ServerSource};
+use crate::file_context::Located;
 use crate::platform::Platform;
+use crate::table_reader::toml_string;
 use crate::target_cluster::cluster_files;
-use crate::{ScenarioError, ScenarioFile};
+use crate::{Scenario, ScenarioError};
 
-/// The file that repeats `run`, a run of `script`. It imports its cluster from the same files, or
-/// from `imported` if the run was on those instead.
-pub fn record(script: &ScenarioFile, cluster: &Cluster, run: &Run, imported: &[PathBuf]) -> String {
-    let scenario = standalone(script, cluster, imported);
-    if !run.is_repeatable() {
-        return scenario.with("seed", run.seed).to_toml();
-    }
-    scenario.with_record(run.seed, &run.fingerprint).to_toml()
+/// The scenario that replays `run`, a run of `script`. It imports its cluster from the same files,
+/// or from `imported` if the run was on those instead.
+pub fn record(script: &Scenario, cluster: &Cluster, run: &Run, imported: &[PathBuf]) -> Scenario {
+    let fingerprint = run.is_repeatable().then(|| run.fingerprint.clone());
+    Scenario { seed: Some(run.seed), fingerprint, ..standalone(script, cluster, imported) }
 }
 
-/// The scenario without the known behaviours that it accepts, so that they fail its runs.
-pub fn denying_known(script: &ScenarioFile) -> ScenarioFile {
-    let mut scenario = Builder::from_toml(&script.source);
-    if scenario.expect.remove("known").is_none() {
-        return script.clone();
+/// The text of a scenario that is written to a file. The secrets in the `command` and `reset` of
+/// its application are replaced by references to environment variables.
+pub fn saved_text(script: &Scenario) -> String {
+    let mut script = script.clone();
+    let Some(Located { value: application, .. }) = &mut script.application else {
+        return script.to_toml();
+    };
+    let RedactedCommands { command, reset, variables } =
+        Secrets::of(application).redact(&application.command, application.reset.as_ref());
+    if variables.is_empty() {
+        return script.to_toml();
     }
-    crate::parse(&scenario.to_toml(), &script.file).expect("it was valid with that key")
+    application.command = command;
+    application.reset = reset;
+    format!(
+        "# Secrets were left out of [application]. To replay this run, set these environment\n\
+         # variables to them: {}\n{}",
+        variables.join(", "),
+        script.to_toml()
+    )
 }
 
 /// The scenario with its cluster imported from these files, so that it may name their nodes.
 ///
 /// # Errors
 /// The scenario has keys that an imported cluster cannot have.
-pub fn importing(script: &ScenarioFile, files: &[PathBuf]) -> Result<ScenarioFile, ScenarioError> {
-    Ok(crate::parse(&portable(script, files).to_toml(), &script.file)?)
+pub fn importing(script: &Scenario, files: &[PathBuf]) -> Result<Scenario, ScenarioError> {
+    if let ServerSource::Inline { lists, .. } = script.cluster_section.source
+        && lists != ServerLists::Correct
+    {
+        let message = "the scenario sets `server-entries`, which an imported cluster cannot have";
+        return Err(ScenarioError::new(&script.source.file, message, "leave --cluster out"));
+    }
+    Ok(portable(script, files))
 }
 
 /// As [`portable`], and on the platform of `cluster`.
-pub fn standalone(script: &ScenarioFile, cluster: &Cluster, imported: &[PathBuf]) -> Builder {
+pub fn standalone(script: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> Scenario {
     let mut scenario = portable(script, imported);
     if let Some(platform) = Platform::of(cluster)
         && script.cluster_section.is_moved_to(cluster)
     {
         // The expectations are still those of another platform.
-        scenario.cluster.set("platform", platform.to_string());
+        scenario.cluster_section.platform = Some(platform);
     }
     scenario
 }
 
-/// The scenario as a file that names the cluster on which it runs, and that can be anywhere.
-pub fn portable(script: &ScenarioFile, imported: &[PathBuf]) -> Builder {
-    let mut scenario = Builder::from_toml(&script.source);
-    scenario.remove_record();
-    let own = cluster_files(&script.cluster_section, &script.file);
+/// The scenario without its seed and fingerprint. It names the cluster on which it runs by absolute
+/// paths, so it can be saved anywhere.
+pub fn portable(script: &Scenario, imported: &[PathBuf]) -> Scenario {
+    let mut scenario = Scenario { seed: None, fingerprint: None, ..script.clone() };
+    let own = cluster_files(&script.cluster_section, &script.source.file);
     let files = if imported.is_empty() { own.as_slice() } else { imported };
     if !files.is_empty() {
         let absolute = |file: &PathBuf| std::path::absolute(file).unwrap_or_else(|_| file.clone());
-        let files: Vec<String> =
-            files.iter().map(|file| absolute(file).to_string_lossy().into_owned()).collect();
-        for key in
-            ["zookeeper", "brokers", "controllers", "combined", "voters", "spare-controllers"]
-        {
-            scenario.cluster.remove(key);
-        }
-        scenario.cluster.set("from", files);
+        let names = files.iter().map(|file| absolute(file).to_string_lossy().into_owned());
+        scenario.cluster_section.import_from(names);
     }
     scenario
 }
 
-/// The scenario without its comments, its description and the settings that are not simulated.
-pub fn without_secrets(script: &ScenarioFile, cluster: &Cluster) -> String {
+/// The scenario without its description and the settings that are not simulated.
+pub fn without_secrets(script: &Scenario, cluster: &Cluster) -> Scenario {
     let keys = modelled_keys(cluster);
-    let mut scenario = Builder::from_toml(&script.source);
-    scenario.top_level.remove("about");
-    for config in ["zookeeper-config", "kafka-config", "controller-config"] {
-        if scenario.cluster.contains(config) {
-            scenario.cluster.table(config).retain("", &|key| keys.contains(key));
-        }
+    let mut scenario = Scenario { about: String::new(), ..script.clone() };
+    for settings in scenario.cluster_section.settings_mut() {
+        settings.retain(|key, _| keys.contains(key.as_str()));
     }
-    scenario.to_toml()
+    scenario
 }
 
 /// A Rust test that runs a saved run. The prefix makes an identifier of `3-zones` and of `loop`.

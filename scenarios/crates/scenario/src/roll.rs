@@ -4,12 +4,13 @@
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 
-use crate::table_reader::TableReader;
+use crate::table_reader::{TableReader, keyword_of, look_up};
 
 /// What a tool waits for, before a stop or after a start. Ready is not in sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Gate {
+    /// The tool does not wait.
     Nothing,
     /// A port is open. On a combined node it is that of the controller.
     Port,
@@ -23,10 +24,13 @@ pub enum Gate {
     InSync,
 }
 
+/// The order in which a tool restarts nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RollOrder {
+    /// The order of the selector.
     Listed,
+    /// The reverse order of the selector.
     Reverse,
     /// Voters before brokers. Among each, nodes that are not ready first, and the active controller
     /// last. If the gate is closed for one node, it tries the next.
@@ -57,6 +61,24 @@ pub struct Roll {
 
 /// The first one is the default: an operator who does everything right.
 pub const TOOLS: [&str; 6] = ["runbook", "shell", "statefulset", "strimzi", "cp-ansible", "drain"];
+
+pub(crate) const GATES: [(&str, Gate); 6] = [
+    ("nothing", Gate::Nothing),
+    ("port", Gate::Port),
+    ("ready", Gate::Ready),
+    ("replicated", Gate::Replicated),
+    ("in-sync", Gate::InSync),
+    ("min-isr", Gate::MinIsr),
+];
+
+/// The gates that make sense after a start.
+const WAITS: &[(&str, Gate)] = GATES.split_at(5).0;
+
+pub(crate) const ORDERS: [(&str, RollOrder); 3] = [
+    ("listed", RollOrder::Listed),
+    ("reverse", RollOrder::Reverse),
+    ("controller-last", RollOrder::ControllerLast),
+];
 
 impl Roll {
     /// The values of Strimzi 1.2 (`KafkaRoller`), Bitnami's chart 32, cp-ansible 7.9
@@ -119,32 +141,27 @@ impl Roll {
 pub(crate) fn read(fields: &mut TableReader<'_>) -> Roll {
     let about = "The tool, which gives the other keys their defaults";
     let tool = Roll::by(fields.word("by", about, &TOOLS.map(|it| (it, it))).unwrap_or(TOOLS[0]));
-    let gates = [
-        ("nothing", Gate::Nothing),
-        ("port", Gate::Port),
-        ("ready", Gate::Ready),
-        ("replicated", Gate::Replicated),
-        ("in-sync", Gate::InSync),
-        ("min-isr", Gate::MinIsr),
-    ];
-    let orders = [
-        ("listed", RollOrder::Listed),
-        ("reverse", RollOrder::Reverse),
-        ("controller-last", RollOrder::ControllerLast),
-    ];
     let mut duration = |key, about| fields.duration(key, about).map(|it| it.value);
     Roll {
         grace_period: duration("grace-period", "From SIGTERM to SIGKILL").or(tool.grace_period),
         sleep: duration("sleep", "After each start").unwrap_or(tool.sleep),
         interval: duration("interval", "Between two looks at a gate").unwrap_or(tool.interval),
         timeout: duration("timeout", "Gives up waiting for a node after this").or(tool.timeout),
-        order: fields.word("order", "Of the nodes", &orders).unwrap_or(tool.order),
-        gate: fields.word("gate", "What must hold before each stop", &gates).unwrap_or(tool.gate),
+        order: fields.word("order", "Of the nodes", &ORDERS).unwrap_or(tool.order),
+        gate: fields.word("gate", "What must hold before each stop", &GATES).unwrap_or(tool.gate),
         wait_for: fields
-            .word("wait-for", "What must hold after each start", &gates[..5])
+            .word("wait-for", "What must hold after each start", WAITS)
             .unwrap_or(tool.wait_for),
         wipes: fields.flag("wipe", "Each node comes back with an empty disk"),
         ignores_errors: fields.flag("ignore-errors", "Goes on after a `timeout`"),
         ..tool
     }
+}
+
+/// Checks a roll that was not read from a file.
+pub(crate) fn check(roll: &Roll, fields: &TableReader<'_>) {
+    let tools = TOOLS.map(|tool| (tool, ()));
+    look_up(&fields.locate("by", roll.tool.clone()), "by", "E0106", &tools, fields.cx);
+    let wait_for = fields.locate("wait-for", keyword_of(&GATES, &roll.wait_for).to_owned());
+    look_up(&wait_for, "wait-for", "E0106", WAITS, fields.cx);
 }

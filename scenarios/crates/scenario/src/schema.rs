@@ -17,7 +17,7 @@ pub fn to_json_text() -> String {
 }
 
 pub fn schema() -> Value {
-    let mut schema = describe("", |fields| crate::parser::read(fields, ""));
+    let mut schema = describe("", |fields| crate::parser::read(fields, None));
     schema["$schema"] = "https://json-schema.org/draft/2020-12/schema".into();
     schema["title"] = "rehearsal: a scenario".into();
     schema["description"] = "A cluster, what happens to it, and what is expected".into();

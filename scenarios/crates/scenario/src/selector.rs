@@ -12,7 +12,7 @@
 //!          | controller | leader(partition) | isr(partition)
 //!          | replicas(partition) | followers(partition) | coordinator(group)
 //!          | victims(step) | peers(step) | host(name) | zone(name) | server-of(client)
-//!          | ( selector )
+//!          | node(name) | ( selector )
 //! ```
 //! `any 2 of host(*)`, or `any 2 of hosts`, chooses hosts and selects all nodes on them. `zone(a)`
 //! are the brokers with `broker.rack=a`; `any 1 of zones` chooses a whole zone.
@@ -24,6 +24,7 @@
 //! `kafka-2`, … are aliases of the servers and brokers in the order of the cluster, so that a
 //! scenario can run on different clusters. For the same reason, the words for ZooKeeper servers and
 //! those for KRaft controllers (`controller-1`) select the members of whichever quorum there is.
+//! `node(controller)` is the node of that name, where the name alone would be a keyword.
 
 use kafka_wire::id::TopicPartition;
 use serde::{Deserialize, Serialize};
@@ -31,7 +32,7 @@ use serde::{Deserialize, Serialize};
 pub use crate::cluster_query::NodeState;
 
 use crate::cluster_query::ClusterQuery;
-use crate::file_context::{FileContext, Located, ReferenceKind};
+use crate::file_context::{FileContext, Located};
 use crate::lexer::{Lexer, Parse, SyntaxError};
 use crate::table_reader::TableReader;
 
@@ -58,7 +59,7 @@ pub enum Selector {
         seen_by: Option<Box<Selector>>,
     },
     /// The servers in this state.
-    InState(NodeState),
+    InState(NodeState, QuorumName),
     /// The nodes to which a step was applied when it last fired.
     Victims {
         step: String,
@@ -89,6 +90,17 @@ pub enum Selector {
     Union(Vec<Selector>),
     /// The nodes of the first selector that are not in the second.
     Difference(Box<Selector>, Box<Selector>),
+}
+
+/// The prefix of a word about the quorum. Both mean whichever quorum the cluster has. A migration
+/// has two, so it only allows `zk.`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum QuorumName {
+    /// `zk.`
+    Zk,
+    /// `controller.`
+    Controller,
 }
 
 /// What a name in a selector refers to.
@@ -149,6 +161,94 @@ impl Selector {
     /// Selects no node.
     pub const NOBODY: Self = Self::Nodes(Vec::new());
 
+    /// The node with this name, or the nodes that match this pattern.
+    pub fn node(name: &str) -> Self {
+        Self::Named(NameKind::Node, name.to_owned())
+    }
+
+    /// The nodes with these names.
+    pub fn nodes<N: AsRef<str>>(names: impl IntoIterator<Item = N>) -> Self {
+        Self::union(names.into_iter().map(|name| Self::node(name.as_ref())))
+    }
+
+    /// `A, B`
+    pub fn union(parts: impl IntoIterator<Item = Self>) -> Self {
+        let mut parts: Vec<_> = parts.into_iter().collect();
+        if parts.len() == 1 { parts.swap_remove(0) } else { Self::Union(parts) }
+    }
+
+    /// The nodes that actually have this role.
+    pub fn role(role: Role) -> Self {
+        Self::Role { role, seen_by: None }
+    }
+
+    /// `leader(topic-partition)`
+    pub fn leader(topic: &str, partition: i32) -> Self {
+        Self::role(Role::PartitionLeader(TopicPartition::new(topic, partition)))
+    }
+
+    /// `victims(step)`
+    pub fn victims(step: &str) -> Self {
+        Self::Victims { step: step.to_owned() }
+    }
+
+    /// `marked(step)`
+    pub fn marked(step: &str) -> Self {
+        Self::Marked { step: step.to_owned() }
+    }
+
+    /// `controller.observers`
+    pub fn observers() -> Self {
+        Self::Servers.without(Self::InState(NodeState::Voter, QuorumName::Controller))
+    }
+
+    /// `followers(partition)`
+    pub fn followers(partition: TopicPartition) -> Self {
+        let leader = Self::role(Role::PartitionLeader(partition.clone()));
+        Self::Replicas { partition }.without(leader)
+    }
+
+    /// `self - other`
+    #[must_use]
+    pub fn without(self, other: Self) -> Self {
+        Self::Difference(Box::new(self), Box::new(other))
+    }
+
+    /// `any N of self`
+    #[must_use]
+    pub fn any(self, count: u64) -> Self {
+        match self {
+            Self::Named(NameKind::Host, pattern) => Self::AnyHosts { count, pattern },
+            nodes => Self::Any { count, selector: Box::new(nodes), ranking: Vec::new() },
+        }
+    }
+
+    /// Whether any part of it selects by host or zone.
+    pub fn names_hosts(&self) -> bool {
+        let mut is_found = false;
+        self.map(&mut |part| {
+            is_found |= matches!(part, Self::Named(NameKind::Host, _) | Self::AnyHosts { .. });
+            None
+        });
+        is_found
+    }
+
+    /// The names in a list of clients, such as that of `acked(p1, p2)`.
+    pub(crate) fn client_names(&self) -> impl Iterator<Item = &str> {
+        let parts = if let Self::Union(parts) = self { parts } else { std::slice::from_ref(self) };
+        parts.iter().filter_map(|part| match part {
+            Self::Named(_, name) => Some(name.as_str()),
+            _ => None,
+        })
+    }
+
+    /// The partition, if this is [`Self::followers`].
+    pub(crate) fn as_followers(&self) -> Option<&TopicPartition> {
+        let Self::Difference(replicas, _) = self else { return None };
+        let Self::Replicas { partition } = &**replicas else { return None };
+        (*self == Self::followers(partition.clone())).then_some(partition)
+    }
+
     /// The nodes that currently match, without duplicates.
     ///
     /// # Panics
@@ -191,7 +291,7 @@ impl Selector {
                 observers.iter().flat_map(|node| role.nodes(Some(node), cluster)).collect()
             }
             (Self::Replicas { partition }, Some(cluster)) => cluster.replicas(partition),
-            (Self::InState(state), Some(cluster)) => {
+            (Self::InState(state, _), Some(cluster)) => {
                 let servers = cluster.servers().into_iter();
                 servers.filter(|node| cluster.has_role(node, *state)).collect()
             }
@@ -266,7 +366,7 @@ pub fn is_pattern(name: &str) -> bool {
 }
 
 /// The error code for invalid selectors.
-const CODE: &str = "E0201";
+pub(crate) const CODE: &str = "E0201";
 
 /// Reads the selector at `key`.
 pub fn read(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Option<Selector> {
@@ -281,7 +381,7 @@ pub fn parse_union(lexer: &mut Lexer<'_>) -> Parse<Selector> {
         while lexer.peek_second() != "as" && lexer.take_if(",") {
             parts.push(parse_choice(lexer)?);
         }
-        Ok(if parts.len() == 1 { parts.swap_remove(0) } else { Selector::Union(parts) })
+        Ok(Selector::union(parts))
     })
 }
 
@@ -306,33 +406,23 @@ fn parse_choice(lexer: &mut Lexer<'_>) -> Parse<Selector> {
         let group = GROUPS.into_iter().find(|(word, _)| lexer.take_if(word));
         let selector = match group {
             Some((_, pattern)) => {
-                lexer.cx.mention(ReferenceKind::Host, pattern, &lexer.span_since(first));
+                lexer.cx.mention(pattern, &lexer.span_since(first));
                 Selector::Named(NameKind::Host, pattern.to_owned())
             }
             None => parse_difference(lexer)?,
         };
-        let mention = |kind, pattern| lexer.cx.mention(kind, pattern, &lexer.span_since(first));
-        match &selector {
-            Selector::Named(NameKind::Node, pattern) => {
-                mention(ReferenceKind::AnyOf(count), pattern);
-            }
-            Selector::Named(NameKind::Host, pattern) => {
-                mention(ReferenceKind::AnyHostsOf(count), pattern);
-                return Ok(Selector::AnyHosts { count, pattern: pattern.clone() });
-            }
-            _ => {}
+        if let Selector::Named(_, pattern) = &selector {
+            lexer.cx.mention(pattern, &lexer.span_since(first));
         }
-        let selector = Box::new(selector);
-        return Ok(Selector::Any { count, selector, ranking: Vec::new() });
+        return Ok(selector.any(count));
     }
     parse_difference(lexer)
 }
 
 fn parse_difference(lexer: &mut Lexer<'_>) -> Parse<Selector> {
-    let mut these = parse_primary(lexer, ReferenceKind::Node)?;
+    let mut these = parse_primary(lexer)?;
     while lexer.take_if("-") {
-        let without = parse_primary(lexer, ReferenceKind::Node)?;
-        these = Selector::Difference(Box::new(these), Box::new(without));
+        these = these.without(parse_primary(lexer)?);
     }
     Ok(these)
 }
@@ -349,7 +439,8 @@ const CONTROLLER_SELECTORS: [&str; 4] =
     ["controller.leader", "controller.followers", "controller.voters", "controller.observers"];
 
 /// The selectors with an argument in parentheses.
-const SELECTOR_FUNCTIONS: [&str; 13] = [
+const SELECTOR_FUNCTIONS: [&str; 14] = [
+    "node",
     "leader",
     "isr",
     "elr",
@@ -365,8 +456,8 @@ const SELECTOR_FUNCTIONS: [&str; 13] = [
     "coordinator",
 ];
 
-/// Parses a single selector. `kind` determines what a name must refer to.
-fn parse_primary(lexer: &mut Lexer<'_>, kind: ReferenceKind) -> Parse<Selector> {
+/// Parses a single selector.
+fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Selector> {
     if lexer.take_if("(") {
         let inner = parse_union(lexer)?;
         lexer.expect(")", CODE)?;
@@ -377,29 +468,24 @@ fn parse_primary(lexer: &mut Lexer<'_>, kind: ReferenceKind) -> Parse<Selector> 
         return parse_call(&name, lexer);
     }
     if CONTROLLER_SELECTORS[1..].contains(&name.value) {
-        lexer.cx.mention(ReferenceKind::QuorumSynonym, &name, &name.span);
+        lexer.cx.mention(&name, &name.span);
     }
     Ok(match name.value {
         "zk.servers" => Selector::Servers,
         "controllers" => Selector::Controllers,
         "zk.leader" | "controller.leader" => Selector::Role {
             role: if name.value == "zk.leader" { Role::QuorumLeader } else { Role::KRaftLeader },
-            seen_by: parse_seen_by(lexer, ReferenceKind::Node)?,
+            seen_by: parse_seen_by(lexer)?,
         },
-        "zk.followers" | "controller.followers" => Selector::InState(NodeState::Following),
-        "zk.looking" => Selector::InState(NodeState::Looking),
-        "zk.serving" => Selector::InState(NodeState::Serving),
-        "controller.voters" => Selector::InState(NodeState::Voter),
-        "controller.observers" => Selector::Difference(
-            Box::new(Selector::Servers),
-            Box::new(Selector::InState(NodeState::Voter)),
-        ),
+        "zk.followers" => Selector::InState(NodeState::Following, QuorumName::Zk),
+        "zk.looking" => Selector::InState(NodeState::Looking, QuorumName::Zk),
+        "zk.serving" => Selector::InState(NodeState::Serving, QuorumName::Zk),
+        "controller.followers" => Selector::InState(NodeState::Following, QuorumName::Controller),
+        "controller.voters" => Selector::InState(NodeState::Voter, QuorumName::Controller),
+        "controller.observers" => Selector::observers(),
         "clients" => Selector::Clients,
         "brokers" => Selector::Brokers,
-        "controller" => Selector::Role {
-            role: Role::Controller,
-            seen_by: parse_seen_by(lexer, ReferenceKind::Broker)?,
-        },
+        "controller" => Selector::Role { role: Role::Controller, seen_by: parse_seen_by(lexer)? },
         other if ["zk.", "controller.", "controllers."].iter().any(|it| other.starts_with(it)) => {
             let known: &[&str] =
                 if other.starts_with("zk.") { &ZOOKEEPER_SELECTORS } else { &CONTROLLER_SELECTORS };
@@ -408,16 +494,21 @@ fn parse_primary(lexer: &mut Lexer<'_>, kind: ReferenceKind) -> Parse<Selector> 
             return Err(SyntaxError);
         }
         pattern => {
-            lexer.cx.mention(kind, pattern, &name.span);
-            Selector::Named(NameKind::Node, pattern.to_string())
+            lexer.cx.mention(pattern, &name.span);
+            Selector::node(pattern)
         }
     })
 }
 
 fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
     let selector = match name.value {
+        "node" => {
+            let node = lexer.take_name("the name of a node", CODE)?;
+            lexer.cx.mention(&node, &node.span);
+            Selector::node(&node)
+        }
         "server-of" => {
-            let clients = parse_clients(lexer, &ReferenceKind::ClientWithSession)?;
+            let clients = parse_clients(lexer)?;
             let named = |name| Selector::Named(NameKind::ClientWithSession, name);
             Selector::ServerOf(Box::new(Selector::Union(clients.into_iter().map(named).collect())))
         }
@@ -425,19 +516,18 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
             let of = lexer.take_word("a name", CODE)?;
             let is_zone = name.value == "zone";
             let host = if is_zone { format!("zone({})", of.value) } else { of.to_string() };
-            lexer.cx.mention(ReferenceKind::Host, &host, &of.span);
+            lexer.cx.mention(&host, &of.span);
             Selector::Named(NameKind::Host, host)
         }
         "victims" | "peers" | "marked" => {
             let of = lexer.take_word("a name", CODE)?;
+            lexer.cx.mention(&of, &of.span);
             let step = of.to_string();
-            let (kind, selector) = match name.value {
-                "victims" => (ReferenceKind::StepWithVictims, Selector::Victims { step }),
-                "marked" => (ReferenceKind::StepWithMark, Selector::Marked { step }),
-                _ => (ReferenceKind::StepWithPeers, Selector::Peers { step }),
-            };
-            lexer.cx.mention(kind, &of, &of.span);
-            selector
+            match name.value {
+                "victims" => Selector::Victims { step },
+                "marked" => Selector::Marked { step },
+                _ => Selector::Peers { step },
+            }
         }
         "leader" | "isr" => {
             let (partition, seen_by) = parse_partition_seen_by(lexer)?;
@@ -450,18 +540,13 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
             return Ok(Selector::Role { role, seen_by: None });
         }
         "elr" | "last-known-elr" => {
-            lexer.cx.mention(ReferenceKind::KRaftWord, name, &name.span);
+            lexer.cx.mention(name, &name.span);
             let partition = parse_partition(lexer)?;
             let last_known = name.value != "elr";
             Selector::Role { role: Role::Elr { partition, last_known }, seen_by: None }
         }
         "replicas" => Selector::Replicas { partition: parse_partition(lexer)? },
-        "followers" => {
-            let partition = parse_partition(lexer)?;
-            let leader =
-                Selector::Role { role: Role::PartitionLeader(partition.clone()), seen_by: None };
-            Selector::Difference(Box::new(Selector::Replicas { partition }), Box::new(leader))
-        }
+        "followers" => Selector::followers(parse_partition(lexer)?),
         other => {
             let report = lexer.cx.error("E0205", &name.span, format!("there is no `{other}(…)`"));
             report.suggest(other, SELECTOR_FUNCTIONS);
@@ -477,7 +562,7 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
 fn parse_partition(lexer: &mut Lexer<'_>) -> Parse<TopicPartition> {
     let name = lexer.take_name("a partition such as `orders-0`", CODE)?;
     let partition = partition_named(&name, lexer.cx).ok_or(SyntaxError)?;
-    lexer.cx.mention(ReferenceKind::Partition, &name, &name.span);
+    lexer.cx.mention(&name, &name.span);
     Ok(partition)
 }
 
@@ -498,29 +583,28 @@ pub fn parse_partition_seen_by(
     lexer: &mut Lexer<'_>,
 ) -> Parse<(TopicPartition, Option<Box<Selector>>)> {
     let partition = parse_partition(lexer)?;
-    let inside = parse_seen_by(lexer, ReferenceKind::Broker)?;
+    let inside = parse_seen_by(lexer)?;
     lexer.expect(")", CODE)?;
     let seen_by = match inside {
-        None => parse_seen_by(lexer, ReferenceKind::Broker)?,
+        None => parse_seen_by(lexer)?,
         inside => inside,
     };
     Ok((partition, seen_by))
 }
 
-/// Parses names or patterns of clients, such as `w1` or `*`. `kind` determines which clients are
-/// valid.
-pub fn parse_clients(lexer: &mut Lexer<'_>, kind: &ReferenceKind) -> Parse<Vec<String>> {
+/// Parses names or patterns of clients, such as `w1` or `*`.
+pub fn parse_clients(lexer: &mut Lexer<'_>) -> Parse<Vec<String>> {
     let mut names = Vec::new();
     while names.is_empty() || lexer.take_if(",") {
         let name = lexer.take_word("a client", CODE)?;
-        lexer.cx.mention(kind.clone(), &name, &name.span);
+        lexer.cx.mention(&name, &name.span);
         names.push(name.to_string());
     }
     Ok(names)
 }
 
 /// Parses `as seen by zk-2`, with or without a comma before it.
-pub fn parse_seen_by(lexer: &mut Lexer<'_>, kind: ReferenceKind) -> Parse<Option<Box<Selector>>> {
+pub fn parse_seen_by(lexer: &mut Lexer<'_>) -> Parse<Option<Box<Selector>>> {
     let has_comma = lexer.peek() == "," && lexer.peek_second() == "as" && lexer.take_if(",");
     if !has_comma && lexer.peek() != "as" {
         return Ok(None);
@@ -528,7 +612,7 @@ pub fn parse_seen_by(lexer: &mut Lexer<'_>, kind: ReferenceKind) -> Parse<Option
     for word in ["as", "seen", "by"] {
         lexer.expect(word, CODE)?;
     }
-    let observer = lexer.nested(|lexer| parse_primary(lexer, kind))?;
+    let observer = lexer.nested(|lexer| parse_primary(lexer))?;
     // In `zk.leader, as seen by zk-2, is …`, skip the second comma.
     if has_comma && lexer.peek_second() == "is" {
         lexer.take_if(",");

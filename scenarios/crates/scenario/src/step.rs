@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use kafka_proxy::Moment;
+use kafka_proxy::{Moment, RequestFault};
+use kafka_wire::error;
 use machine::{Duration, Instant};
 use serde_json::Value as Json;
 
@@ -14,8 +15,8 @@ use crate::request::{self, RequestEntry};
 use crate::table_reader::{TableReader, describe};
 use crate::time::{self, Anchor, TimePoint, Window};
 
-/// A step as written in the scenario.
-#[derive(Clone, Debug)]
+/// A step as written in the scenario. Comparisons ignore its location.
+#[derive(Clone, Debug, Eq)]
 pub struct StepEntry {
     /// The id of the step. The default is `step-3` for the third step.
     pub id: Located<String>,
@@ -28,8 +29,24 @@ pub struct StepEntry {
     pub span: Span,
 }
 
+impl PartialEq for StepEntry {
+    fn eq(&self, other: &Self) -> bool {
+        let Self { id, when, action, undo_after, is_best_effort, span: _ } = self;
+        *id == other.id
+            && *when == other.when
+            && *action == other.action
+            && *undo_after == other.undo_after
+            && *is_best_effort == other.is_best_effort
+    }
+}
+
+/// The id of the step at this position, from 1, unless it has another.
+pub fn default_id(number: usize) -> String {
+    format!("step-{number}")
+}
+
 /// The time of a step.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepTime {
     /// `at`: once, at a random time within the window. Usually the window is a single point.
     At(Located<Window>),
@@ -124,15 +141,13 @@ pub fn read(fields: &mut TableReader<'_>, number: usize) -> Option<StepEntry> {
         if is_undone { fields.duration("for", "Undone after this time") } else { None };
     let ends_by_itself = matches!(action, Some(Action { kind: ActionKind::Request { .. }, .. }));
     if !is_undone && !ends_by_itself && fields.has("for") {
-        let message = "this cannot be undone, so it has no `for`";
-        let report = fields.cx.error("E0404", &fields.value_span("for"), message);
-        report.also(&fields.value_span("do"), "this").help("leave `for` out");
+        report_no_undo(fields);
         fields.ignore("for");
     }
     let about = "Does what it can at that moment; having no effect leaves the run conclusive";
     let is_best_effort = fields.flag("best-effort", about);
     let span = fields.span.clone();
-    let unnamed = || Located { value: format!("step-{number}"), span: span.clone() };
+    let unnamed = || Located { value: default_id(number), span: span.clone() };
     Some(StepEntry {
         id: id.unwrap_or_else(unnamed),
         when: when?,
@@ -141,6 +156,48 @@ pub fn read(fields: &mut TableReader<'_>, number: usize) -> Option<StepEntry> {
         is_best_effort,
         span,
     })
+}
+
+/// Checks a step that was not read from a file.
+pub(crate) fn check(step: &StepEntry, fields: &TableReader<'_>) {
+    action::check(&step.action, fields);
+    if step.undo_after.is_some() && step.action.kind.undo().is_none() {
+        report_no_undo(fields);
+    }
+    match &step.when {
+        StepTime::Every { period, .. } => _ = check_period(period, fields),
+        StepTime::Mark { name, .. } => _ = known_mark(name.clone(), fields),
+        StepTime::Request { request, .. } => request::check(request, fields),
+        StepTime::At(_) | StepTime::Condition { .. } => {}
+    }
+    let ActionKind::Request { fault, .. } = step.action.kind else { return };
+    match &step.when {
+        StepTime::Request { request, after } if request.pattern.moment == Moment::Request => {
+            if *after > Duration::ZERO {
+                request::report_delay(fields);
+            }
+            if let RequestFault::AnswerError(code) = fault {
+                let name = fields.locate("error", error::name(code).into_owned());
+                request::error_code(&name, request.api, fields);
+            }
+        }
+        _ => _ = fields.report_missing("request"),
+    }
+}
+
+fn report_no_undo(fields: &TableReader<'_>) {
+    let message = "this cannot be undone, so it has no `for`";
+    let report = fields.cx.error("E0404", &fields.value_span("for"), message);
+    report.also(&fields.value_span("do"), "this").help("leave `for` out");
+}
+
+/// `None` if an error was reported.
+fn check_period(period: &Located<Duration>, fields: &TableReader<'_>) -> Option<()> {
+    if period.value < Duration::from_millis(1) {
+        fields.cx.error("E0105", &period.span, "a step is repeated every 1ms at most");
+        return None;
+    }
+    Some(())
 }
 
 fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
@@ -157,9 +214,28 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
     let within = fields.duration("within", "For how long to wait for the mark");
     let times = fields.number("times", "How often at most", 0..=u64::MAX);
     let after = fields.duration("after", "This long after the condition, mark or request");
-    let mut written = ["at", "every", "when", "on", "request", "response"]
-        .into_iter()
-        .filter(|key| fields.has(key));
+    let first = trigger_key(|key| fields.has(key), fields)?;
+    let keys = TimeKeys {
+        at,
+        every,
+        when: when.and_then(|text| condition::parse(text, fields.cx)),
+        on,
+        request: request.or(response),
+        starting,
+        within: within.map(|within| within.value),
+        times,
+        after: after.map(|after| after.value),
+    };
+    keys.resolve(first, fields)
+}
+
+/// The one key of a step that says when it fires. Reports keys that do not go with it.
+pub(crate) fn trigger_key(
+    has: impl Fn(&str) -> bool,
+    fields: &TableReader<'_>,
+) -> Option<&'static str> {
+    let keys = ["at", "every", "when", "on", "request", "response"];
+    let mut written = keys.into_iter().filter(|key| has(key));
     let Some(first) = written.next() else {
         let report = fields.cx.error("E0401", &fields.span, "a step needs a time");
         let report = report.label("no `at`, `every`, `when` or `on` here");
@@ -181,42 +257,73 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
         _ => &["after", "times"],
     };
     for key in ["starting", "times", "after", "within"] {
-        if fields.has(key) && !allowed.contains(&key) {
+        if has(key) && !allowed.contains(&key) {
             let message = format!("a step with `{first}` has no key `{key}`");
             fields.cx.error("E0101", &fields.key_span(key), message).label("unknown key");
         }
     }
-    match first {
-        "at" => at.map(StepTime::At),
-        "every" => {
-            let period = every?;
-            if period.value < Duration::from_millis(1) {
-                let message = "a step is repeated every 1ms at most";
-                fields.cx.error("E0105", &period.span, message);
-                return None;
+    Some(first)
+}
+
+/// The keys of a step that say when it fires, as they are read or built.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TimeKeys {
+    pub at: Option<Located<Window>>,
+    pub every: Option<Located<Duration>>,
+    pub when: Option<StatedCondition>,
+    pub on: Option<Located<String>>,
+    /// `request` or `response`.
+    pub request: Option<Located<RequestEntry>>,
+    pub starting: Option<Located<TimePoint>>,
+    pub within: Option<Duration>,
+    pub times: Option<u64>,
+    pub after: Option<Duration>,
+}
+
+impl TimeKeys {
+    /// Whether this key has a value.
+    pub fn has(&self, key: &str) -> bool {
+        let moment = self.request.as_ref().map(|request| request.pattern.moment);
+        match key {
+            "at" => self.at.is_some(),
+            "every" => self.every.is_some(),
+            "when" => self.when.is_some(),
+            "on" => self.on.is_some(),
+            "request" => moment == Some(Moment::Request),
+            "response" => moment == Some(Moment::Response),
+            "starting" => self.starting.is_some(),
+            "within" => self.within.is_some(),
+            "times" => self.times.is_some(),
+            "after" => self.after.is_some(),
+            other => unreachable!("`{other}` does not say when a step fires"),
+        }
+    }
+    /// `key` is the result of [`trigger_key`].
+    pub fn resolve(self, key: &str, fields: &TableReader<'_>) -> Option<StepTime> {
+        let after = self.after.unwrap_or_default();
+        Some(match key {
+            "at" => StepTime::At(self.at?),
+            "every" => {
+                let period = self.every?;
+                check_period(&period, fields)?;
+                let first = self.starting.map(|first| first.value);
+                let first = first.unwrap_or_else(|| TimePoint::after_start(period.value));
+                StepTime::Every { period, first, times: self.times }
             }
-            let first = starting.map(|first| first.value);
-            let first = first.unwrap_or_else(|| TimePoint::after_start(period.value));
-            Some(StepTime::Every { period, first, times })
-        }
-        "on" => {
-            let from = fixed_start(starting, first, fields)?;
-            Some(StepTime::Mark {
-                name: known_mark(on?, fields)?,
-                window: from..within.map_or(Instant::NEVER, |within| from + within.value),
-                after: after.map_or(Duration::ZERO, |after| after.value),
-            })
-        }
-        "request" | "response" => {
-            let mut request = request.or(response)?;
-            request.value.pattern.starting = fixed_start(starting, first, fields)?;
-            Some(StepTime::Request { request, after: after.map_or(Duration::ZERO, |it| it.value) })
-        }
-        _ => Some(StepTime::Condition {
-            condition: condition::parse(when?, fields.cx)?,
-            after: after.map_or(Duration::ZERO, |after| after.value),
-            times: times.unwrap_or(1),
-        }),
+            "on" => {
+                let from = fixed_start(self.starting, key, fields)?;
+                let window = from..self.within.map_or(Instant::NEVER, |within| from + within);
+                StepTime::Mark { name: known_mark(self.on?, fields)?, window, after }
+            }
+            "request" | "response" => {
+                let mut request = self.request?;
+                request.value.pattern.starting = fixed_start(self.starting, key, fields)?;
+                StepTime::Request { request, after }
+            }
+            _ => {
+                StepTime::Condition { condition: self.when?, after, times: self.times.unwrap_or(1) }
+            }
+        })
     }
 }
 

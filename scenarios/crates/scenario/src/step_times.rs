@@ -1,6 +1,6 @@
 //! The times at which steps can fire, as far as they are known before the run.
 
-use crate::ScenarioFile;
+use crate::Scenario;
 use crate::step::StepEntry;
 use crate::time::{Anchor, TimePoint};
 use machine::SortedMap;
@@ -10,12 +10,12 @@ use machine::SortedMap;
 pub struct StepTimes<'s> {
     /// The end of the run, in µs.
     pub end: u64,
-    script: &'s ScenarioFile,
+    script: &'s Scenario,
     steps: SortedMap<&'s str, (u64, u64)>,
 }
 
 impl<'s> StepTimes<'s> {
-    pub fn new(script: &'s ScenarioFile) -> Self {
+    pub fn new(script: &'s Scenario) -> Self {
         let mut times = Self { end: script.duration.as_micros(), script, steps: SortedMap::new() };
         // Each iteration resolves steps that are relative to those resolved before.
         loop {

@@ -10,7 +10,7 @@ use serde_json::{Map, Value as Json, json};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::file_context::{DiagnosticBuilder, FileContext, Located, Span};
+use crate::file_context::{DiagnosticBuilder, FileContext, Located, NOWHERE, Span};
 use crate::lexer::{Lexer, Parse, parse_text};
 use crate::time;
 
@@ -59,6 +59,27 @@ pub fn toml_string(text: &str) -> String {
     serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007F")
 }
 
+/// The value of a keyword at `key`. Reports any other word with the error `code`.
+pub fn look_up<T: Clone>(
+    text: &Located<String>,
+    key: &str,
+    code: &'static str,
+    words: &[(&str, T)],
+    cx: &FileContext,
+) -> Option<T> {
+    let found = words.iter().find(|(word, _)| *word == text.as_str());
+    if found.is_none() {
+        let message = format!("`{key}` cannot be `{}`", text.value);
+        cx.error(code, &text.span, message).suggest(text, words.iter().map(|(word, _)| *word));
+    }
+    found.map(|(_, value)| value.clone())
+}
+
+/// The keyword of a value, in a table of keywords.
+pub fn keyword_of<T: PartialEq>(words: &[(&'static str, T)], value: &T) -> &'static str {
+    words.iter().find(|(_, known)| known == value).expect("every value has a keyword").0
+}
+
 /// The schema of a string.
 pub fn string() -> Json {
     json!({ "type": "string" })
@@ -73,6 +94,24 @@ impl<'a> TableReader<'a> {
         let name = name.to_string();
         let keys = Vec::new();
         Self { cx, table, span, name, keys, is_open: false, schema: None }
+    }
+
+    /// Runs the checks of a table on a value that was built or edited instead of read. `span`
+    /// stands for all of its keys, and `subject` is its kind and name, for diagnostics without a
+    /// location. Without a subject, it is the cluster.
+    pub fn check_value(
+        cx: &FileContext,
+        span: &Span,
+        subject: Option<(&str, &str)>,
+        check: impl FnOnce(&TableReader<'_>),
+    ) {
+        let no_keys = DeTable::new();
+        let name = if subject.is_some() { "it" } else { "[cluster]" };
+        let fields = TableReader::new(cx, &no_keys, span.clone(), name);
+        match subject {
+            Some((kind, name)) => cx.about(|| format!("{kind} `{name}`"), || check(&fields)),
+            None => check(&fields),
+        }
     }
 
     /// Reads a table and reports all keys that `read` does not request.
@@ -167,10 +206,26 @@ impl<'a> TableReader<'a> {
 
     /// Reports two keys that exclude each other.
     pub fn not_both(&self, one: &str, other: &str) {
-        if self.has(one) && self.has(other) {
+        self.not_both_set((one, self.has(one)), (other, self.has(other)));
+    }
+
+    /// As [`Self::not_both`], for keys that come with whether they are set.
+    pub fn not_both_set(&self, (one, has_one): (&str, bool), (other, has_other): (&str, bool)) {
+        if has_one && has_other {
             let message = format!("{} has `{one}` or `{other}`, not both", self.name);
             let report = self.cx.error("E0403", &self.key_span(other), message);
             report.also(&self.key_span(one), "the other one");
+        }
+    }
+
+    /// Reports a key that this table cannot have, if a built value sets it.
+    pub fn reject_key(&self, key: &str, is_set: bool) {
+        if is_set {
+            self.cx.error(
+                "E0101",
+                &self.key_span(key),
+                format!("{} has no key `{key}`", self.name),
+            );
         }
     }
 
@@ -246,12 +301,7 @@ impl<'a> TableReader<'a> {
         let names = || words.iter().map(|(word, _)| *word);
         let value = self.value(key, about, || json!({ "enum": names().collect::<Vec<_>>() }))?;
         let text = text(value, &format!("`{key}`"), self.cx)?;
-        let found = words.iter().find(|(word, _)| *word == text.as_str());
-        if found.is_none() {
-            let message = format!("`{key}` cannot be `{}`", text.value);
-            self.cx.error(code, &text.span, message).suggest(&text, names());
-        }
-        found.map(|(_, value)| value.clone())
+        look_up(&text, key, code, words, self.cx)
     }
 
     /// Reads an integer in this range.
@@ -269,12 +319,43 @@ impl<'a> TableReader<'a> {
         })?;
         let found = number(value, &format!("`{key}`"), self.cx)?;
         if !range.contains(&found) {
-            let most = if max == u64::MAX { String::new() } else { format!(" and at most {max}") };
-            let message = format!("`{key}` must be at least {min}{most}");
-            self.cx.error("E0105", &value.span(), message).help(about);
+            self.report_out_of_range(key, &range).help(about);
             return None;
         }
         T::try_from(found).ok()
+    }
+
+    /// Reports a number that [`Self::number`] would reject.
+    pub fn check_range<T: TryInto<u64>>(
+        &self,
+        key: &str,
+        number: Option<T>,
+        range: RangeInclusive<u64>,
+    ) {
+        if number.is_some_and(|number| !number.try_into().is_ok_and(|n| range.contains(&n))) {
+            self.report_out_of_range(key, &range);
+        }
+    }
+
+    fn report_out_of_range(&self, key: &str, range: &RangeInclusive<u64>) -> DiagnosticBuilder<'a> {
+        let most = match range.end() {
+            &u64::MAX => String::new(),
+            max => format!(" and at most {max}"),
+        };
+        let message = format!("`{key}` must be at least {}{most}", range.start());
+        self.cx.error("E0105", &self.value_span(key), message)
+    }
+
+    /// The location of the string at `key` without its quotes, or else as [`Self::value_span`].
+    pub fn text_span(&self, key: &str) -> Span {
+        let string = self.table.get(key).filter(|value| value.get_ref().is_str());
+        let text = string.and_then(|value| text(value, key, self.cx));
+        text.map_or_else(|| self.value_span(key), |text| text.span)
+    }
+
+    /// `value` with the location of `key`.
+    pub fn locate<T>(&self, key: &str, value: T) -> Located<T> {
+        Located { value, span: self.text_span(key) }
     }
 
     /// Reads a boolean; `false` if the key is missing.
@@ -375,6 +456,9 @@ pub fn text(value: Value<'_>, what: &str, cx: &FileContext) -> Option<Located<St
         return None;
     };
     let outer = value.span();
+    if outer == NOWHERE {
+        return Some(text.to_string().into());
+    }
     let inner = outer.start + 1..(outer.start + 1).max(outer.end.saturating_sub(1));
     let is_verbatim = cx.source().get(inner.clone()) == Some(text);
     Some(Located { value: text.to_string(), span: if is_verbatim { inner } else { outer } })

@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 use cluster::Cluster;
 use import::{ImportOptions, import_files_with};
 
-use crate::build::Builder;
 use crate::cluster_section::{ClusterSection, ServerSource};
 use crate::platform::Platform;
-use crate::{ScenarioError, ScenarioFile};
+use crate::{Scenario, ScenarioError};
 
 /// The cluster a scenario runs on.
 #[derive(Clone, Debug, Default)]
@@ -70,7 +69,7 @@ impl TargetCluster {
     ///
     /// # Errors
     /// The files are invalid, or the scenario refers to something that this cluster does not have.
-    pub fn resolve(&self, script: &ScenarioFile) -> Result<Cluster, ScenarioError> {
+    pub fn resolve(&self, script: &Scenario) -> Result<Cluster, ScenarioError> {
         self.resolve_with(script, &ImportOptions::default())
     }
 
@@ -80,14 +79,14 @@ impl TargetCluster {
     /// The errors of [`TargetCluster::resolve`], or there is no node with the requested name.
     pub fn resolve_with(
         &self,
-        script: &ScenarioFile,
+        script: &Scenario,
         options: &ImportOptions,
     ) -> Result<Cluster, ScenarioError> {
         let imported = match self {
             Self::Cluster(cluster) => Some((**cluster).clone()),
             Self::Files(files) => Some(import_files_with(files, options)?),
             Self::FromScenario => {
-                let files = cluster_files(&script.cluster_section, &script.file);
+                let files = cluster_files(&script.cluster_section, &script.source.file);
                 let options = import_options(&script.cluster_section, options);
                 match files.as_slice() {
                     [] => None,
@@ -95,7 +94,8 @@ impl TargetCluster {
                 }
             }
         };
-        let cluster = script.build_cluster(imported).ok_or_else(|| no_files(&script.file))?;
+        let cluster =
+            script.build_cluster(imported).ok_or_else(|| no_files(&script.source.file))?;
         let problems = script.check(&cluster);
         if problems.is_empty() { Ok(cluster) } else { Err(problems.into()) }
     }
@@ -106,21 +106,17 @@ impl TargetCluster {
 /// # Errors
 /// The scenario needs something that the platform does not have.
 pub fn move_to_platform(
-    script: &ScenarioFile,
+    script: &Scenario,
     cluster: &Cluster,
     platform: Platform,
-) -> Result<ScenarioFile, ScenarioError> {
+) -> Result<Scenario, ScenarioError> {
     if Platform::of(cluster).map_or(!platform.is_kraft, |own| own == platform) {
         return Ok(script.clone());
     }
-    // Errors point into the file as it was written.
-    let mut written = script.clone();
-    written.cluster_section.platform = Some(platform);
-    TargetCluster::from(cluster).resolve(&written)?;
-    let mut scenario = Builder::from_toml(&script.source);
-    scenario.top_level.remove("fingerprint");
-    scenario.cluster.set("platform", platform.to_string());
-    Ok(crate::parse(&scenario.to_toml(), &script.file)?)
+    let mut moved = Scenario { fingerprint: None, ..script.clone() };
+    moved.cluster_section.platform = Some(platform);
+    TargetCluster::from(cluster).resolve(&moved)?;
+    Ok(moved)
 }
 
 /// The files from which the `[cluster]` table of `scenario` is imported.

@@ -4,15 +4,36 @@
 //! known during the run.
 
 use std::fmt;
+use std::ops::{Add, RangeInclusive, Sub};
 
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 
-use crate::file_context::{FileContext, Located, ReferenceKind, Span};
+use crate::file_context::{FileContext, Located, Span};
 use crate::lexer::{Lexer, Parse, SyntaxError};
 
 /// The error code for invalid times and windows. Durations have their own.
 pub const CODE: &str = "E0204";
+
+/// The longest duration: a century, so that sums of times cannot overflow.
+const MICROS_MAX: u64 = 100 * 365 * 86_400 * 1_000_000;
+
+/// A length of simulated time. Pass a [`std::time::Duration`]: it is rounded down to microseconds,
+/// and limited to a century.
+#[derive(Clone, Copy, Debug)]
+pub struct TimeSpan(pub(crate) Duration);
+
+impl From<std::time::Duration> for TimeSpan {
+    fn from(span: std::time::Duration) -> Self {
+        Duration::from_micros(u64::try_from(span.as_micros()).unwrap_or(u64::MAX)).into()
+    }
+}
+
+impl From<Duration> for TimeSpan {
+    fn from(span: Duration) -> Self {
+        Self(span.min(Duration::from_micros(MICROS_MAX)))
+    }
+}
 
 /// The reference of a point in time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -43,6 +64,11 @@ impl TimePoint {
         Self { anchor: Anchor::Start, offset: micros(span) }
     }
 
+    /// The time at which this step fires.
+    pub fn of_step(id: &str) -> Self {
+        Self { anchor: Anchor::Step(id.to_owned()), offset: 0 }
+    }
+
     /// The point `span` later.
     pub fn plus(&self, span: Duration) -> Self {
         Self { anchor: self.anchor.clone(), offset: self.offset.saturating_add(micros(span)) }
@@ -54,11 +80,35 @@ impl TimePoint {
     }
 }
 
+impl<S: Into<TimeSpan>> From<S> for TimePoint {
+    /// The point at this time after the start.
+    fn from(span: S) -> Self {
+        Self::after_start(span.into().0)
+    }
+}
+
+impl<S: Into<TimeSpan>> Add<S> for TimePoint {
+    type Output = Self;
+
+    fn add(self, span: S) -> Self {
+        self.plus(span.into().0)
+    }
+}
+
+impl<S: Into<TimeSpan>> Sub<S> for TimePoint {
+    type Output = Self;
+
+    fn sub(self, span: S) -> Self {
+        Self { offset: self.offset.saturating_sub(micros(span.into().0)), ..self }
+    }
+}
+
 impl fmt::Display for TimePoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let span = Duration::from_micros(self.offset.unsigned_abs());
         match &self.anchor {
-            Anchor::Start => return write!(f, "{span}"),
+            Anchor::Start if self.offset >= 0 => return write!(f, "{span}"),
+            Anchor::Start => f.write_str("start")?,
             Anchor::End => f.write_str("end")?,
             Anchor::Step(step) => f.write_str(step)?,
         }
@@ -81,6 +131,20 @@ impl Window {
     pub const WHOLE_RUN: Self = Self { from: TimePoint::START, to: TimePoint::END };
 }
 
+impl<P: Into<TimePoint>> From<P> for Window {
+    fn from(point: P) -> Self {
+        let point = point.into();
+        Self { from: point.clone(), to: point }
+    }
+}
+
+impl<P: Into<TimePoint>> From<RangeInclusive<P>> for Window {
+    fn from(range: RangeInclusive<P>) -> Self {
+        let (from, to) = range.into_inner();
+        Self { from: from.into(), to: to.into() }
+    }
+}
+
 impl fmt::Display for Window {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.from == self.to {
@@ -95,6 +159,15 @@ impl fmt::Display for Window {
 pub struct DurationRange {
     pub min: Option<Duration>,
     pub max: Option<Duration>,
+}
+
+impl DurationRange {
+    pub(crate) fn check(self, span: &Span, cx: &FileContext) {
+        if self.min.zip(self.max).is_some_and(|(min, max)| min > max) {
+            let message = "the shortest duration is longer than the longest";
+            cx.error("E0507", span, message).label("upside down");
+        }
+    }
 }
 
 impl fmt::Display for DurationRange {
@@ -155,11 +228,9 @@ pub fn duration_range(lexer: &mut Lexer<'_>) -> Parse<DurationRange> {
     let min = duration(lexer)?;
     lexer.expect("..", CODE)?;
     let max = duration(lexer)?;
-    if min > max {
-        let message = "the shortest duration is longer than the longest";
-        lexer.cx.error("E0507", &lexer.span_since(first), message).label("upside down");
-    }
-    Ok(DurationRange { min: Some(min), max: Some(max) })
+    let range = DurationRange { min: Some(min), max: Some(max) };
+    range.check(&lexer.span_since(first), lexer.cx);
+    Ok(range)
 }
 
 /// Parses `40s after zk-up`.
@@ -199,7 +270,7 @@ pub fn time_point(lexer: &mut Lexer<'_>) -> Parse<TimePoint> {
             return Ok(TimePoint::after_start(duration_named(&word, lexer.cx)?));
         }
         step => {
-            lexer.cx.mention(ReferenceKind::Step, step, &word.span);
+            lexer.cx.mention(step, &word.span);
             Anchor::Step(step.to_string())
         }
     };
@@ -233,7 +304,6 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
     let fraction: u64 = format!("{decimals:0<6}").parse().ok()?;
     let fraction = u128::from(fraction) * u128::from(unit) / 1_000_000;
     let micros = u128::from(units) * u128::from(unit) + fraction;
-    // The maximum is a century, so that sums of times cannot overflow.
-    (micros <= 100 * 365 * 86_400 * 1_000_000)
-        .then(|| Duration::from_micros(u64::try_from(micros).expect("a century fits")))
+    let micros = u64::try_from(micros).ok().filter(|micros| *micros <= MICROS_MAX)?;
+    Some(Duration::from_micros(micros))
 }

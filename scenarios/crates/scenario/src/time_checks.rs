@@ -3,7 +3,7 @@
 //!
 //! Valid but unlikely times are reported by [`crate::lint`].
 
-use crate::ScenarioFile;
+use crate::Scenario;
 use crate::action::ActionKind;
 use crate::cluster_section::ServerSource;
 use crate::condition::Condition;
@@ -17,7 +17,7 @@ use crate::time::Window;
 use machine::SortedSet;
 
 /// Checks the times of all steps and expectations.
-pub fn check(script: &ScenarioFile, cx: &FileContext) {
+pub fn check(script: &Scenario, cx: &FileContext) {
     let checker = TimeChecker { script, times: &StepTimes::new(script), cx };
     script.steps.iter().for_each(|step| checker.check_step(step));
     checker.check_expectations();
@@ -25,7 +25,7 @@ pub fn check(script: &ScenarioFile, cx: &FileContext) {
 }
 
 struct TimeChecker<'s> {
-    script: &'s ScenarioFile,
+    script: &'s Scenario,
     times: &'s StepTimes<'s>,
     cx: &'s FileContext,
 }
@@ -34,7 +34,8 @@ impl<'s> TimeChecker<'s> {
     fn check_step(&self, step: &'s StepEntry) {
         // If the time of a step is unknown, it depends on a condition or on itself.
         let cycle = self.times.dependency_cycle(step);
-        if !cycle.is_empty() && cycle.iter().all(|other| step.span.start <= other.span.start) {
+        let is_in_cycle = |other: &&StepEntry| cycle.iter().any(|member| member.id == other.id);
+        if self.script.steps.iter().find(is_in_cycle).is_some_and(|first| first.id == step.id) {
             let message = format!("the time of step `{}` depends on itself", step.id.value);
             let mut report =
                 self.cx.error("E0503", step.when.span(), message).label("depends on itself");
@@ -62,7 +63,7 @@ impl<'s> TimeChecker<'s> {
 
     /// The location of a window's end.
     fn end_of(&self, span: &Span) -> Span {
-        let text = self.script.source.get(span.clone()).and_then(|text| text.split_once(".."));
+        let text = self.script.source.text.get(span.clone()).and_then(|text| text.split_once(".."));
         let Some((_, end)) = text else { return span.clone() };
         span.end - end.trim_start().len()..span.end
     }
@@ -114,7 +115,7 @@ impl<'s> TimeChecker<'s> {
         {
             return;
         }
-        let Some(cluster) = self.script.build_cluster(None) else { return };
+
         let returns = |step: &StepEntry| {
             let kind = &step.action.kind;
             step.undo_after.is_some()
@@ -125,6 +126,7 @@ impl<'s> TimeChecker<'s> {
         if self.script.steps.iter().any(returns) {
             return;
         }
+        let Some(cluster) = self.script.build_cluster(None) else { return };
         let names = ScenarioNames::new(self.script, &cluster);
         let Some((lost_at, by)) = self.loss_of_quorum(&names) else { return };
         let expect = &self.script.expect;
@@ -170,7 +172,7 @@ impl<'s> TimeChecker<'s> {
 
 fn needs_quorum(condition: &Condition) -> bool {
     match condition {
-        Condition::Quorum => true,
+        Condition::Quorum(_) => true,
         Condition::All(parts) => parts.iter().any(needs_quorum),
         _ => false,
     }

@@ -5,13 +5,10 @@ use cluster::Topic;
 use machine::{SortedMap, SortedSet};
 use serde_json::{Value as Json, json};
 
-use crate::file_context::{FileContext, Located};
+use crate::file_context::{FileContext, Located, Span};
+use crate::limits;
 use crate::table_reader::{self, TableReader, Value};
 
-/// The maximum number of partitions of a topic in a scenario. Real clusters support fewer.
-pub const PARTITIONS_MAX: u64 = 10_000;
-/// The maximum replication factor in a scenario.
-const REPLICAS_MAX: u64 = 999;
 /// The minimum ISR size for acks=all.
 pub const MIN_INSYNC: &str = "min.insync.replicas";
 
@@ -37,10 +34,47 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<TopicEntry> {
     Some(TopicEntry { topic: Located { value: topic, span: name?.span }, is_best_effort })
 }
 
+/// The units of `size`: powers of 1000.
+pub const SIZE_UNITS: [&str; 5] = ["B", "KB", "MB", "GB", "TB"];
+
+/// Checks a topic that was not read from a file.
+pub fn check(topic: &Topic, fields: &TableReader<'_>) {
+    check_name(&fields.locate("name", topic.name.clone()), fields.cx);
+    fields.check_range("partitions", Some(topic.partitions), limits::PARTITIONS);
+    fields.check_range("replication-factor", Some(topic.replication_factor), limits::REPLICAS);
+    check_config(&topic.config, fields);
+    check_assignment(true, topic.assignment.values(), fields);
+    let replicas = topic.assignment.values().next().map_or(0, Vec::len) as u64;
+    let partitions = topic.partitions.try_into().ok();
+    reconcile_count(partitions, topic.assignment.len() as u64, "partitions", fields);
+    let factor = topic.replication_factor.try_into().ok();
+    reconcile_count(factor, replicas, "replication-factor", fields);
+}
+
+/// Checks topic configs that were not read from a file.
+pub fn check_config(config: &SortedMap<String, String>, fields: &TableReader<'_>) {
+    for key in config.keys() {
+        SettingsOf::Topics.check_key(&fields.locate("config", key.clone()), fields.cx);
+    }
+}
+
+/// Checks broker ids by partition that were not read from a file.
+pub fn check_assignment<'a>(
+    is_new: bool,
+    replicas: impl Iterator<Item = &'a Vec<i32>>,
+    fields: &TableReader<'_>,
+) {
+    let partitions: Vec<_> = replicas.map(|ids| (ids.clone(), fields.span.clone())).collect();
+    partitions.iter().flat_map(|(ids, _)| ids).for_each(|id| {
+        fields.check_range("replicas", Some(*id), 0..=u64::MAX);
+    });
+    check_replicas(is_new, &partitions, fields.cx);
+}
+
 /// Reads `size = "500MB"`, in bytes.
 fn read_size(fields: &mut TableReader<'_>) -> Option<u64> {
     let text = fields.text("size", "The data with which each partition begins: `500MB`, `1GB`")?;
-    let size = (0..).zip(["B", "KB", "MB", "GB", "TB"]).find_map(|(power, unit)| {
+    let size = (0..).zip(SIZE_UNITS).find_map(|(power, unit)| {
         let number: i64 = text.strip_suffix(unit)?.parse().ok()?;
         u64::try_from(number.checked_mul(1_000_i64.pow(power))?).ok()
     });
@@ -54,14 +88,14 @@ fn read_size(fields: &mut TableReader<'_>) -> Option<u64> {
 /// Reads all keys of a topic except its name.
 pub fn read_options(name: String, fields: &mut TableReader<'_>) -> Option<Topic> {
     let partitions =
-        fields.number("partitions", "How many partitions: 1 by default", 1..=PARTITIONS_MAX);
+        fields.number("partitions", "How many partitions: 1 by default", limits::PARTITIONS);
     let factor = fields.number(
         "replication-factor",
         "How many replicas of each: 1 by default",
-        1..=REPLICAS_MAX,
+        limits::REPLICAS,
     );
     let min_insync: Option<u64> =
-        fields.number("min-insync-replicas", MIN_INSYNC, 1..=REPLICAS_MAX);
+        fields.number("min-insync-replicas", MIN_INSYNC, limits::REPLICAS);
     let mut config = read_config(fields);
     let assignment = read_replicas(true, fields)?;
     let replicas = assignment.values().next().map_or(0, Vec::len) as u64;
@@ -113,8 +147,14 @@ pub fn read_replicas(
         Some((ids.map(id).collect::<Option<Vec<i32>>>()?, value.span()))
     });
     let partitions: Vec<_> = partitions.into_iter().collect::<Option<_>>()?;
+    check_replicas(is_new, &partitions, cx)?;
+    Some((0..).zip(partitions.into_iter().map(|(ids, _)| ids)).collect())
+}
+
+/// `None` if an error was reported.
+fn check_replicas(is_new: bool, partitions: &[(Vec<i32>, Span)], cx: &FileContext) -> Option<()> {
     let count = partitions.first().map_or(0, |(ids, _)| ids.len());
-    for (ids, span) in &partitions {
+    for (ids, span) in partitions {
         let message = if ids.is_empty() {
             "a partition needs at least one replica"
         } else if ids.iter().collect::<SortedSet<_>>().len() < ids.len() {
@@ -127,7 +167,7 @@ pub fn read_replicas(
         cx.error("E0115", span, message);
         return None;
     }
-    Some((0..).zip(partitions.into_iter().map(|(ids, _)| ids)).collect())
+    Some(())
 }
 
 /// Reports invalid topic names, like Kafka's `Topic.validate`.
@@ -146,32 +186,40 @@ pub fn read_config(fields: &mut TableReader<'_>) -> SortedMap<String, String> {
     let Some(value) = fields.value("config", "Settings of the topic", schema) else {
         return SortedMap::new();
     };
-    let settings = read_settings(value, "`config`", fields.cx, "topics", |name| {
-        config::topic_keys().any(|known| known == name)
-    });
+    let settings = SettingsOf::Topics.read(value, "`config`", fields.cx);
     settings.into_iter().map(|(key, text)| (key, text.value)).collect()
 }
 
-/// Reads topic configs or broker settings. Reports names that Kafka does not know.
-pub fn read_settings(
-    value: Value<'_>,
-    what: &str,
-    cx: &FileContext,
-    owner: &str,
-    is_known: fn(&str) -> bool,
-) -> SortedMap<String, Located<String>> {
-    table_reader::settings(value, what, cx, ["false", "true"], &|name, _| {
-        if !is_known(name) {
-            let message = format!("{owner} have no setting `{}`", name.value);
-            let report = cx.error("E0108", &name.span, message).label("unknown setting");
-            let names: Vec<_> = if owner == "topics" {
-                config::topic_keys().collect()
-            } else {
-                config::broker_keys().collect()
-            };
-            report.suggest(name, names);
-        }
-    })
+/// Topic configs or broker settings.
+#[derive(Clone, Copy)]
+pub enum SettingsOf {
+    Topics,
+    Brokers,
+}
+
+impl SettingsOf {
+    /// Reads a table of them, and reports names that Kafka does not know.
+    pub fn read(
+        self,
+        value: Value<'_>,
+        what: &str,
+        cx: &FileContext,
+    ) -> SortedMap<String, Located<String>> {
+        let check = |name: &Located<String>, _: Value<'_>| self.check_key(name, cx);
+        table_reader::settings(value, what, cx, ["false", "true"], &check)
+    }
+
+    /// Reports a name that Kafka does not know.
+    pub fn check_key(self, name: &Located<String>, cx: &FileContext) {
+        let (owner, names): (_, Vec<_>) = match self {
+            Self::Topics if config::topic_keys().any(|known| known == name.value) => return,
+            Self::Brokers if config::is_broker_key(name) => return,
+            Self::Topics => ("topics", config::topic_keys().collect()),
+            Self::Brokers => ("brokers", config::broker_keys().collect()),
+        };
+        let message = format!("{owner} have no setting `{}`", name.value);
+        cx.error("E0108", &name.span, message).label("unknown setting").suggest(name, names);
+    }
 }
 
 /// The schema of a table with these settings. Keys with dots may also be nested tables.

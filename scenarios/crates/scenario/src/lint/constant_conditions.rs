@@ -64,7 +64,7 @@ fn warn_if_constant(stated: &StatedCondition, purpose: ConditionUse, lint: &Lint
         (AlwaysTrue, Expected) => ("W0602", "this always holds: it checks nothing"),
         (AlwaysFalse, ExpectedNever) => ("W0602", "this never holds: it checks nothing"),
     };
-    let spans = condition::comparison_spans(stated, &lint.script.source);
+    let spans = condition::comparison_spans(stated, &lint.script.source.text);
     let span = |index: usize| spans.get(index).unwrap_or(&stated.text.span);
     let mut reasons = result.reasons.into_iter();
     let (first, why) = reasons.next().unwrap_or((usize::MAX, String::new()));
@@ -105,7 +105,7 @@ fn analyze(condition: &Condition, next: &mut usize, lint: &LintContext<'_>) -> S
                 .map(|why| (StaticTruth::AlwaysFalse, why.to_string()))
         }
         Condition::Compare { left, operator, right } => compare(left, *operator, right, lint),
-        Condition::Quorum
+        Condition::Quorum(_)
         | Condition::TopicExists(_)
         | Condition::Done(_)
         | Condition::Migration(_) => None,

@@ -7,13 +7,13 @@ use broker::mechanism::HighWatermarkUnderMinIsr;
 use super::LintContext;
 use crate::admin::AdminToolCommand;
 use crate::expect::COVERAGE_MARKS;
-use crate::file_context::{ReferenceKind, is_within};
+use crate::references::{Owner, ReferenceKind};
 use crate::step::StepEntry;
 use crate::topic::MIN_INSYNC;
 
 pub(super) fn check(lint: &LintContext<'_>) {
     check_topics_not_yet_created(lint);
-    for one in &lint.script.references {
+    for one in lint.references {
         if one.kind == ReferenceKind::Mark && !COVERAGE_MARKS.contains(&one.name.as_str()) {
             let report =
                 lint.cx.warn("W0607", &one.span, format!("there is no mark `{}`", one.name));
@@ -25,10 +25,9 @@ pub(super) fn check(lint: &LintContext<'_>) {
 
 fn check_topics_not_yet_created(lint: &LintContext<'_>) {
     let expect = &lint.script.expect;
-    for (stated, window) in expect.eventually.iter().chain(&expect.always) {
+    for (index, (_, window)) in expect.eventually.iter().chain(&expect.always).enumerate() {
         let Some((_, ends)) = lint.step_times.range(&window.to) else { continue };
-        let references = lint.script.references.iter();
-        for mention in references.filter(|one| is_within(&one.span, &stated.text.span)) {
+        for mention in lint.references.iter().filter(|one| one.owner == Owner::Expected(index)) {
             let topic = match mention.kind {
                 ReferenceKind::Topic => mention.name.as_str(),
                 ReferenceKind::Partition => {

@@ -5,7 +5,8 @@ use super::LintContext;
 use crate::action::{ActionKind, DiskAction};
 use crate::admin::AdminToolCommand;
 use crate::cluster_section::{ServerLists, ServerSource};
-use crate::file_context::{NameReference, ReferenceKind, Span, is_within};
+use crate::file_context::{NOWHERE, Span};
+use crate::references::{NameReference, Owner, ReferenceKind};
 use crate::step::{StepEntry, StepTime};
 use machine::SortedSet;
 
@@ -19,7 +20,8 @@ pub(super) fn check(lint: &LintContext<'_>) {
     for key in lint.script.cluster_section.ignored_keys(lint.cluster) {
         let mode = if lint.cluster.is_kraft() { "KRaft" } else { "ZooKeeper" };
         let message = format!("this `{key}` has no effect on a cluster with {mode}");
-        lint.cx.warn("W0610", &key.span, message).label("ignored");
+        let span = lint.script.source.mentions.get(key).and_then(|spans| spans.first());
+        lint.cx.warn("W0610", span.unwrap_or(&NOWHERE), message).label("ignored");
     }
 }
 
@@ -53,14 +55,13 @@ fn action_undone_by(kind: &ActionKind) -> Option<UndoneAction> {
 impl LintContext<'_> {
     /// The names to which a step refers.
     fn references_of<'a>(&'a self, step: &'a StepEntry) -> impl Iterator<Item = &'a NameReference> {
-        self.script.references.iter().filter(|one| is_within(&one.span, &step.span))
+        let index = self.script.steps.iter().position(|other| other.id == step.id);
+        self.references.iter().filter(move |reference| reference.owner.step() == index)
     }
 
     /// The location of a step's target: the first name that is not part of its time.
     fn target_span<'a>(&'a self, step: &'a StepEntry) -> &'a Span {
-        let is_target = |one: &&NameReference| {
-            one.kind != ReferenceKind::Step && !is_within(&one.span, step.when.span())
-        };
+        let is_target = |reference: &&NameReference| matches!(reference.owner, Owner::Action(_));
         self.references_of(step).find(is_target).map_or(&step.span, |one| &one.span)
     }
 
@@ -75,7 +76,7 @@ impl LintContext<'_> {
             let Some(other) = self.script.step(&mention.name) else { continue };
             let is_self = other.id == step.id && !matches!(step.when, StepTime::Every { .. });
             if is_self || self.step_times.is_later(other, step) {
-                let (message, label) = if is_within(&mention.span, step.when.span()) {
+                let (message, label) = if matches!(mention.owner, Owner::Trigger(_)) {
                     ("this step waits for one that comes after it", "has picked no nodes yet")
                 } else {
                     ("the victims of a step that has not happened yet", "no nodes yet")

@@ -1,7 +1,7 @@
 //! Lints: warnings about scenarios that are valid but probably a mistake.
 //!
 //! A lint must be true for every run; there are no heuristics. Errors that prevent a scenario from
-//! running are reported by [`crate::parse`] and [`ScenarioFile::check`].
+//! running are reported by [`crate::parse`] and [`Scenario::check`].
 
 mod constant_conditions;
 mod impossible_expectations;
@@ -14,12 +14,13 @@ use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 use report::not_simulated::NotSimulated;
 
-use crate::ScenarioFile;
+use crate::Scenario;
 use crate::file_context::FileContext;
 use crate::names::ScenarioNames;
+use crate::references::{self, NameReference};
 use crate::step_times::StepTimes;
 
-impl ScenarioFile {
+impl Scenario {
     /// Returns the warnings about this scenario on this cluster, ordered by location. The scenario
     /// must have passed [`Self::check`].
     pub fn lint(&self, cluster: &Cluster) -> Vec<Diagnostic> {
@@ -55,12 +56,14 @@ impl ScenarioFile {
         cluster: &Cluster,
         action: impl FnOnce(&LintContext<'_>) -> T,
     ) -> T {
+        let script = &*self.with_members();
         action(&LintContext {
-            cx: &FileContext::new(&self.file, &self.source),
-            script: self,
+            cx: &FileContext::of(&self.source),
+            script,
+            references: &references::of_scenario(self),
             cluster,
-            names: &ScenarioNames::new(self, cluster),
-            step_times: &StepTimes::new(self),
+            names: &ScenarioNames::new(script, cluster),
+            step_times: &StepTimes::new(script),
         })
     }
 }
@@ -68,7 +71,9 @@ impl ScenarioFile {
 /// The information available before a run.
 struct LintContext<'s> {
     cx: &'s FileContext,
-    script: &'s ScenarioFile,
+    /// With the members of its groups.
+    script: &'s Scenario,
+    references: &'s [NameReference],
     cluster: &'s Cluster,
     names: &'s ScenarioNames,
     step_times: &'s StepTimes<'s>,

@@ -55,7 +55,7 @@ fn state(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
 
 /// Only if a step loses a zone.
 fn unknown_zones(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
-    let mut references = lint.script.references.iter();
+    let mut references = lint.references.iter();
     let span = references.find(|one| one.name.starts_with("zone("))?.span.clone();
     let nodes: Vec<String> =
         lint.cluster.nodes_without_zone().into_iter().map(Into::into).collect();

@@ -31,7 +31,7 @@ impl LintContext<'_> {
                 self.names.cluster_nodes().cloned().collect()
             }
             Selector::Role { role: Role::QuorumLeader | Role::KRaftLeader, .. }
-            | Selector::InState(_)
+            | Selector::InState(..)
             | Selector::ServerOf(_) => all(&self.names.servers),
             Selector::Role {
                 role:

@@ -4,13 +4,14 @@
 mod formatter;
 mod mistakes;
 mod plans;
+mod round_trip;
 mod schema;
 mod typing_errors;
 
 use std::path::{Path, PathBuf};
 
 use scenario::plan::{Plan, make_plan};
-use scenario::{ScenarioFile, parse, render};
+use scenario::{Scenario, parse, render};
 
 /// All shipped scenario files with their contents, sorted by path.
 fn shipped() -> Vec<(PathBuf, String)> {
@@ -28,12 +29,12 @@ fn shipped() -> Vec<(PathBuf, String)> {
 
 /// Parses a scenario that must be valid.
 #[track_caller]
-fn good(source: &str) -> ScenarioFile {
+fn good(source: &str) -> Scenario {
     parse(source, "test.toml").unwrap_or_else(|found| panic!("{}", render(&found, false)))
 }
 
 /// The plan of a scenario on its own cluster.
-fn plan(script: &ScenarioFile, seed: u64) -> Plan {
+fn plan(script: &Scenario, seed: u64) -> Plan {
     make_plan(script, &script.build_cluster(None).expect("it is written in the file"), seed)
 }
 

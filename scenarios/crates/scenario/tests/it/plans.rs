@@ -9,6 +9,7 @@ use scenario::admin::AdminToolCommand;
 use scenario::cluster_query::{ClusterQuery, GroupMetric, KafkaQuery, NodeState, ProducerMetric};
 use scenario::plan::{Plan, Trigger};
 use zookeeper::client::SessionState;
+use zookeeper::release::ZooKeeperRelease;
 
 use super::good;
 
@@ -421,4 +422,13 @@ fn settings_reach_brokers_and_clients() {
     assert_eq!(mechanisms["injected-defects"][0], "never-truncates");
     let clients = plan.clients.iter().map(|client| client.kafka_config(table::V2_3));
     insta::assert_debug_snapshot!(clients.flatten().map(|client| client.kind).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_cluster_with_zookeeper_runs_real_releases_by_default() {
+    let script = good("name = \"a\"\nduration = \"9s\"\ncluster = { zookeeper = 1, brokers = 1 }");
+    let cluster = script.build_cluster(None).expect("it is written in the file");
+    assert_eq!(cluster.brokers[0].release.name(), "3.9");
+    // Kafka 3.9 ships with ZooKeeper 3.8.4.
+    assert_eq!(cluster.zookeepers[0].release, ZooKeeperRelease::for_version([3, 8, 4]));
 }

@@ -11,16 +11,17 @@ use crate::chaos::ChaosSection;
 use crate::client::ClientEntry;
 use crate::cluster_section::{self, ClusterSection};
 use crate::expect::Expectations;
-use crate::file_context::{Located, NameReference};
+use crate::file_context::{Located, Source};
 use crate::step::StepEntry;
 
-/// A parsed scenario file.
-#[derive(Clone, Debug)]
-pub struct ScenarioFile {
-    /// The file name passed to [`crate::parse`].
-    pub file: String,
-    /// The text of the file.
-    pub source: String,
+/// A cluster, its clients, a timeline and expectations.
+///
+/// It is loaded by [`crate::parse`], built by [`crate::build`], edited through its fields, and
+/// saved by [`Self::to_toml`]. Loading a saved scenario gives an equal one. After an edit,
+/// [`Self::check`] tells whether it is still valid.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Scenario {
+    pub source: Source,
     /// The name of the scenario: lower-case words joined by `-`.
     pub name: Located<String>,
     /// What the scenario is about.
@@ -31,6 +32,7 @@ pub struct ScenarioFile {
     /// `[hosts]`: machines that host several nodes (names or patterns), which lose power together.
     /// Each node keeps its own address, as containers do.
     pub hosts: SortedMap<String, Vec<Located<String>>>,
+    /// As declared: see [`Self::with_members`] for the members of groups.
     pub clients: Vec<ClientEntry>,
     /// The names of guest programs that a test adds (`rehearsal::Scenario::guest`), and of their
     /// nodes.
@@ -43,11 +45,9 @@ pub struct ScenarioFile {
     /// The seed and the fingerprint of the run from which the file was saved.
     pub seed: Option<u64>,
     pub fingerprint: Option<String>,
-    /// All references to names.
-    pub(crate) references: Vec<NameReference>,
 }
 
-impl ScenarioFile {
+impl Scenario {
     /// The cluster to run on: the imported one if there is one, otherwise the inline one, with the
     /// versions and settings of this scenario. `None` if the scenario names files but none were
     /// imported.
@@ -66,6 +66,12 @@ impl ScenarioFile {
             });
         }
         Some(cluster)
+    }
+
+    /// The same cluster and clients, without the timeline, the expectations and `[chaos]`.
+    #[must_use]
+    pub fn without_timeline(&self) -> Self {
+        Self { steps: Vec::new(), expect: Expectations::default(), chaos: None, ..self.clone() }
     }
 
     /// Finds a step by name.

@@ -1,0 +1,271 @@
+//! Reports clients that would not start or are not simulated. The parser calls the checks of
+//! settings with the table that it reads; [`check`] calls all of them on a value.
+
+use kafka_client::GroupProtocol;
+use kafka_wire::release::KafkaRelease;
+use machine::Duration;
+
+use crate::client::{
+    ClientEntry, ClientWorkload, ConsumerWorkload, HEARTBEAT_INTERVAL, KnownServers,
+    ProducerWorkload, SESSION_TIMEOUT, idempotence_obstacle,
+};
+use crate::file_context::{FileContext, Located};
+use crate::table_reader::TableReader;
+use crate::{limits, topic};
+
+/// Checks a client that was not read from a file.
+pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
+    let is_kafka = client.work.topic().is_some();
+    fields.reject_key("session-timeout", is_kafka && client.session_timeout != SESSION_TIMEOUT);
+    match &client.servers {
+        KnownServers::All => {}
+        KnownServers::ConnectString(_) => fields.reject_key("connect", is_kafka),
+        KnownServers::Selected(_) => fields.reject_key("servers", is_kafka),
+        KnownServers::BootstrapServers(addresses) => {
+            fields.reject_key("bootstrap", !is_kafka);
+            check_bootstrap(addresses, fields);
+        }
+    }
+    for name in client.work.topic().into_iter().chain(client.work.written_topics()) {
+        topic::check_name(&fields.locate("topic", name.to_owned()), fields.cx);
+    }
+    let check_znode = |path: &String| {
+        check_path(&fields.locate("path", path.clone()), fields.cx);
+    };
+    match &client.work {
+        ClientWorkload::Produce(produce) => {
+            check_load(produce, fields);
+            check_producer(produce, fields);
+        }
+        ClientWorkload::Consume(consume) => {
+            check_consumer(consume, fields);
+            if let Some(output) = &consume.output {
+                let has_load = output.every > Duration::ZERO
+                    || output.records != 1
+                    || output.batches.is_some()
+                    || output.block_max.is_some();
+                if has_load {
+                    let message = "an `output` writes one record for each that is read";
+                    let report = fields.cx.error("E0101", &fields.span, message);
+                    report.help("it has no `rate`, `every`, `records`, `batches` or `max-block`");
+                }
+                check_producer(output, fields);
+            }
+        }
+        ClientWorkload::Write { path, bytes, .. } => {
+            fields.check_range("bytes", Some(*bytes), limits::BYTES);
+            check_znode(path);
+        }
+        ClientWorkload::Read { path, .. }
+        | ClientWorkload::Lock { path, .. }
+        | ClientWorkload::Watch { path, .. }
+        | ClientWorkload::Sequence { path, .. }
+        | ClientWorkload::Multi { path, .. } => check_znode(path),
+    }
+}
+
+/// Checks the keys that the `output` of a consumer does not have.
+pub fn check_load(produce: &ProducerWorkload, fields: &TableReader<'_>) {
+    fields.check_range("records", Some(produce.records), limits::BATCH_RECORDS);
+    fields.check_range("batches", produce.batches, limits::POSITIVE);
+    if produce.every == Duration::ZERO {
+        let message = "there must be time between two batches";
+        fields.cx.error("E0105", &fields.text_span("every"), message);
+    }
+    if produce.block_max.is_some() && produce.transactions.is_some() {
+        let message = "max.block.ms is not simulated for transactions";
+        let report = fields.cx.error("E0408", &fields.key_span("max-block"), message);
+        report.help("leave it out: the application repeats a call that times out");
+    }
+}
+
+pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
+    let cx = fields.cx;
+    fields.check_range("bytes", Some(produce.bytes), limits::BYTES);
+    fields.check_range("partition", produce.partition, limits::PARTITION_NUMBER);
+    fields.check_range("in-flight", produce.in_flight, limits::IN_FLIGHT);
+    fields.check_range("keys", produce.keys, limits::KEYS);
+    fields.check_range("tombstone-every", produce.tombstone_every, limits::KEYS);
+    fields.check_range("batch-size", produce.batch_bytes, limits::BYTES);
+    fields.check_range("buffer-memory", produce.buffer_bytes, limits::POSITIVE);
+    fields.check_range("retries", produce.retries, limits::RETRIES);
+    check_interval("metadata-max-age", produce.metadata_age_max, fields);
+    if produce.tombstone_every.is_some() && produce.keys.is_none() && !fields.has("keys") {
+        fields.report_missing("keys").help("a tombstone deletes a key, as in `keys = 10`");
+    }
+    if let Some(transactions) = &produce.transactions {
+        if produce.idempotent != Some(true) {
+            let message = "a transactional producer must be idempotent";
+            cx.error("E0114", &fields.key_span("idempotent"), message).help("leave it out");
+        }
+        if transactions.id.as_ref().is_some_and(|id| !(1..=255).contains(&id.len())) {
+            let span = fields.text_span("transactional-id");
+            cx.error("E0305", &span, "a transactional id has 1 to 255 bytes");
+        }
+        check_interval("transaction-timeout", Some(transactions.timeout), fields);
+        check_interval("commit-after", Some(transactions.duration), fields);
+        fields.check_range("abort-every", transactions.abort_every, limits::POSITIVE);
+        fields.check_range(
+            "transaction-version",
+            transactions.version,
+            limits::TRANSACTION_VERSION,
+        );
+    }
+    check_delivery(produce, fields);
+    let needs_idempotence = produce.idempotent == Some(true) || produce.transactions.is_some();
+    if needs_idempotence && let Some((key, help)) = idempotence_obstacle(produce) {
+        let message = "an idempotent producer cannot work like this";
+        let report = cx.error("E0114", &fields.key_span(key), message);
+        report.label("the producer would not start").help(help);
+    }
+    let batch = u64::from(produce.bytes.max(produce.batch_bytes.unwrap_or(16_384)));
+    if produce.buffer_bytes.is_some_and(|buffer| buffer < batch) {
+        let span = fields.value_span("buffer-memory");
+        cx.error("E0114", &span, "the buffer has no room for one batch")
+            .label("every `send` would fail")
+            .help("make it larger than `batch-size` and `bytes`");
+    }
+}
+
+/// Like Kafka's producer, requires `delivery.timeout.ms` ≥ `linger.ms` + `request.timeout.ms`.
+fn check_delivery(produce: &ProducerWorkload, fields: &TableReader<'_>) {
+    let config = produce.config(KafkaRelease::LAST_WITH_ZOOKEEPER);
+    let least = config.linger.as_micros().saturating_add(config.request_timeout.as_micros());
+    if config.delivery_timeout.as_micros() < least {
+        let message = format!(
+            "`delivery-timeout` ({}) is less than `linger` and `request-timeout` together ({})",
+            config.delivery_timeout,
+            Duration::from_micros(least)
+        );
+        let keys = ["delivery-timeout", "request-timeout", "linger"];
+        let key = keys.into_iter().find(|key| fields.has(key)).unwrap_or_default();
+        let report = fields.cx.error("E0114", &fields.value_span(key), message);
+        report.label("the producer would not start");
+    }
+}
+
+pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
+    let cx = fields.cx;
+    fields.check_range("members", consume.members, limits::MEMBERS);
+    fields.check_range("max-poll-records", consume.poll_records_max, limits::POLL_RECORDS);
+    check_interval("heartbeat-interval", consume.heartbeat_interval, fields);
+    check_interval("max-poll-interval", consume.poll_interval_max, fields);
+    check_interval("metadata-max-age", consume.metadata_age_max, fields);
+    let has_transactions = consume.output.as_ref().is_some_and(|it| it.transactions.is_some());
+    let commit_interval = ("commit-interval", consume.commit_interval.is_some());
+    fields.not_both_set(("output", has_transactions), commit_interval);
+    let has_group = consume.group.is_some() || fields.has("group");
+    fields.not_both_set(("group", has_group), ("partitions", consume.partitions.is_some()));
+    let of_groups = [
+        ("members", consume.members.is_some()),
+        ("static", consume.is_static && consume.instance_id.is_none()),
+        ("instance-id", consume.instance_id.is_some()),
+        commit_interval,
+        ("output", consume.output.is_some()),
+        ("protocol", matches!(consume.protocol, Some(GroupProtocol::Consumer { .. }))),
+        ("assignor", consume.protocol.is_some()),
+        ("heartbeat-interval", consume.heartbeat_interval.is_some()),
+        ("max-poll-interval", consume.poll_interval_max.is_some()),
+    ];
+    if !has_group
+        && let Some((key, _)) = of_groups.iter().find(|(key, is_set)| *is_set || fields.has(key))
+    {
+        fields.report_missing("group").help(format!("`{key}` is for the members of a group"));
+    }
+    if consume.group.as_ref().is_some_and(|group| !(1..=255).contains(&group.len())) {
+        cx.error("E0305", &fields.text_span("group"), "the name of a group has 1 to 255 bytes");
+    }
+    let between = consume.heartbeat_interval.unwrap_or(HEARTBEAT_INTERVAL);
+    if consume.session_timeout.is_some_and(|timeout| timeout <= between) {
+        let message = format!("a session must be longer than the {between} between heartbeats");
+        cx.error("E0105", &fields.text_span("session-timeout"), message);
+    }
+    if consume.commit_interval == Some(Duration::ZERO) {
+        let span = fields.text_span("commit-interval");
+        cx.error("E0105", &span, "there must be time between two commits");
+    }
+    if let Some(partitions) = &consume.partitions {
+        fields.check_range("partitions", partitions.iter().min().copied(), 0..=u64::MAX);
+        if partitions.is_empty() {
+            let span = fields.value_span("partitions");
+            cx.error("E0116", &span, "a consumer needs a partition").help("leave it out for all");
+        }
+    }
+    if let Some(GroupProtocol::Consumer { assignor }) = &consume.protocol {
+        check_consumer_protocol(consume, assignor.as_deref(), fields);
+    }
+}
+
+/// Like Kafka's consumer, rejects the settings of the classic protocol (`ConsumerConfig`).
+fn check_consumer_protocol(
+    consume: &ConsumerWorkload,
+    assignor: Option<&str>,
+    fields: &TableReader<'_>,
+) {
+    if let Some(foreign) = assignor.filter(|name| !["range", "uniform"].contains(name)) {
+        report_assignor("consumer", foreign, fields);
+    }
+    for (key, setting, value) in [
+        ("session-timeout", "session.timeout.ms", consume.session_timeout),
+        ("heartbeat-interval", "heartbeat.interval.ms", consume.heartbeat_interval),
+    ] {
+        if value.is_some() {
+            let message = format!("with the consumer protocol, the brokers decide on {setting}");
+            fields
+                .cx
+                .error("E0114", &fields.key_span(key), message)
+                .label("the consumer would not start")
+                .help(format!("set `group.consumer.{setting}` in `kafka-config`"));
+        }
+    }
+}
+
+pub fn report_assignor(protocol: &str, assignor: &str, fields: &TableReader<'_>) {
+    let message = format!("the {protocol} protocol has no assignor `{assignor}`");
+    let report = fields.cx.error("E0114", &fields.value_span("assignor"), message);
+    report.label("the consumer would not start");
+}
+
+/// Reports a duration of less than a millisecond.
+fn check_interval(key: &str, interval: Option<Duration>, fields: &TableReader<'_>) {
+    if interval.is_some_and(|interval| interval.as_millis() == 0) {
+        fields.cx.error("E0105", &fields.text_span(key), format!("`{key}` must be at least 1ms"));
+    }
+}
+
+/// `None` if an error was reported.
+pub fn check_path(path: &Located<String>, cx: &FileContext) -> Option<()> {
+    let parts = path.strip_prefix('/').map(|rest| rest.split('/'));
+    let is_good = parts.is_some_and(|mut parts| parts.all(|part| !matches!(part, "" | "." | "..")));
+    if !is_good || path.chars().any(char::is_control) {
+        let message = format!("`{}` is not the path of a znode", path.value);
+        let report = cx.error("E0110", &path.span, message);
+        report.help("a path begins with `/`, does not end with it, and has no empty part");
+        return None;
+    }
+    Some(())
+}
+
+/// Checks a `bootstrap` that was not read from a file.
+pub fn check_bootstrap(addresses: &[String], fields: &TableReader<'_>) {
+    let addresses = addresses.iter().map(|address| fields.locate("bootstrap", address.clone()));
+    check_addresses(&addresses.collect::<Vec<_>>(), fields);
+}
+
+pub fn check_addresses(addresses: &[Located<String>], fields: &TableReader<'_>) {
+    if addresses.is_empty() {
+        let span = fields.value_span("bootstrap");
+        fields.cx.error("E0116", &span, "`bootstrap` needs an address");
+    }
+    for address in addresses {
+        let parts = address.rsplit_once(':');
+        let is_good = |(host, port): (&str, &str)| {
+            !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port > 0)
+        };
+        if !parts.is_some_and(is_good) {
+            let message = format!("`{}` is not an address", address.value);
+            let report = fields.cx.error("E0112", &address.span, message);
+            report.help("write the host, `:` and the port, as in `kafka-1:9092`");
+        }
+    }
+}

@@ -1,0 +1,439 @@
+//! Reads clients from the `[[clients]]` table, or from settings under Kafka's own names.
+
+use cluster::diagnostic::Diagnostic;
+use kafka_client::{GroupProtocol, TransactionConfig};
+use machine::Duration;
+use serde_json::{Value as Json, json};
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+use crate::client_properties::{CONSUMER, ClientProperties, PRODUCER, Property, read_with};
+use crate::file_context::{FileContext, NOWHERE, Span};
+use crate::selector::{self};
+use crate::table_reader::{TableReader, describe, number};
+use crate::{client_checks, limits, topic};
+
+use crate::client::{
+    Acks, ClientEntry, ClientWorkload, ConsumerWorkload, INTERVAL, KnownServers, ProducerWorkload,
+    RECORD_BYTES, SESSION_TIMEOUT, TRANSACTIONS, WORKLOADS, ZNODE_BYTES, ZNODE_INTERVAL_MIN,
+    workload_names,
+};
+use crate::client_checks::{check_addresses, check_path};
+
+/// The schema of a client: one alternative per workload.
+pub fn schema() -> Json {
+    let one = |work: &str| describe(&format!("{work} = {{}}"), read);
+    json!({ "anyOf": workload_names().map(one).collect::<Vec<_>>() })
+}
+
+pub fn read(fields: &mut TableReader<'_>) -> Option<ClientEntry> {
+    let id = fields.required_text("id", "Its name; also the name of its node");
+    let start = fields.duration("start", "When it starts: at once by default");
+    let written: Vec<_> = WORKLOADS.into_iter().filter(|(work, _)| fields.has(work)).collect();
+    let [(work, about)] = written[..] else {
+        if let [(first, _), (second, _), ..] = written[..] {
+            let message = "a client does one thing";
+            let report = fields.cx.error("E0407", &fields.key_span(second), message);
+            let report = report.label("a second one").also(&fields.key_span(first), "the first");
+            report.help("declare a client for each");
+        } else {
+            let works = workload_names().map(|work| format!("`{work}`")).collect::<Vec<_>>();
+            let report = fields.cx.error("E0406", &fields.span, "a client needs something to do");
+            report.label("no work here").help(format!("give it one of {}", works.join(", ")));
+        }
+        fields.ignore_others();
+        return None;
+    };
+    fields.require(work, "");
+    let read_work = |fields: &mut TableReader<'_>| read_workload(work, fields);
+    let workload = fields.table(work, about, read_work);
+    fields.name = format!("a client that does `{work}`");
+    let (servers, timeout) = if matches!(work, "produce" | "consume") {
+        let addresses = read_bootstrap(fields);
+        (addresses.map_or(KnownServers::All, KnownServers::BootstrapServers), None)
+    } else {
+        let timeout =
+            fields.duration("session-timeout", "The session timeout it asks for: 6s by default");
+        let connect = fields.text("connect", "A connect string, chroot included");
+        let servers = selector::read(fields, "servers", "The servers it knows, as a selector");
+        fields.not_both("connect", "servers");
+        let connect = connect.map(|connect| KnownServers::ConnectString(connect.value));
+        (connect.or(servers.map(KnownServers::Selected)).unwrap_or(KnownServers::All), timeout)
+    };
+    Some(ClientEntry {
+        id: id?,
+        work: workload?,
+        session_timeout: timeout.map_or(SESSION_TIMEOUT, |timeout| timeout.value),
+        servers,
+        start: Some(start.map_or(Duration::ZERO, |start| start.value)),
+        member_of: None,
+    })
+}
+
+fn read_workload(work: &str, fields: &mut TableReader<'_>) -> Option<ClientWorkload> {
+    match work {
+        "produce" => return read_with(PRODUCER, fields, read_produce).map(ClientWorkload::Produce),
+        "consume" => return read_with(CONSUMER, fields, read_consume).map(ClientWorkload::Consume),
+        _ => {}
+    }
+    let path = read_path(fields);
+    let every = if matches!(work, "lock" | "watch") {
+        None
+    } else {
+        fields.duration("every", "The pause between two operations: 100ms by default")
+    };
+    let every = every.map_or(INTERVAL, |every| every.value).max(ZNODE_INTERVAL_MIN);
+    Some(match work {
+        "write" => {
+            let about = "The size of the data: 32 by default. A znode holds less than 1 MiB";
+            let bytes = fields.number("bytes", about, limits::BYTES).unwrap_or(ZNODE_BYTES);
+            let checked = fields.flag("checked", "Only if the znode has the version it knows");
+            ClientWorkload::Write { path: path?, every, bytes, checked }
+        }
+        "read" => {
+            let sync = fields.flag("sync", "With a sync before every read");
+            ClientWorkload::Read { path: path?, every, sync }
+        }
+        "lock" => {
+            let about = "Queues with sequential znodes instead of racing for one";
+            let queued = fields.flag("queued", about);
+            ClientWorkload::Lock { path: path?, queued }
+        }
+        "watch" => {
+            let children = fields.flag("children", "Its children, too");
+            ClientWorkload::Watch { path: path?, children }
+        }
+        "sequence" => ClientWorkload::Sequence { path: path?, every },
+        _ => ClientWorkload::Multi { path: path?, every },
+    })
+}
+
+fn read_path(fields: &mut TableReader<'_>) -> Option<String> {
+    let path = fields.required_text("path", "The path of a znode, within the client's chroot")?;
+    check_path(&path, fields.cx)?;
+    Some(path.value)
+}
+
+/// Reads `bootstrap`: at least one `host:port`.
+pub fn read_bootstrap(fields: &mut TableReader<'_>) -> Option<Vec<String>> {
+    let addresses = fields.texts("bootstrap", "Addresses of brokers (host:port): all by default");
+    if !fields.has("bootstrap") {
+        return None;
+    }
+    check_addresses(&addresses, fields);
+    Some(addresses.into_iter().map(|address| address.value).collect())
+}
+
+fn read_topic(fields: &mut TableReader<'_>) -> Option<String> {
+    let topic = fields.required_text("topic", "The topic")?;
+    topic::check_name(&topic, fields.cx);
+    fields.cx.mention(&topic, &topic.span);
+    Some(topic.value)
+}
+
+fn mention_partition(
+    topic: Option<&String>,
+    partition: i32,
+    span: &Span,
+    fields: &TableReader<'_>,
+) {
+    if let Some(topic) = topic {
+        let name = format!("{topic}-{partition}");
+        fields.cx.mention(&name, span);
+    }
+}
+
+fn read_produce(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
+    let producer = read_producer(fields);
+    let every = read_rate(fields);
+    let records =
+        fields.number("records", "Records in a batch: 1 by default", limits::BATCH_RECORDS);
+    let batches = fields.number("batches", "Ends after this many batches", limits::POSITIVE);
+    let about = "max.block.ms: a record is given up when `send` has blocked for so long";
+    let block_max = fields.duration("max-block", about).map(|span| span.value);
+    let produce = ProducerWorkload {
+        every: every?,
+        records: records.unwrap_or(1),
+        batches,
+        block_max,
+        ..producer?
+    };
+    client_checks::check_load(&produce, fields);
+    Some(produce)
+}
+
+/// Reads the settings of a producer without its load.
+fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
+    let topic = read_topic(fields);
+
+    let bytes = fields.number("bytes", "Bytes of a record: 100 by default", limits::BYTES);
+    let acks = read_acks(fields);
+    let idempotent = fields.flag("idempotent", "enable.idempotence: no duplicates, in order");
+    let written_idempotent = fields.has("idempotent").then_some(idempotent);
+    let transactions = read_transactions(fields);
+    let partition = fields.number("partition", "Only this partition", limits::PARTITION_NUMBER);
+    if let Some(partition) = partition {
+        mention_partition(topic.as_ref(), partition, &fields.key_span("partition"), fields);
+    }
+    let mut span = |key, setting| fields.duration(key, setting).map(|span| span.value);
+    let retry_backoff = span("retry-backoff", "retry.backoff.ms");
+    let linger = span("linger", "linger.ms");
+    let delivery_timeout = span("delivery-timeout", "delivery.timeout.ms");
+    let request_timeout = span("request-timeout", "request.timeout.ms");
+    let about = "max.in.flight.requests.per.connection";
+    let produce = ProducerWorkload {
+        in_flight: fields.number("in-flight", about, limits::IN_FLIGHT),
+        keys: fields.number("keys", "How many different keys the records have", limits::KEYS),
+        tombstone_every: fields.number(
+            "tombstone-every",
+            "One in this many records has no value",
+            limits::KEYS,
+        ),
+        batches: None,
+        batch_bytes: fields.number("batch-size", "batch.size in bytes", limits::BYTES),
+        buffer_bytes: fields.number(
+            "buffer-memory",
+            "buffer.memory in bytes: `send` blocks while it is full",
+            limits::POSITIVE,
+        ),
+        block_max: None,
+        metadata_age_max: read_duration(fields, "metadata-max-age", "metadata.max.age.ms"),
+        retries: fields.number("retries", "retries", limits::RETRIES),
+        topic: topic?,
+        every: Duration::ZERO,
+        records: 1,
+        bytes: bytes.unwrap_or(RECORD_BYTES),
+        acks: acks?,
+        idempotent: written_idempotent.or(transactions.is_some().then_some(true)),
+        transactions,
+        partition,
+        retry_backoff,
+        linger,
+        delivery_timeout,
+        request_timeout,
+    };
+    client_checks::check_producer(&produce, fields);
+    Some(produce)
+}
+
+fn read_duration(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Option<Duration> {
+    fields.duration(key, about).map(|span| span.value)
+}
+
+/// `None` for a producer without transactions.
+fn read_transactions(fields: &mut TableReader<'_>) -> Option<TransactionConfig> {
+    let is_transactional = fields.flag("transactional", "With its own name as transactional.id");
+    let id = fields.text("transactional-id", "transactional.id: the latest producer fences others");
+    fields.not_both("transactional", "transactional-id");
+    let timeout =
+        read_duration(fields, "transaction-timeout", "transaction.timeout.ms: 60s by default");
+    let about = "How long a transaction is open: 100ms by default";
+    let duration = read_duration(fields, "commit-after", about);
+    let abort_every =
+        fields.number("abort-every", "Aborts one in this many transactions", limits::POSITIVE);
+    let about = "1 for a client that does not know version 2 (KIP-890), which Kafka 4 uses";
+    let version: Option<u8> =
+        fields.number("transaction-version", about, limits::TRANSACTION_VERSION);
+    if is_transactional || id.is_some() {
+        return Some(TransactionConfig {
+            id: id.map(|id| id.value),
+            timeout: timeout.unwrap_or(TRANSACTIONS.timeout),
+            duration: duration.unwrap_or(TRANSACTIONS.duration),
+            abort_every,
+            version,
+        });
+    }
+    let key = ["transaction-timeout", "commit-after", "abort-every", "transaction-version"]
+        .into_iter()
+        .find(|key| fields.has(key))?;
+    fields.report_missing("transactional").help(format!("`{key}` is for transactions"));
+    None
+}
+
+/// Reads `rate = "200/s"` or `every = "5ms"`.
+fn read_rate(fields: &mut TableReader<'_>) -> Option<Duration> {
+    let every = fields.duration("every", "The time between two batches");
+    let rate = fields.text("rate", "Batches per second, minute or hour: 200/s");
+    fields.not_both("every", "rate");
+    if let Some(rate) = rate {
+        let every = parse_rate(&rate);
+        if every.is_none() {
+            let message = format!("`{}` is not a rate", rate.value);
+            let report = fields.cx.error("E0111", &rate.span, message);
+            report.help("write batches per `s`, `m` or `h`, as in `200/s`");
+        }
+        return every;
+    }
+    Some(every.map_or(INTERVAL, |every| every.value))
+}
+
+/// Converts a rate per second, minute or hour to an interval in whole µs.
+fn parse_rate(text: &str) -> Option<Duration> {
+    let (count, unit) = text.split_once('/')?;
+    let unit: u64 = match unit.trim() {
+        "s" => 1_000_000,
+        "m" | "min" => 60_000_000,
+        "h" => 3_600_000_000,
+        _ => return None,
+    };
+    let count: u64 = count.trim().parse().ok().filter(|count| (1..=unit).contains(count))?;
+    Some(Duration::from_micros(unit / count))
+}
+
+/// Reads `"all"`, -1, 1 or 0.
+fn read_acks(fields: &mut TableReader<'_>) -> Option<Acks> {
+    let schema = || json!({ "enum": ["all", "1", "0", "-1", 0, 1, -1] });
+    let about = "Which replicas must have a batch before it is acknowledged";
+    let Some(value) = fields.value("acks", about, schema) else { return Some(Acks::default()) };
+    let written = match value.get_ref() {
+        DeValue::String(text) => text.as_ref(),
+        DeValue::Integer(digits) => digits.as_str(),
+        _ => "",
+    };
+    match written {
+        "all" | "-1" => Some(Acks::All),
+        "1" => Some(Acks::Leader),
+        "0" => Some(Acks::None),
+        _ => {
+            let report = fields.cx.error("E0106", &value.span(), "`acks` must be \"all\", 1 or 0");
+            report.label("not a kind of acknowledgement");
+            None
+        }
+    }
+}
+
+fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
+    let topic = read_topic(fields);
+    let words = [("beginning", true), ("end", false)];
+    let from_beginning = fields.word("from", "Where it begins", &words).unwrap_or(true);
+    let levels = [("read_uncommitted", false), ("read_committed", true)];
+    let read_committed = fields.word("isolation-level", "isolation.level", &levels);
+    let output = fields.table("output", "Writes one record for each that it reads", |fields| {
+        read_with(PRODUCER, fields, read_producer)
+    });
+    let cx = fields.cx;
+    let schema = || json!({ "type": "integer", "minimum": 0 });
+    let partitions = fields.list("partitions", "Only these partitions", schema, |value| {
+        let partition = i32::try_from(number(value, "each of `partitions`", cx)?).ok()?;
+        Some((partition, value.span()))
+    });
+    let group = fields.text("group", "The consumer group with which it shares the partitions");
+
+    let session_timeout =
+        fields.duration("session-timeout", "session.timeout.ms: 10s, since Kafka 3.0 45s");
+    let members = fields.number("members", "This many consumers: ID-1, ID-2, …", limits::MEMBERS);
+    let is_static = fields.flag("static", "group.instance.id: a restart causes no rebalance");
+    let commit_interval =
+        fields.duration("commit-interval", "auto.commit.interval.ms: 5s by default");
+    let instance_id =
+        fields.text("instance-id", "group.instance.id, if it is not the client's name");
+    fields.not_both("instance-id", "static");
+    let protocol = read_protocol(fields);
+    let heartbeat_interval =
+        read_duration(fields, "heartbeat-interval", "heartbeat.interval.ms: 3s by default");
+    let about = "max.poll.interval.ms: a member that needs longer leaves its group; 5m by default";
+    let poll_interval_max = read_duration(fields, "max-poll-interval", about);
+    let request_timeout = fields.duration("request-timeout", "request.timeout.ms");
+    let processing_time = fields.duration(
+        "processing-time",
+        "How long the application needs for one record: no time by default",
+    );
+    let poll_records_max =
+        fields.number("max-poll-records", "max.poll.records: 500 by default", limits::POLL_RECORDS);
+    let rack = fields.text(
+        "rack",
+        "client.rack: it reads from a follower in this rack, if the brokers select one",
+    );
+    let metadata_age_max = read_duration(fields, "metadata-max-age", "metadata.max.age.ms");
+    let partitions: Vec<_> = partitions.into_iter().collect::<Option<_>>()?;
+    for (partition, span) in &partitions {
+        mention_partition(topic.as_ref(), *partition, span, fields);
+    }
+    let is_limited = fields.has("partitions");
+    let consume = ConsumerWorkload {
+        topic: topic?,
+        from_beginning,
+        read_committed: read_committed.unwrap_or(false),
+        output: output.map(Box::new),
+        partitions: is_limited.then(|| partitions.into_iter().map(|(number, _)| number).collect()),
+        group: group.map(|group| group.value),
+        members,
+        is_static: is_static || instance_id.is_some(),
+        instance_id: instance_id.map(|id| id.value),
+        protocol,
+        heartbeat_interval,
+        processing_time: processing_time.map(|span| span.value),
+        poll_records_max,
+        poll_interval_max,
+        rack: rack.map(|rack| rack.value),
+        metadata_age_max,
+        commit_interval: commit_interval.map(|span| span.value),
+        session_timeout: session_timeout.map(|span| span.value),
+        request_timeout: request_timeout.map(|span| span.value),
+    };
+    client_checks::check_consumer(&consume, fields);
+    Some(consume)
+}
+
+fn read_protocol(fields: &mut TableReader<'_>) -> Option<GroupProtocol> {
+    let about = "group.protocol: `consumer` is that of KIP-848, since Kafka 4.0";
+    let is_new =
+        fields.word("protocol", about, &[("classic", false), ("consumer", true)]).unwrap_or(false);
+    let about =
+        "partition.assignment.strategy, or with the consumer protocol group.remote.assignor";
+    let assignor = fields.word(
+        "assignor",
+        about,
+        &["range", "cooperative-sticky", "uniform"].map(|name| (name, name)),
+    );
+    if is_new {
+        return Some(GroupProtocol::Consumer { assignor: assignor.map(str::to_owned) });
+    }
+    if let Some(foreign @ "uniform") = assignor {
+        client_checks::report_assignor("classic", foreign, fields);
+    }
+    (assignor == Some("cooperative-sticky")).then_some(GroupProtocol::Cooperative)
+}
+
+impl ProducerWorkload {
+    /// A producer with the default load and these settings.
+    ///
+    /// # Errors
+    /// A setting is not simulated, or its value is invalid.
+    pub fn with_properties(topic: &str, lines: &ClientProperties) -> Result<Self, Vec<Diagnostic>> {
+        read_properties(PRODUCER, topic, lines, read_produce)
+    }
+}
+
+impl ConsumerWorkload {
+    /// A consumer with these settings.
+    ///
+    /// # Errors
+    /// A setting is not simulated, or its value is invalid.
+    pub fn with_properties(topic: &str, lines: &ClientProperties) -> Result<Self, Vec<Diagnostic>> {
+        read_properties(CONSUMER, topic, lines, read_consume)
+    }
+}
+
+fn read_properties<T>(
+    properties: &[Property],
+    topic: &str,
+    lines: &ClientProperties,
+    read: fn(&mut TableReader<'_>) -> Option<T>,
+) -> Result<T, Vec<Diagnostic>> {
+    fn table<'a>(entries: impl Iterator<Item = (&'a str, DeValue<'a>)>) -> DeTable<'a> {
+        let entry = |(key, value): (&'a str, _)| {
+            (Spanned::new(NOWHERE, key.into()), Spanned::new(NOWHERE, value))
+        };
+        entries.map(entry).collect()
+    }
+    let config = table(lines.iter().map(|(key, text)| (&**key, DeValue::String(text.into()))));
+    let entries = [("topic", DeValue::String(topic.into())), ("config", DeValue::Table(config))];
+    let workload = table(entries.into_iter());
+    let cx = FileContext::new("", "");
+    let mut fields = TableReader::new(&cx, &workload, NOWHERE, "it");
+    let mut found = None;
+    let subject = || "the client settings".to_owned();
+    cx.about(subject, || found = read_with(properties, &mut fields, read));
+    cx.finish(found)
+}
