@@ -6,6 +6,7 @@ use std::sync::Arc;
 use kafka_wire::id::Offset;
 use machine::Instant;
 use report::application::{ClientProfile, OutputLine};
+use report::time::duration;
 
 use crate::client_bugs::{ClientBug, ClientBugDetector};
 
@@ -183,7 +184,7 @@ impl Journal {
             self.output.pop_front();
         }
         let node = self.processes[process].node.clone();
-        self.output.push_back(OutputLine { at: now.as_micros(), node, text });
+        self.output.push_back(OutputLine::new(duration(now.as_micros()), node, text));
         self.printed_lines += 1;
     }
 }

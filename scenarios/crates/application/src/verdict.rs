@@ -206,15 +206,14 @@ impl ResultChecker<'_> {
         let unasked = journal.processes.iter().filter(|it| !it.got_sigterm);
         let crashes =
             unasked.filter(|it| it.exit.is_some_and(|(_, code)| code != 0)).count() as u64;
-        self.judgement.report = ApplicationReport {
-            name: self.application.name.clone(),
-            has_real_clock: self.application.has_real_clock,
-            escape: if journal.has_escaped { journal.problem.clone() } else { None },
-            crashes,
-            client: journal.client.clone(),
-            output: journal.output.iter().cloned().collect(),
-            ..ApplicationReport::default()
-        };
+        let mut report = ApplicationReport::default();
+        report.name = self.application.name.clone();
+        report.has_real_clock = self.application.has_real_clock;
+        report.escape = if journal.has_escaped { journal.problem.clone() } else { None };
+        report.crashes = crashes;
+        report.client = journal.client.clone();
+        report.output = journal.output.iter().cloned().collect();
+        self.judgement.report = report;
         if crashes > 0 && self.ending.logs.is_ok() {
             self.note(format!("it exited with an error {}", pluralize(crashes, "time", "times")));
         }

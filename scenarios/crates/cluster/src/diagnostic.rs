@@ -21,6 +21,7 @@ pub use report::inspect::Severity;
 pub struct Diagnostic {
     /// The rule (`Y01`), explained in [`codes`].
     pub code: &'static str,
+    /// Whether it is an error, a warning or information.
     pub severity: Severity,
     /// What is wrong, in one sentence.
     pub message: String,
@@ -59,6 +60,7 @@ impl Diagnostic {
         }
     }
 
+    /// Whether it keeps the file from being used.
     pub fn is_error(&self) -> bool {
         self.severity == Severity::Error
     }
@@ -68,6 +70,7 @@ impl Diagnostic {
         line_column(&self.source, self.span.start)
     }
 
+    /// The file, line and column.
     pub fn location(&self) -> Location {
         let (line, column) = self.line_column();
         Location { path: self.file.clone(), line, column }

@@ -49,7 +49,7 @@ const KAFKA_COLUMNS: [(&str, VersionGroup); 2] =
 impl VersionGroup {
     /// `None` if the table has no column for it.
     pub fn of_kafka(release: &KafkaRelease) -> Option<Self> {
-        let column = KAFKA_COLUMNS.iter().find(|(name, _)| *name == release.released().name());
+        let column = KAFKA_COLUMNS.iter().find(|(name, _)| *name == release.name());
         column.map(|(_, group)| *group)
     }
 }
@@ -174,7 +174,7 @@ mod tests {
     #[test]
     fn the_table_says_what_brokers_use() {
         let names: SortedSet<_> = KAFKA_KEYS.iter().map(|key| key.name).collect();
-        for key in kafka::broker_keys() {
+        for key in kafka::broker_keys_of(table::V2_5) {
             assert!(names.contains(key), "{key} is read by brokers and not in the table");
         }
         for (release, version) in VERSIONS {
@@ -206,7 +206,7 @@ mod tests {
 
     #[test]
     fn the_table_says_what_zookeeper_uses() {
-        let release = zookeeper::release::table::FIXED;
+        let release = zookeeper::release::table::V3_6_3;
         let syntax = ZooCfgSyntax::V3_5;
         let mechanisms = release.mechanisms();
         for key in ZOOKEEPER_KEYS.iter() {

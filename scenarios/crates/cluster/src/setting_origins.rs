@@ -81,16 +81,6 @@ impl Software {
         }
     }
 
-    /// `fixed` has the defaults of the version on which it is based.
-    fn default_origin(self) -> Origin {
-        Origin::Default(match self {
-            Self::ZooKeeper(release, _) if release.is_released() => self.name(),
-            Self::ZooKeeper(_, ZooCfgSyntax::V3_4) => "ZooKeeper 3.4".to_owned(),
-            Self::ZooKeeper(_, ZooCfgSyntax::V3_5) => "ZooKeeper 3.6".to_owned(),
-            Self::Kafka(release) | Self::KRaft(release) => format!("Kafka {}", release.released()),
-        })
-    }
-
     /// The version of Kafka, if the table has no column for it.
     fn later_release(self) -> Option<&'static KafkaRelease> {
         let (Self::Kafka(release) | Self::KRaft(release)) = self else { return None };
@@ -250,7 +240,7 @@ fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> Setting {
         match node.lines(name).next() {
             Some(line) => add_value(&mut values, node, Some(line.value.trim()), Some(&line.origin)),
             None => {
-                let origin = key.map(|_| software.default_origin());
+                let origin = key.map(|_| Origin::Default(software.name()));
                 add_value(&mut values, node, default.as_deref(), origin.as_ref());
             }
         }

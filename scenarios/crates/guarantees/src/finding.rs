@@ -1,6 +1,7 @@
 //! A difference between what Kafka has promised and what a client has found.
 
 use std::ops::Range;
+use std::panic::Location;
 use std::sync::Arc;
 
 use kafka_wire::id::{Offset, TopicPartition};
@@ -42,6 +43,8 @@ pub struct Finding {
     pub guarantee: Guarantee,
     pub subject: Subject,
     pub message: String,
+    /// The statement that detected it, which distinguishes the ways to violate one guarantee.
+    pub detected_at: &'static Location<'static>,
     /// Whether a broker that is behind could have answered so. Then it is a violation only if it
     /// lasts in a healthy cluster.
     pub may_be_outdated: bool,
@@ -54,11 +57,13 @@ pub struct Finding {
 }
 
 impl Finding {
+    #[track_caller]
     pub(crate) fn new(guarantee: Guarantee, subject: Subject, message: String) -> Self {
         Self {
             guarantee,
             subject,
             message,
+            detected_at: Location::caller(),
             may_be_outdated: false,
             is_about_acks_one: false,
             early_by: None,

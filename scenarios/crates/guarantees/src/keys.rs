@@ -66,6 +66,7 @@ struct KeyComparison<'a> {
 }
 
 impl KeyComparison<'_> {
+    #[track_caller]
     fn finding(&self, guarantee: Guarantee, offset: Offset, what: &str) -> Finding {
         let message = format!("{}:{offset} with key {} {what}", self.partition, self.name);
         Finding::new(guarantee, Subject::Record(self.partition.clone(), offset), message)

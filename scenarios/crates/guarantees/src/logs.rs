@@ -141,6 +141,7 @@ struct LogComparison<'a> {
 }
 
 impl LogComparison<'_> {
+    #[track_caller]
     fn finding(&self, guarantee: Guarantee, offset: Offset, what: &str) -> Finding {
         let message = format!("{}:{offset} {what}", self.partition);
         Finding::new(guarantee, Subject::Record(self.partition.clone(), offset), message)

@@ -145,6 +145,7 @@ impl Members {
     }
 }
 
+#[track_caller]
 fn finding(group: &Arc<str>, message: String) -> Finding {
     Finding::new(Guarantee::Membership, Subject::Group(group.clone()), message)
 }

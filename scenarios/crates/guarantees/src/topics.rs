@@ -237,6 +237,7 @@ struct ExpectedTopic<'a> {
 }
 
 impl ExpectedTopic<'_> {
+    #[track_caller]
     fn finding(&self, message: String) -> Finding {
         Finding::new(Guarantee::Topics, Subject::Topic(self.name.clone()), message)
     }

@@ -299,10 +299,8 @@ enum Precision {
 }
 
 impl Version {
-    pub const LATEST_KAFKA: Self = Self {
-        numbers: KafkaRelease::LATEST.first_version().expect("it is released"),
-        precision: Precision::AtLeast,
-    };
+    pub const LATEST_KAFKA: Self =
+        Self { numbers: KafkaRelease::LATEST.first_version(), precision: Precision::AtLeast };
 
     /// The latest release, where nothing tells which it is.
     pub const ASSUMED_KAFKA: Self = Self { precision: Precision::Assumed, ..Self::LATEST_KAFKA };

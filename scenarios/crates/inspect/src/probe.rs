@@ -14,6 +14,7 @@ use report::inspect::{
     self, ControllerState, Ensemble, ExitedNode, KRaftController, KafkaCluster, RegisteredBroker,
     ServerState, ZooKeeperServer,
 };
+use report::recording;
 use report::run::Run;
 use runner::RunObserver;
 use runner::deploy::{Deployment, Node, NodeView};
@@ -285,7 +286,7 @@ impl<'c> ClusterProbe<'c> {
         let exits = names.filter_map(|name| {
             let (code, reason) = self.deployment.world.exit_of(self.node(name))?;
             // The exit is the last entry of a node in the timeline.
-            let last = self.run.timeline.iter().rfind(|entry| entry.node == *name);
+            let last = recording::timeline(&self.run).iter().rfind(|entry| entry.node == *name);
             let name = name.clone();
             let at = last.map_or(0, |entry| entry.at);
             Some(ExitedNode { name, at, code, reason: reason.to_owned() })

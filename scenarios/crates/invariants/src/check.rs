@@ -1,5 +1,6 @@
 //! The interface of invariant checks: the methods they implement and the state they can read.
 
+use std::panic::Location;
 use std::sync::Arc;
 
 use guarantees::{Finding, KafkaModel};
@@ -8,6 +9,7 @@ use history::raft::RaftReplica;
 use history::{CommittedState, History, ObservedZkClient, ObservedZkServer, WorldQuery};
 use kraft::raft::RaftEvent;
 use machine::{Duration, Instant};
+use report::failure_id::FailureReason;
 use scenario::expect::LossCause;
 use world::NodeId;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
@@ -152,7 +154,7 @@ pub struct CheckContext<'a> {
     pub world: &'a dyn WorldQuery,
     pub stability: &'a StabilityTracker,
     pub unsettled: &'a UnsettledPartitions,
-    pub(crate) failures: Vec<(String, Option<Anomaly>)>,
+    pub(crate) failures: Vec<CheckFailure>,
     /// The check that is being called.
     pub(crate) check: &'static CheckDescription,
     pub(crate) excuses: Vec<Suspension>,
@@ -207,17 +209,44 @@ impl CheckContext<'_> {
         assert!(exemptions.contains(&exemption), "{name} does not declare {exemption:?}");
     }
 
-    /// Reports a violation, if `violation` is `Some`.
+    /// Reports a violation, if `message` is `Some`. Each call site is a separate
+    /// [`FailureReason`], so report different ways to violate an invariant in different statements.
     #[inline]
+    #[track_caller]
     pub fn fail(&mut self, message: impl Into<Option<String>>) {
         if let Some(message) = message.into() {
-            self.failures.push((message, None));
+            self.fail_at(Location::caller(), None, message);
         }
     }
 
     /// Reports a violation that a known behaviour of Kafka may explain.
+    #[track_caller]
     pub fn fail_with(&mut self, anomaly: Anomaly, message: String) {
-        self.failures.push((message, Some(anomaly)));
+        self.fail_at(Location::caller(), Some(anomaly), message);
+    }
+
+    /// Reports a violation that was detected at `location`.
+    #[cold]
+    pub fn fail_at(&mut self, location: &Location<'_>, anomaly: Option<Anomaly>, message: String) {
+        let reason = FailureReason::detected_at(location);
+        self.failures.push(CheckFailure { check: self.check, reason, message, anomaly });
+    }
+}
+
+/// A violated rule.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CheckFailure {
+    pub check: &'static CheckDescription,
+    pub reason: FailureReason,
+    pub message: String,
+    /// `None` if no known behaviour leads to a violation of this kind.
+    pub anomaly: Option<Anomaly>,
+}
+
+impl CheckFailure {
+    /// A failure that no known behaviour explains.
+    pub fn new(check: &'static CheckDescription, reason: FailureReason, message: String) -> Self {
+        Self { check, reason, message, anomaly: None }
     }
 }
 

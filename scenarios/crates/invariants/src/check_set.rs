@@ -10,12 +10,12 @@ use history::{History, NodeEvent, WorldQuery};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::BrokerId;
 use machine::{Duration, Instant};
+use report::failure_id::FailureReason;
 use world::NodeId;
 
-use crate::anomaly::Anomaly;
 use crate::check::{
-    Check, CheckContext, CheckDefinition, CheckDescription, ClientEvent, ClientReply,
-    PermissibleLoss, RaftReplicaEvent, ServerEvent, Subscription,
+    Check, CheckContext, CheckDefinition, CheckFailure, ClientEvent, ClientReply, PermissibleLoss,
+    RaftReplicaEvent, ServerEvent, Subscription,
 };
 use crate::exemption::{Suspension, SuspensionLog};
 use crate::metadata_loss;
@@ -28,26 +28,8 @@ struct RunningCheck {
     check: Box<dyn Check>,
 }
 
-impl RunningCheck {
-    #[cold]
-    fn report(&self, found: &mut Vec<(String, Option<Anomaly>)>, failures: &mut Vec<CheckFailure>) {
-        let check = &self.definition.description;
-        let failure = |(message, anomaly)| CheckFailure { check, message, anomaly };
-        failures.extend(found.drain(..).map(failure));
-    }
-}
-
 /// How often [`Check::on_tick`] is called.
 const TICK_INTERVAL: Duration = Duration::from_millis(500);
-
-/// A violated rule.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CheckFailure {
-    pub check: &'static CheckDescription,
-    pub message: String,
-    /// `None` if no known behaviour leads to a violation of this kind.
-    pub anomaly: Option<Anomaly>,
-}
 
 /// An answer to a read-back that violates a rule, unless its broker was only behind.
 pub struct OutdatedAnswer {
@@ -251,6 +233,11 @@ impl CheckSet {
             }
             _ => None,
         };
+        if let Some(event) = raft
+            && state.kafka.changes.is_empty()
+        {
+            return self.call(on_event, state, world, |check, cx| check.on_raft_event(event, cx));
+        }
         let reply = client.and_then(|event| ClientReply::from_event(event, state));
         self.call(wanted, state, world, |check, cx| {
             if let Some((server, kind)) = server {
@@ -375,20 +362,16 @@ impl CheckSet {
             check: &ALL_CHECKS[0].description,
             excuses: Vec::new(),
         };
-        let mut failures = Vec::new();
         let checks = &mut self.checks[..];
         wanted.for_each(|index| {
             let registered = &mut checks[index];
             cx.check = &registered.definition.description;
             call(&mut *registered.check, &mut cx);
-            if !cx.failures.is_empty() {
-                registered.report(&mut cx.failures, &mut failures);
-            }
         });
         if !cx.excuses.is_empty() {
             self.suspensions.add_excuses(cx.excuses);
         }
-        failures
+        cx.failures
     }
 
     /// When checks did not apply, in order, each with the names of these checks.
@@ -410,7 +393,8 @@ impl CheckSet {
         let losses = self.checks.iter_mut().flat_map(|one| {
             let check = &one.definition.description;
             one.check.permissible_losses().into_iter().map(move |loss| {
-                (CheckFailure { check, message: loss.message.clone(), anomaly: None }, loss)
+                let reason = FailureReason::named(loss.cause.keyword());
+                (CheckFailure::new(check, reason, loss.message.clone()), loss)
             })
         });
         losses.collect()

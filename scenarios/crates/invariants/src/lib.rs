@@ -32,8 +32,8 @@ mod tests;
 mod zk;
 
 pub use anomaly::Anomaly;
-pub use check::{CheckDefinition, CheckDescription, PermissibleLoss};
-pub use check_set::{CheckFailure, CheckSet, OutdatedAnswer};
+pub use check::{CheckDefinition, CheckDescription, CheckFailure, PermissibleLoss};
+pub use check_set::{CheckSet, OutdatedAnswer};
 pub use exemption::{Exemption, Scope, Suspension};
 pub use known::KnownCauses;
 pub use registry::{ALL_CHECKS, CHECKS_OF_REAL_RUNS};

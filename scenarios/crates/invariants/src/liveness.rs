@@ -3,7 +3,9 @@
 //! brokers.
 
 use broker::event::TransactionState;
-use history::kafka::{BrokerKey, ObservedPartition, ObservedReplica, PendingBatch, ReplicaRole};
+use history::kafka::{
+    BrokerKey, ObservedPartition, ObservedReplica, PartitionKey, PendingBatch, ReplicaRole,
+};
 use history::{History, ObservedServerState, ObservedZkServer, WorldQuery};
 use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
 use kraft::controller::METADATA_VERSION;
@@ -234,6 +236,11 @@ fn pending_batches(cx: &CheckContext<'_>) -> impl Iterator<Item = (usize, NodeId
     })
 }
 
+/// The partitions of [`pending_batches`], once for each producer.
+fn awaited_partitions(cx: &CheckContext<'_>) -> SortedSet<(usize, NodeId, PartitionKey)> {
+    pending_batches(cx).map(|(index, client, batch)| (index, client, batch.partition)).collect()
+}
+
 declare_check! {
     /// A batch that was sent is acknowledged or finally rejected if all replicas of its partition
     /// are healthy.
@@ -295,8 +302,8 @@ impl Check for BatchCompletion {
             let Some(node) = kafka.node_of(*id) else { return false };
             stable_for(id).is_some() && world.has_healthy_connection(client, node)
         };
-        let pairs = pending_batches(cx).filter_map(|(index, client, batch)| {
-            let partition = kafka.partition(batch.partition);
+        let pairs = awaited_partitions(cx).into_iter().filter_map(|(index, client, key)| {
+            let partition = kafka.partition(key);
             let all = partition.assigned_replicas.iter().all(|id| is_reached(client, id));
             // It may ignore the new topic for the higher epochs of the old one (KAFKA-12257).
             let is_outdated = kafka.has_outlived(client, &partition.name.topic);
@@ -312,7 +319,7 @@ impl Check for BatchCompletion {
                 && can_ask
                 && !awaits_replica
                 && !is_transaction_blocked(index, cx);
-            is_judged.then_some((index, batch.partition.index(), 0))
+            is_judged.then_some((index, key.index(), 0))
         });
         self.healthy_pairs.update(state.now, pairs);
         for (index, client) in kafka.clients.iter().enumerate() {
@@ -608,15 +615,15 @@ impl Check for ProduceResponse {
                 held_up.insert((index, leader));
             }
         }
-        let pairs = pending_batches(cx).filter_map(|(index, client, batch)| {
-            let partition = kafka.partition(batch.partition);
+        let pairs = awaited_partitions(cx).into_iter().filter_map(|(index, client, key)| {
+            let partition = kafka.partition(key);
             let (leader, replica) = stability.stable_leader(partition, failover, state)?;
             let in_order = !replica.isr_update_pending
                 && !held_up.contains(&(index, leader))
                 && partition.isr.len() >= kafka.effective_min_isr(partition)
                 && world.has_healthy_connection(client, kafka.broker(leader).node)
                 && !world.is_retransmitting(client, kafka.broker(leader).node);
-            in_order.then_some((index, batch.partition.index(), leader.index()))
+            in_order.then_some((index, key.index(), leader.index()))
         });
         self.healthy_pairs.update(state.now, pairs);
         for (index, client) in kafka.clients.iter().enumerate() {

@@ -351,15 +351,15 @@ impl Survey<'_> {
         };
         let node = |key: &BrokerKey| kafka.broker(*key).node;
         let leader = kafka.broker_by_id(state.leader);
-        let is_there = |key: &&BrokerKey| self.is_there(**key);
         let serving =
             leader.filter(|key| self.is_there(*key) && partition.confirmed_leader == Some(*key));
 
         let is_unclean = kafka.allows_unclean_election(&partition.name);
         let replicas: Vec<_> =
             partition.assigned_replicas.iter().filter_map(|id| kafka.broker_by_id(*id)).collect();
+        let present: Vec<_> = replicas.iter().copied().filter(|key| self.is_there(*key)).collect();
         let can_lead = |key: &BrokerKey| is_unclean || partition.is_electable(*key);
-        if serving.is_none() && !replicas.iter().filter(is_there).any(can_lead) {
+        if serving.is_none() && !present.iter().any(can_lead) {
             let candidates: Vec<_> = replicas.iter().copied().filter(can_lead).collect();
             return Some(self.returning_broker(&candidates).unwrap_or_else(|| {
                 if !kafka.brokers.iter().any(|broker| self.world.is_up(broker.node)) {
@@ -372,7 +372,7 @@ impl Survey<'_> {
             }));
         }
 
-        let running: Vec<_> = replicas.iter().filter(is_there).map(node).collect();
+        let running: Vec<_> = present.iter().map(node).collect();
         if let Some(moved) = self.sought_at_old_address(partition, client, &running) {
             return Some(Obstacle::OldAddress(moved));
         }
@@ -402,8 +402,7 @@ impl Survey<'_> {
                 .or(away.map(|key| Obstacle::BrokerSession(node(&key))))
                 .or_else(|| {
                     let quorum = self.history.quorum_leader(self.world)?;
-                    let mut candidates =
-                        replicas.iter().filter(is_there).filter(|it| can_lead(it)).map(node);
+                    let mut candidates = present.iter().filter(|it| can_lead(it)).map(node);
 
                     candidates
                         .all(|it| !self.is_connected(it, quorum))
@@ -468,8 +467,8 @@ impl Survey<'_> {
         let is_cut = |other: &NodeId| {
             !self.world.can_reach(broker.node, *other) || !self.world.can_reach(*other, broker.node)
         };
-        let is_isolated = others.clone().next().is_some() && others.all(is_cut);
-        self.world.is_up(broker.node) && broker.is_serving && !is_isolated
+        let mut is_isolated = || others.clone().next().is_some() && others.all(is_cut);
+        self.world.is_up(broker.node) && broker.is_serving && !is_isolated()
     }
 
     /// One of these brokers that has been started again, and does not serve.

@@ -65,10 +65,7 @@ fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut CheckContext<'_>
             return;
         }
     }
-    match anomaly {
-        Some(anomaly) => cx.fail_with(anomaly, finding.message.clone()),
-        None => cx.fail(finding.message.clone()),
-    }
+    cx.fail_at(finding.detected_at, anomaly, finding.message.clone());
 }
 
 declare_check! {

@@ -139,7 +139,8 @@ impl Distribution {
         source: &str,
         sandbox: &Sandbox,
     ) -> Result<(), LaunchError> {
-        let hash = xxhash_rust::xxh3::xxh3_64(format!("{} {source}", self.java_version).as_bytes());
+        let hash =
+            twox_hash::XxHash3_64::oneshot(format!("{} {source}", self.java_version).as_bytes());
         let classes = self.dir.join(format!("{name}-{hash:016x}"));
         if !classes.exists() {
             create_atomically(&classes, |target| {

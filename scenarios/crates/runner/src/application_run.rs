@@ -11,12 +11,15 @@ use std::rc::Rc;
 use application::BridgeConfig;
 use application::verdict::{self, Judgement, RunEnd};
 use history::WorldQuery;
+use invariants::CheckFailure;
 use kafka_client::cluster_contents::Visibility;
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{Offset, TransactionResult};
 use kafka_wire::topic_names;
 use machine::{Duration, Instant, Machine};
 use report::application::ApplicationReport;
+use report::failure_id::FailureReason;
+use report::run::{InconclusiveKind, InconclusiveReason};
 use world::{Fault, NodeId};
 
 use crate::cluster_view::SimWorldQuery;
@@ -390,14 +393,15 @@ pub(crate) fn finish(
     end: Instant,
     deployment: &Deployment,
     log: &mut RunLog,
-    undecided: &mut Vec<String>,
+    undecided: &mut Vec<InconclusiveReason>,
 ) -> Option<Box<ApplicationReport>> {
     let site = deployment.site.clone()?;
     let application = started.unwrap_or_else(|| ApplicationRun::new(site, end).into());
     let judgement = application.judge(log, deployment);
     for (check, message) in judgement.violations {
-        log.add_violation(check, end, message, false);
+        log.add_violation(CheckFailure::new(check, FailureReason::default(), message), end, false);
     }
-    undecided.splice(0..0, judgement.undecided);
+    let messages = judgement.undecided.into_iter();
+    undecided.splice(0..0, messages.map(|message| InconclusiveKind::Application.with(message)));
     Some(Box::new(judgement.report))
 }

@@ -76,13 +76,13 @@ pub fn find(name: &str) -> Option<&'static CheckDescription> {
 /// What reports say about a known behaviour.
 pub fn describe_known(behaviour: KnownBehaviour) -> KnownBehaviourInfo {
     let description = behaviour.description();
-    KnownBehaviourInfo {
-        name: description.name.to_owned(),
-        what_happens: description.what_happens.to_owned(),
-        affects: description.affects.to_owned(),
-        source: description.source.to_owned(),
-        avoided_by: description.avoided_by.to_owned(),
-        seen_on: description.evidence.seen_on().iter().map(|it| (*it).to_owned()).collect(),
-        evidence: description.evidence.to_string(),
-    }
+    let mut info = KnownBehaviourInfo::default();
+    info.name = description.name.to_owned();
+    info.what_happens = description.what_happens.to_owned();
+    info.affects = description.affects.to_owned();
+    info.source = description.source.to_owned();
+    info.avoided_by = description.avoided_by.to_owned();
+    info.seen_on = description.evidence.seen_on().iter().map(|it| (*it).to_owned()).collect();
+    info.evidence = description.evidence.to_string();
+    info
 }

@@ -1,5 +1,7 @@
 //! How errors in a cluster's files affect a run.
 
+use std::time::Duration;
+
 use cluster::Cluster;
 use report::known::ViolationKind;
 use report::run::{Run, Verdict, Violation};
@@ -8,13 +10,16 @@ use report::run::{Run, Verdict, Violation};
 /// pass.
 pub fn add_cluster_errors(run: &mut Run, cluster: &Cluster) {
     let errors = cluster.simulated_errors();
-    let violations = errors.map(|finding| Violation {
-        check: finding.rule.to_owned(),
-        property: "The cluster's files describe a cluster that works.".to_owned(),
-        at: 0,
-        message: format!("{} ({})", finding.message, finding.location),
-        kind: ViolationKind::Scenario,
-        preceding_steps: Vec::new(),
+    let violations = errors.map(|finding| {
+        let rule = "The cluster's files describe a cluster that works.".to_owned();
+        let message = format!("{} ({})", finding.message, finding.location);
+        Violation::new(
+            finding.rule.to_owned(),
+            rule,
+            Duration::ZERO,
+            message,
+            ViolationKind::Scenario,
+        )
     });
     run.violations.splice(0..0, violations);
     if !run.violations.is_empty() {

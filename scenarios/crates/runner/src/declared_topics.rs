@@ -5,6 +5,7 @@ use cluster::Topic;
 use history::KafkaState;
 use kafka_wire::id::BrokerId;
 use machine::SortedSet;
+use report::run::{InconclusiveKind, InconclusiveReason};
 use scenario::plan::Plan;
 use world::NodeId;
 
@@ -35,7 +36,7 @@ impl DeclaredTopics {
     }
 
     /// Why the run is inconclusive.
-    pub fn finish(mut self, plan: &Plan, deployment: &Deployment) -> Vec<String> {
+    pub fn finish(mut self, plan: &Plan, deployment: &Deployment) -> Vec<InconclusiveReason> {
         let is_missing = |topic: &&Topic| {
             !plan.best_effort_topics.contains(&topic.name)
                 && difference(topic, &deployment.history.kafka).is_some()
@@ -49,7 +50,7 @@ impl DeclaredTopics {
             };
             self.problems.push(format!("{which} not created before the end of the run"));
         }
-        self.problems
+        self.problems.into_iter().map(|text| InconclusiveKind::TopicNotCreated.with(text)).collect()
     }
 }
 

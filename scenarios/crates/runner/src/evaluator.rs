@@ -6,12 +6,16 @@ use guarantees::{KafkaModel, ServerProperties};
 use history::{History, NodeEvent};
 use invariants::{ALL_CHECKS, Anomaly, CHECKS_OF_REAL_RUNS, CheckFailure, CheckSet, KnownCauses};
 use machine::{Duration, Instant, SortedSet};
-use report::run::{AllowedLoss, AllowedMetadataLoss, Expectation, Outage, Suspension};
+use report::run::{
+    AllowedLoss, AllowedMetadataLoss, Expectation, InconclusiveKind, InconclusiveReason, Outage,
+    Suspension,
+};
+use report::time::Micros;
 use report::timeline::TimelineKind;
 use scenario::plan::{Client, Plan, Trigger};
-use world::NodeId;
+use world::{NodeId, Panic};
 
-use crate::check_list::{self, KnownBehaviour};
+use crate::check_list::KnownBehaviour;
 use crate::cluster_view::{ClusterView, SimWorldQuery};
 use crate::declared_topics::DeclaredTopics;
 use crate::deploy::{Deployment, Processes};
@@ -20,7 +24,7 @@ use crate::metadata_loss::MetadataLoss;
 use crate::outages::{self, JudgedOutages};
 use crate::read_back::{self, ReadBack};
 use crate::recovery::RecoveryTracker;
-use crate::run_log::RunLog;
+use crate::run_log::{RunLog, panic_failure};
 use crate::step_executor::StepExecutor;
 use crate::verdict;
 
@@ -34,7 +38,7 @@ pub(crate) struct Evaluator {
     /// Whether an accepted known behaviour has corrupted data, which ends the run.
     is_cut_short: bool,
     /// Why clients have missed a part of the story.
-    late_start: Option<String>,
+    late_start: Option<InconclusiveReason>,
     expectations: ExpectationTracker,
     recovery: RecoveryTracker,
     declared_topics: DeclaredTopics,
@@ -50,7 +54,7 @@ pub(crate) struct Evaluation {
     pub losses: Vec<AllowedLoss>,
     pub metadata_loss: Option<AllowedMetadataLoss>,
     /// Why the run is inconclusive.
-    pub undecided: Vec<String>,
+    pub undecided: Vec<InconclusiveReason>,
 }
 
 impl Evaluator {
@@ -116,7 +120,7 @@ impl Evaluator {
             let Deployment { history, world, .. } = &*deployment;
             let Some(failure) = self.metadata_loss.judge(failure, at, history) else { continue };
             if invariants::metadata_loss::explains(failure.check, at, history) {
-                log.add_violation(failure.check, at, failure.message, is_event);
+                log.add_violation(failure, at, is_event);
                 continue;
             }
             let explain = |anomaly| self.known.explain(anomaly, history, &SimWorldQuery(world));
@@ -134,13 +138,12 @@ impl Evaluator {
     pub fn node_panicked(
         &mut self,
         node: NodeId,
-        message: &str,
+        panic: &Panic,
         at: Instant,
         deployment: &Deployment,
         log: &mut RunLog,
     ) {
-        let name = deployment.world.name_of(node);
-        log.add_panic(format!("an assertion of {name} has failed: {message}"), at);
+        log.add_panic(panic_failure(deployment.world.name_of(node), panic), at);
         self.is_cut_short = true;
     }
 
@@ -185,8 +188,7 @@ impl Evaluator {
 
         if self.recovery.is_due(now) {
             let view = steps.view(plan, deployment);
-            for (behaviour, message) in self.recovery.check(now, &view, &self.known) {
-                let failure = CheckFailure { check: &check_list::RECOVERY, message, anomaly: None };
+            for (behaviour, failure) in self.recovery.check(now, &view, &self.known) {
                 log.add_broken_invariant(failure, behaviour, now, false);
             }
         }
@@ -199,8 +201,8 @@ impl Evaluator {
     }
 
     pub fn check_conditions(&mut self, now: Instant, view: &ClusterView<'_>, log: &mut RunLog) {
-        for message in self.expectations.check_now(now, view) {
-            log.add_unmet(now, message, true);
+        for failure in self.expectations.check_now(now, view) {
+            log.add_unmet(failure, now, true);
         }
     }
 
@@ -226,13 +228,14 @@ impl Evaluator {
         let is_scripted =
             |id: &String| plan.steps.iter().any(|it| it.id == *id && !it.is_best_effort);
         if let Some(step) = log.steps.iter().find(|step| is_scripted(&step.id))
-            && start.max(Instant::from_micros(step.at)) + LATE_START < at
+            && start.max(Instant::from_micros(step.at.micros())) + LATE_START < at
         {
-            self.late_start = Some(format!(
+            let message = format!(
                 "clients started only at {at}, because step `{}` came before their topics were \
                  created",
                 step.id
-            ));
+            );
+            self.late_start = Some(InconclusiveKind::ClientStartedLate.with(message));
         }
     }
 
@@ -267,13 +270,15 @@ impl Evaluator {
             let mut rolls = deployment.unfinished_rolls.iter();
             let why =
                 rolls.next().map(|(id, status)| format!(": `{id}` {status}")).unwrap_or_default();
-            undecided.push(format!("the time for `recovers` has never begun{why}"));
+            let message = format!("the time for `recovers` has never begun{why}");
+            undecided.push(InconclusiveKind::RecoveryNotEvaluated.with(message));
         }
         undecided.extend(self.late_start.take());
         if !has_ended_early {
             for client in &plan.clients {
                 if let Some(start) = client.start.filter(|start| *start >= end) {
-                    undecided.push(format!("client `{}` would only start at {start}", client.id));
+                    let message = format!("client `{}` would only start at {start}", client.id);
+                    undecided.push(InconclusiveKind::ClientStartedLate.with(message));
                 }
             }
         }
@@ -296,8 +301,8 @@ impl Evaluator {
         let failures = self.checks.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false, deployment, log);
         let (losses, violations) = verdict::judge_losses(plan, &mut self.checks);
-        for (CheckFailure { check, message, .. }, at) in violations {
-            log.add_violation(check, at, message, false);
+        for (failure, at) in violations {
+            log.add_violation(failure, at, false);
         }
         losses
     }
@@ -312,8 +317,8 @@ impl Evaluator {
         let mut results = self.expectations.evaluate(view);
         results.expectations.extend(admin_steps);
         failed.append(&mut results.failed);
-        for message in failed {
-            log.add_unmet(end, message, false);
+        for failure in failed {
+            log.add_unmet(failure, end, false);
         }
         results
     }
@@ -324,8 +329,8 @@ impl Evaluator {
         log: &mut RunLog,
     ) -> Option<AllowedMetadataLoss> {
         let (metadata_loss, failures) = self.metadata_loss.finish(deployment);
-        for (CheckFailure { check, message, .. }, at) in failures {
-            log.add_violation(check, at, message, false);
+        for (failure, at) in failures {
+            log.add_violation(failure, at, false);
             // What follows from the loss comes after it.
             log.violations.sort_by_key(|violation| violation.at);
         }
@@ -340,16 +345,16 @@ impl Evaluator {
         deployment: &mut Deployment,
         steps: &StepExecutor,
         has_ended_early: bool,
-    ) -> Vec<String> {
+    ) -> Vec<InconclusiveReason> {
         let mut undecided = Vec::new();
         for step in &plan.steps {
             if let Some(status) = deployment.unfinished_rolls.get(&step.id) {
-                let remarks = if step.is_best_effort || self.is_cut_short {
-                    &mut deployment.notices
+                let message = format!("the roll `{}` has not ended: it {status}", step.id);
+                if step.is_best_effort || self.is_cut_short {
+                    deployment.notices.push(message);
                 } else {
-                    &mut undecided
-                };
-                remarks.push(format!("the roll `{}` has not ended: it {status}", step.id));
+                    undecided.push(InconclusiveKind::RollUnfinished.with(message));
+                }
             }
             let may_miss = step.is_best_effort
                 && matches!(
@@ -357,17 +362,16 @@ impl Evaluator {
                     Trigger::OnMark { .. } | Trigger::OnRequest { .. } | Trigger::When { .. }
                 );
             if !steps.firings.contains_key(&step.id) && !has_ended_early && !may_miss {
-                undecided.push(format!(
-                    "step `{}` was never executed: its trigger did not fire",
-                    step.id
-                ));
+                let message =
+                    format!("step `{}` was never executed: its trigger did not fire", step.id);
+                undecided.push(InconclusiveKind::StepNotExecuted.with(message));
             }
         }
         undecided
     }
 
     /// The guests that make the run inconclusive.
-    fn finish_guests(&self, plan: &Plan, deployment: &mut Deployment) -> Vec<String> {
+    fn finish_guests(&self, plan: &Plan, deployment: &mut Deployment) -> Vec<InconclusiveReason> {
         for guest in &plan.guests {
             if !deployment.nodes.contains_key(guest) {
                 let notice = format!("guest `{guest}` is a program of a test and did not run");
@@ -375,7 +379,8 @@ impl Evaluator {
             }
         }
         let late = self.unfinished_guests.iter();
-        late.map(|guest| format!("guest `{guest}` was still running at the end")).collect()
+        let messages = late.map(|guest| format!("guest `{guest}` was still running at the end"));
+        messages.map(|message| InconclusiveKind::GuestUnfinished.with(message)).collect()
     }
 
     /// Adds the violations that a read-back shows, and returns what it could not judge. Afterwards
@@ -408,10 +413,10 @@ fn finish_outages(view: &ClusterView<'_>, log: &mut RunLog) -> Vec<Outage> {
     let JudgedOutages { outages, timeline, never_worked, mut unexpected } = outages::judge(view);
     timeline.into_iter().for_each(|entry| log.timeline.add(entry));
     if let Some(differences) = &mut log.differences {
-        differences.extend(unexpected.drain(..).map(|(_, message)| message));
+        differences.extend(unexpected.drain(..).map(|(_, failure)| failure.message));
     }
-    for (at, message) in never_worked.into_iter().chain(unexpected) {
-        log.add_violation(&check_list::OUTAGE, at, message, false);
+    for (at, failure) in never_worked.into_iter().chain(unexpected) {
+        log.add_violation(failure, at, false);
     }
     outages
 }

@@ -1,11 +1,15 @@
 //! Evaluates the expectations of a scenario after every state change and at the end of the run.
 
+use invariants::CheckFailure;
 use machine::{Duration, Instant};
-use report::run::Expectation;
+use report::failure_id::FailureReason;
+use report::run::{Expectation, InconclusiveKind, InconclusiveReason};
+use report::time::duration;
 use scenario::Located;
 use scenario::plan::{Plan, WindowedCondition};
 use scenario::time::{TimePoint, Window};
 
+use crate::check_list::EXPECT;
 use crate::cluster_view::ClusterView;
 
 #[derive(Debug)]
@@ -19,9 +23,9 @@ pub struct ExpectationTracker {
 #[derive(Debug, Default)]
 pub struct ExpectationResults {
     pub expectations: Vec<Expectation>,
-    pub failed: Vec<String>,
+    pub failed: Vec<CheckFailure>,
     /// Expectations that could not be judged, with the reason.
-    pub undecided: Vec<String>,
+    pub undecided: Vec<InconclusiveReason>,
 }
 
 /// Conditions that must be true or false throughout a window, each with its keyword and the
@@ -48,7 +52,7 @@ impl ExpectationTracker {
     }
 
     /// Evaluates all expectations that apply now. Returns new violations.
-    pub fn check_now(&mut self, now: Instant, view: &ClusterView<'_>) -> Vec<String> {
+    pub fn check_now(&mut self, now: Instant, view: &ClusterView<'_>) -> Vec<CheckFailure> {
         let eventually = &view.plan.expectations.eventually;
         for (fulfilled, (expected, Located { value: window, .. })) in
             self.fulfilled.iter_mut().zip(eventually)
@@ -68,8 +72,8 @@ impl ExpectationTracker {
                 && expected.condition.is_true(view) != required
             {
                 *violated = Some(now);
-                let text = &expected.text;
-                failed.push(format!("{keyword} `{text}`: it is {} ({window})", !required));
+                let explanation = format!("it is {} ({window})", !required);
+                failed.push(unmet(keyword, &expected.text, &explanation));
             }
         }
         failed
@@ -95,18 +99,23 @@ impl ExpectationTracker {
                 }
                 (Some(at), None) => (Some(true), format!("true at {at}")),
                 (None, None) => {
-                    results.undecided.push(format!("`{text}`: {window} never began"));
+                    let message = format!("`{text}`: {window} never began");
+                    results.undecided.push(InconclusiveKind::ExpectationNotEvaluated.with(message));
                     (None, format!("{window} never began"))
                 }
                 (None, Some(_)) => {
-                    results.failed.push(format!("eventually `{text}`: not true in {window}"));
-                    (Some(false), format!("not true in {window}"))
+                    let explanation = format!("not true in {window}");
+                    results.failed.push(unmet("eventually", text, &explanation));
+                    (Some(false), explanation)
                 }
             };
             let after = fulfilled.zip(time_of(&window.from, view));
-            let after = after.map(|(at, from)| at.duration_since(from).as_micros());
+            let after = after.map(|(at, from)| duration(at.duration_since(from).as_micros()));
             let condition = format!("eventually {text}");
-            results.expectations.push(Expectation { after, condition, held, explanation });
+            let mut expectation = Expectation::new(condition, held, explanation);
+            expectation.is_eventual = true;
+            expectation.after = after;
+            results.expectations.push(expectation);
         }
         for (violated, ((expected, Located { value: window, .. }), keyword, _)) in
             self.violated.iter().zip(throughout(view.plan))
@@ -121,7 +130,7 @@ impl ExpectationTracker {
             let held = expected.condition.is_true(view);
             let explanation = format!("{held} at the end");
             if !held {
-                results.failed.push(format!("finally `{}`: {explanation}", expected.text));
+                results.failed.push(unmet("finally", &expected.text, &explanation));
             }
             results.push("finally", &expected.text, Some(held), explanation);
         }
@@ -132,8 +141,15 @@ impl ExpectationTracker {
 impl ExpectationResults {
     fn push(&mut self, keyword: &str, text: &str, held: Option<bool>, explanation: String) {
         let condition = format!("{keyword} {text}");
-        self.expectations.push(Expectation { condition, held, after: None, explanation });
+        self.expectations.push(Expectation::new(condition, held, explanation));
     }
+}
+
+/// Each expectation of a scenario is a separate reason.
+fn unmet(keyword: &str, condition: &str, explanation: &str) -> CheckFailure {
+    let expectation = format!("{keyword} `{condition}`");
+    let message = format!("{expectation}: {explanation}");
+    CheckFailure::new(&EXPECT, FailureReason::named(expectation), message)
 }
 
 fn time_of(moment: &TimePoint, view: &ClusterView<'_>) -> Option<Instant> {

@@ -3,7 +3,9 @@
 //! Their executor is a trait object, so that this crate and everything above it are compiled the
 //! same way with and without madsim.
 
+use invariants::CheckFailure;
 use machine::Instant;
+use report::failure_id::FailureReason;
 use report::timeline::TimelineKind;
 use world::{Fault, NodeId, World};
 
@@ -85,7 +87,9 @@ impl<'a> GuestRun<'a> {
         self.runner.evaluator.unfinished_guests.remove(&name);
         let log = &mut self.runner.log;
         if let Err(why) = result {
-            log.add_violation(&check_list::GUEST, now, format!("{name}: {why}"), true);
+            let reason = FailureReason::named(&name);
+            let failure = CheckFailure::new(&check_list::GUEST, reason, format!("{name}: {why}"));
+            log.add_violation(failure, now, true);
             self.runner.apply_fault(&Fault::Kill { node: guest });
         } else {
             log.add_line(now, TimelineKind::Event, &name, "has ended".to_owned());

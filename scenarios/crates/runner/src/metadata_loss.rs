@@ -4,7 +4,9 @@
 use history::History;
 use invariants::{CheckFailure, metadata_loss};
 use machine::Instant;
+use report::failure_id::FailureReason;
 use report::run::AllowedMetadataLoss;
+use report::time::duration;
 use scenario::plan::Plan;
 
 use crate::deploy::Deployment;
@@ -52,7 +54,7 @@ impl MetadataLoss {
         for wipe in history.metadata_wipes.all() {
             let Some((leader, at)) = wipe.loss else { continue };
             if let Some(allowed) = &mut self.allowed {
-                allowed.at.get_or_insert(at.as_micros());
+                allowed.at.get_or_insert(duration(at.as_micros()));
             }
             let message = format!(
                 "{} leads without committed metadata: the disks of a quorum were empty at {}",
@@ -60,7 +62,7 @@ impl MetadataLoss {
                 wipe.from
             );
             let check = metadata_loss::check_of(wipe.store);
-            let failure = CheckFailure { check, message, anomaly: None };
+            let failure = CheckFailure::new(check, FailureReason::named("quorum-wiped"), message);
             failures.extend(self.judge(failure, at, history).map(|failure| (failure, at)));
         }
         (self.allowed.take(), failures)

@@ -2,8 +2,11 @@
 
 use history::waits::{INTERRUPTION_MIN, Interruption};
 use history::{History, Service};
+use invariants::CheckFailure;
 use machine::{Duration, Instant, SortedMap};
+use report::failure_id::FailureReason;
 use report::run::{Outage, Symptom, Work};
+use report::time::duration;
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::client::ClientWorkload;
 use scenario::expect::OutageEnd;
@@ -11,6 +14,7 @@ use scenario::plan::{ExpectedOutage, Plan};
 use scenario::time::{Anchor, TimePoint, Window};
 use world::NodeId;
 
+use crate::check_list::OUTAGE;
 use crate::cluster_view::{ClusterView, StepFirings};
 
 /// Something that a client of the scenario does.
@@ -96,9 +100,9 @@ pub struct JudgedOutages {
     /// Their beginnings and ends.
     pub timeline: Vec<TimelineEntry>,
     /// Clients that never succeeded, which fails every scenario.
-    pub never_worked: Vec<(Instant, String)>,
+    pub never_worked: Vec<(Instant, CheckFailure)>,
     /// Interruptions that the scenario does not expect, and expected ones that did not happen.
-    pub unexpected: Vec<(Instant, String)>,
+    pub unexpected: Vec<(Instant, CheckFailure)>,
 }
 
 pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
@@ -123,7 +127,9 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
                 let error = history.kafka.client_on(*node).and_then(|client| client.last_error);
                 let error = error.map(|error| error.text(deployment.release));
                 let error = error.map(|error| format!(": {error}")).unwrap_or_default();
-                judged.never_worked.push((from, format!("{name} never succeeded{error}")));
+                let reason = format!("never-succeeded{error}");
+                let message = format!("{name} never succeeded{error}");
+                judged.never_worked.push((from, failure(reason, message)));
             } else if plan.expectations.are_given {
                 let until = to.map_or("the end".to_owned(), |to| to.to_string());
                 let near = candidates.find(|(_, one)| one.opens_at(from));
@@ -131,25 +137,24 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
                     // The expected interruption with other times is one difference, not two.
                     matched[index].push(name.clone());
                 }
-                let why = match near {
-                    Some((_, one)) => format!("expected: {}", one.describe()),
-                    None => "not expected by the scenario".to_owned(),
+                let (reason, why) = match near {
+                    Some((_, one)) => ("other-times", format!("expected: {}", one.describe())),
+                    None => ("unexpected", "not expected by the scenario".to_owned()),
                 };
                 let message = format!("{name} was interrupted from {from} to {until}: {why}");
-                judged.unexpected.push((from, message));
+                let lasting = if to.is_none() { " permanent" } else { "" };
+                let reason = format!("{reason} {:?}{lasting}", service.work);
+                judged.unexpected.push((from, failure(reason, message)));
             }
             let topic = service.topic.as_ref().and_then(|name| history.kafka.topics.get(&name[..]));
-            let outage = Outage {
-                operation: name.clone(),
-                from: from.as_micros(),
-                to: to.map(|to| to.as_micros()),
-                symptom: interruption.symptom(history.now),
-                work: service.work,
-                topic: service.topic.clone(),
-                topic_partitions: topic.map_or(0, |topic| topic.assignment.len()),
-                partitions: partitions_of(&interruption, history),
-                expected: found.map(|(_, one)| one.describe()),
-            };
+            let symptom = interruption.symptom(history.now);
+            let mut outage =
+                Outage::new(name.clone(), duration(from.as_micros()), service.work, symptom);
+            outage.to = to.map(|to| duration(to.as_micros()));
+            outage.topic = service.topic.clone();
+            outage.topic_partitions = topic.map_or(0, |topic| topic.assignment.len());
+            outage.partitions = partitions_of(&interruption, history);
+            outage.expected = found.map(|(_, one)| one.describe());
             judged.timeline.extend(timeline_entries(&outage, &interruption));
             judged.outages.push(outage);
         }
@@ -160,12 +165,17 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
         }
         for name in one.services.iter().filter(|name| !matched.contains(name)) {
             let message = format!("{name} was not interrupted; expected: {}", one.describe());
-            judged.unexpected.push((history.now, message));
+            let reason = format!("missing {}", one.outage.work);
+            judged.unexpected.push((history.now, failure(reason, message)));
         }
     }
     judged.outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
-    judged.unexpected.sort();
+    judged.unexpected.sort_by_key(|(at, failure)| (*at, failure.message.clone()));
     judged
+}
+
+fn failure(reason: String, message: String) -> CheckFailure {
+    CheckFailure::new(&OUTAGE, FailureReason::named(reason), message)
 }
 
 /// The partitions for which the client waited, that which it waited for last first.

@@ -11,13 +11,13 @@ use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant};
 use report::run::Suspension;
+use report::time::duration;
 use scenario::plan::Plan;
 use world::{Fault, NodeId, Output};
 
-use crate::check_list;
 use crate::cluster_view::SimWorldQuery;
 use crate::deploy::Deployment;
-use crate::run_log::RunLog;
+use crate::run_log::{RunLog, panic_failure};
 
 /// The pause before everything is read again, if a broker seems to be behind or has not answered.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -116,10 +116,8 @@ impl ReadBack<'_> {
             let node = step.node;
             let at = step.at;
             let has_exited = step.outputs.iter().any(|it| matches!(it, Output::Exited { .. }));
-            if let Some(message) = step.panicked.clone() {
-                let name = world.name_of(node);
-                let message = format!("an assertion of {name} has failed: {message}");
-                return vec![CheckFailure { check: &check_list::PANIC, message, anomaly: None }];
+            if let Some(panic) = step.panicked.clone() {
+                return vec![panic_failure(world.name_of(node), &panic)];
             }
             let events = world.take_events();
             history.now = at;
@@ -166,13 +164,10 @@ pub(crate) fn exemptions(log: &RunLog, end: Instant) -> Vec<Suspension> {
 
 /// Says that the log of a partition, or of all partitions, was not judged from outside.
 fn not_read(partition: Option<&TopicPartition>, end: Instant) -> Suspension {
-    Suspension {
-        exemption: "not-read-back",
-        subject: partition.map(ToString::to_string),
-        reason: "it could not be read back after the run",
-        from: end.as_micros(),
-        to: None,
-        checks: vec!["log-has-what-was-written", "compaction-keeps-latest", "exactly-once"],
-        is_routine: false,
-    }
+    let reason = "it could not be read back after the run";
+    let checks = vec!["log-has-what-was-written", "compaction-keeps-latest", "exactly-once"];
+    let mut suspension =
+        Suspension::new("not-read-back", reason, duration(end.as_micros()), checks);
+    suspension.subject = partition.map(ToString::to_string);
+    suspension
 }

@@ -13,16 +13,18 @@
 
 use broker::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use history::MetadataOwner;
-use invariants::{Anomaly, KnownCauses};
+use invariants::{Anomaly, CheckFailure, KnownCauses};
 use kafka_client::KafkaClientView;
 use kafka_wire::id::BrokerId;
 use machine::{Duration, Instant, Machine, SortedMap, SortedSet};
+use report::failure_id::FailureReason;
 use scenario::action::{ActionKind, DiskAction};
 use scenario::client::ClientWorkload;
 use scenario::cluster_query::{ClusterQuery, KafkaQuery, NodeState};
 use scenario::known_behaviour::KnownBehaviour;
 use scenario::plan::Plan;
 
+use crate::check_list::RECOVERY;
 use crate::cluster_view::{ClusterView, SimWorldQuery};
 use crate::deploy::{Deployment, NodeView};
 use crate::outages;
@@ -46,10 +48,19 @@ pub(crate) struct RecoveryTracker {
 /// What does not work, in words.
 #[derive(Debug, Default)]
 pub(crate) struct RecoveryStatus {
-    /// Each with its anomaly, if a known behaviour can lead to it.
-    pub broken: Vec<(Option<Anomaly>, String)>,
+    broken: Vec<Broken>,
     /// What cannot work, by which rule.
     pub excused: Vec<String>,
+}
+
+/// A part of the cluster, or a client, that has not recovered.
+#[derive(Debug)]
+struct Broken {
+    /// The name of its [`FailureReason`].
+    reason: &'static str,
+    /// `None` if no known behaviour can lead to it.
+    anomaly: Option<Anomaly>,
+    text: String,
 }
 
 impl RecoveryTracker {
@@ -77,20 +88,24 @@ impl RecoveryTracker {
         now: Instant,
         view: &ClusterView<'_>,
         known: &KnownCauses,
-    ) -> Vec<(Option<KnownBehaviour>, String)> {
+    ) -> Vec<(Option<KnownBehaviour>, CheckFailure)> {
         let Some(within) = self.missed_limit(now, view) else { return Vec::new() };
         let Deployment { history, world, .. } = view.deployment;
-        let mut by_cause: SortedMap<_, Vec<&str>> = SortedMap::new();
-        for (anomaly, text) in &self.last.broken {
+        let mut by_cause: SortedMap<_, Vec<&Broken>> = SortedMap::new();
+        for broken in &self.last.broken {
             let explain = |anomaly| known.explain(anomaly, history, &SimWorldQuery(world));
-            by_cause.entry(anomaly.as_ref().and_then(explain)).or_default().push(text);
+            by_cause.entry(broken.anomaly.as_ref().and_then(explain)).or_default().push(broken);
         }
-        let describe = |(behaviour, mut broken): (_, Vec<&str>)| {
+        let describe = |(behaviour, mut broken): (_, Vec<&Broken>)| {
             let more = broken.len().saturating_sub(REASONS_MAX);
             broken.truncate(REASONS_MAX);
             let more = if more == 0 { String::new() } else { format!("; and {more} more") };
-            let reasons = broken.join("; ");
-            (behaviour, format!("not everything works again after {within}: {reasons}{more}"))
+            let texts: Vec<_> = broken.iter().map(|broken| &*broken.text).collect();
+            let texts = texts.join("; ");
+            let message = format!("not everything works again after {within}: {texts}{more}");
+            // The quorum comes before brokers, partitions and clients, whose failures it may cause.
+            let reason = FailureReason::named(broken[0].reason);
+            (behaviour, CheckFailure::new(&RECOVERY, reason, message))
         };
         by_cause.into_iter().map(describe).collect()
     }
@@ -165,7 +180,9 @@ impl RecoveryStatus {
                 status.excused.push(format!("no active controller: {obstacle}"));
                 return status;
             }
-            status.broken.extend(why.map(|why| (None, format!("no active controller: {why}"))));
+            if let Some(why) = why {
+                status.add("no-controller", None, format!("no active controller: {why}"));
+            }
         } else if view.leader().is_none()
             && (view.plan.servers.len() > 1 || view.plan.servers.iter().any(|it| !is_back(it)))
         {
@@ -175,13 +192,14 @@ impl RecoveryStatus {
                 status.excused.push(format!("{back} of {all} ZooKeeper servers are no majority"));
                 return status;
             }
-            status.broken.push((None, "ZooKeeper has no leader".to_owned()));
+            status.add("no-zookeeper-leader", None, "ZooKeeper has no leader".to_owned());
         }
         for node in view.plan.cluster_nodes().filter(|one| is_back(one)) {
             if !view.has_role(node, NodeState::Serving) {
                 let exit = view.exit_reason(node).map(|why| format!(": {why}"));
+                let reason = if exit.is_some() { "node-exited" } else { "node-not-serving" };
                 let text = format!("{node} does not serve{}", exit.unwrap_or_default());
-                status.broken.push((Some(Anomaly::NotServing(view.deployment.nodes[node])), text));
+                status.add(reason, Some(Anomaly::NotServing(view.deployment.nodes[node])), text);
             } else if view.plan.brokers.contains(node) && !view.is_registered(node) {
                 let state = if view.metadata_owner() == MetadataOwner::KRaft {
                     "fenced"
@@ -189,18 +207,22 @@ impl RecoveryStatus {
                     "not registered in ZooKeeper"
                 };
                 let anomaly = Anomaly::NotRegistered(view.deployment.nodes[node]);
-                status.broken.push((Some(anomaly), format!("{node} is {state}")));
+                status.add("broker-not-registered", Some(anomaly), format!("{node} is {state}"));
             }
         }
         if view.metadata_owner() == MetadataOwner::ZooKeeper
             && !view.plan.brokers.is_empty()
             && view.controller().is_none_or(|one| !is_back(&one))
         {
-            status.broken.push((None, "Kafka has no controller".to_owned()));
+            status.add("no-controller", None, "Kafka has no controller".to_owned());
         }
         let limited_topics = status.add_partitions(view, &nodes);
         status.add_clients(view, &nodes, &limited_topics);
         status
+    }
+
+    fn add(&mut self, reason: &'static str, anomaly: Option<Anomaly>, text: String) {
+        self.broken.push(Broken { reason, anomaly, text });
     }
 
     /// Returns the topics for which some clients cannot work.
@@ -232,7 +254,11 @@ impl RecoveryStatus {
                     choices.into_iter().find(|these| !these.is_empty()).unwrap_or_default();
                 if candidates.iter().any(|one| nodes.contains(one)) {
                     let anomaly = Anomaly::NoLeader(partition.clone());
-                    self.broken.push((Some(anomaly), format!("{partition} has no leader")));
+                    self.add(
+                        "no-partition-leader",
+                        Some(anomaly),
+                        format!("{partition} has no leader"),
+                    );
                 } else {
                     let last = candidates.join(", ");
                     self.excused.push(format!(
@@ -243,8 +269,8 @@ impl RecoveryStatus {
             }
             for replica in back.into_iter().filter(|one| !isr.contains(one)) {
                 let anomaly = Anomaly::NotInIsr(view.deployment.nodes[replica], partition.clone());
-                self.broken
-                    .push((Some(anomaly), format!("{replica} is not in sync for {partition}")));
+                let text = format!("{replica} is not in sync for {partition}");
+                self.add("replica-not-in-sync", Some(anomaly), text);
             }
         }
         limited
@@ -283,7 +309,7 @@ impl RecoveryStatus {
                 self.excused.push(format!("{service} knows only brokers that are lost (KIP-899)"));
             } else {
                 let anomaly = Anomaly::Interrupted(node);
-                self.broken.push((Some(anomaly), format!("{service} is interrupted")));
+                self.add("client-unavailable", Some(anomaly), format!("{service} is interrupted"));
             }
         }
     }

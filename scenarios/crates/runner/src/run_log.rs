@@ -6,10 +6,13 @@ use invariants::{Anomaly, CheckFailure};
 use kafka_client::cluster_contents::FetchedLog;
 use kafka_wire::id::TopicPartition;
 use machine::{Instant, SortedMap, SortedSet};
+use report::failure_id::FailureReason;
 use report::known::ViolationKind;
-use report::run::{ExecutedStep, StepEffect, Violation};
+use report::run::{ExecutedStep, Violation};
+use report::time::duration;
 use report::timeline::{Timeline, TimelineEntry, TimelineKind};
 use scenario::plan::Plan;
+use world::Panic;
 
 use crate::check_list::{self, CheckDescription, KnownBehaviour};
 use crate::cluster_view::ClusterView;
@@ -79,7 +82,7 @@ impl RunLog {
         let at = now.as_micros();
         let entry = TimelineEntry::new(at, TimelineKind::Fault, &id, text.clone());
         self.add_entry(TimelineEntry { targets: nodes.clone(), ..entry });
-        self.steps.push(ExecutedStep { id, at, action: text, nodes, effect: StepEffect::Full });
+        self.steps.push(ExecutedStep::new(id, duration(at), text, nodes));
     }
 
     /// Adds a line when a KRaft cluster loses its active controller, or the reason changes.
@@ -114,28 +117,17 @@ impl RunLog {
     }
 
     /// An expectation of the scenario is not met.
-    pub(crate) fn add_unmet(&mut self, at: Instant, message: String, is_event: bool) {
+    pub(crate) fn add_unmet(&mut self, failure: CheckFailure, at: Instant, is_event: bool) {
         match &mut self.differences {
-            Some(differences) => differences.push(message),
-            None => self.add_violation(&check_list::EXPECT, at, message, is_event),
+            Some(differences) => differences.push(failure.message),
+            None => self.add_violation(failure, at, is_event),
         }
     }
 
     /// Something that the scenario itself demands or forbids. `is_event`: whether the current step
     /// has violated the rule, and not the passing of time.
-    pub(crate) fn add_violation(
-        &mut self,
-        check: &'static CheckDescription,
-        at: Instant,
-        message: String,
-        is_event: bool,
-    ) {
-        self.add(
-            CheckFailure { check, message, anomaly: None },
-            ViolationKind::Scenario,
-            at,
-            is_event,
-        );
+    pub(crate) fn add_violation(&mut self, failure: CheckFailure, at: Instant, is_event: bool) {
+        self.add(CheckFailure { anomaly: None, ..failure }, ViolationKind::Scenario, at, is_event);
     }
 
     /// An invariant is broken, by this known behaviour or by something else.
@@ -156,15 +148,10 @@ impl RunLog {
     }
 
     /// No behaviour of a real release explains that an assertion of ours has failed.
-    pub(crate) fn add_panic(&mut self, message: String, at: Instant) {
+    pub(crate) fn add_panic(&mut self, failure: CheckFailure, at: Instant) {
         let kind =
             if self.is_faithful { ViolationKind::Unexplained } else { ViolationKind::Scenario };
-        self.add(
-            CheckFailure { check: &check_list::PANIC, message, anomaly: None },
-            kind,
-            at,
-            true,
-        );
+        self.add(failure, kind, at, true);
         self.has_panicked = true;
     }
 
@@ -174,7 +161,7 @@ impl RunLog {
 
     fn add(
         &mut self,
-        CheckFailure { check, message, anomaly }: CheckFailure,
+        CheckFailure { check, reason, message, anomaly }: CheckFailure,
         kind: ViolationKind,
         at: Instant,
         is_event: bool,
@@ -196,15 +183,19 @@ impl RunLog {
         let is_accepted = kind.known().is_some_and(|behaviour| self.accepts(&behaviour.name));
         self.other_violations += usize::from(kind.known().is_none());
         let list = if is_accepted { &mut self.accepted } else { &mut self.violations };
-        list.push(Violation {
-            check: check.to_owned(),
-            property: rule.to_owned(),
-            at: at.as_micros(),
-            message,
-            kind,
-            preceding_steps,
-        });
+        let at = duration(at.as_micros());
+        let mut violation = Violation::new(check.to_owned(), rule.to_owned(), at, message, kind);
+        violation.reason = reason;
+        violation.preceding_steps = preceding_steps;
+        list.push(violation);
     }
+}
+
+/// The failure for a failed assertion of a node. Its reason is the place of the assertion.
+pub(crate) fn panic_failure(node: &str, panic: &Panic) -> CheckFailure {
+    let reason = panic.place.clone().map(FailureReason::named).unwrap_or_default();
+    let message = format!("an assertion of {node} has failed: {panic}");
+    CheckFailure::new(&check_list::PANIC, reason, message)
 }
 
 fn trail_line(line: &TimelineEntry) -> String {

@@ -16,7 +16,9 @@ use cluster::Cluster;
 use history::NodeEvent;
 use invariants::CheckFailure;
 use machine::{Duration, Event, Instant, Level};
-use report::run::Run;
+use report::recording;
+use report::run::{InconclusiveKind, Run};
+use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
 use scenario::plan::{Plan, Step};
@@ -65,7 +67,7 @@ pub fn run_for_final_state(
 /// Repeats a run that has a story, to add the traffic from shortly before its first interruption
 /// or failure. The picture of a large cluster would be too crowded for that.
 pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
-    let Some(story) = &run.story else { return };
+    let Some(story) = recording::story(run) else { return };
     let troubles =
         run.outages.iter().map(|it| it.from).chain(run.violations.iter().map(|it| it.at));
     let Some(first) = troubles.min() else { return };
@@ -76,10 +78,11 @@ pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
         return;
     }
     let spacing = Duration::from_secs(1);
-    let from = Instant::from_micros(first.saturating_sub(spacing.as_micros()));
+    let from = Instant::from_micros(first.micros().saturating_sub(spacing.as_micros()));
     let traffic = Some(TrafficWindow { from, messages_max: 3_000, spacing });
     let mut observer = RunObserver { records_story: true, traffic, ..RunObserver::default() };
-    run.story = self::run(plan, cluster, &mut observer).story;
+    let mut repeated = self::run(plan, cluster, &mut observer);
+    *recording::story_mut(run) = recording::story_mut(&mut repeated).take();
 }
 
 fn run_to_end<'w>(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'w>) -> Runner<'w> {
@@ -268,8 +271,8 @@ impl<'w> Runner<'w> {
         }
         self.recorder.sample(at, &self.deployment.history);
         self.deployment.world.recycle_events(events);
-        if let Some(message) = &panicked {
-            self.evaluator.node_panicked(node, message, at, &self.deployment, &mut self.log);
+        if let Some(panic) = &panicked {
+            self.evaluator.node_panicked(node, panic, at, &self.deployment, &mut self.log);
         }
         if exited || panicked.is_some() {
             self.process_exited(node, at);
@@ -432,7 +435,7 @@ impl<'w> Runner<'w> {
             is_over: now >= Instant::ZERO + self.plan.duration
                 || self.evaluator.ends_early(&self.plan),
             has_pending_steps: self.schedule.has_pending_steps(),
-            last_step_at: self.log.steps.last().map(|step| Instant::from_micros(step.at)),
+            last_step_at: self.log.steps.last().map(|step| Instant::from_micros(step.at.micros())),
         };
         let application = self.application.as_mut().expect("it has started");
         let faults = application.poll(&story, &self.deployment, &self.restart_manager);
@@ -642,7 +645,8 @@ impl<'w> Runner<'w> {
         let Evaluation { expectations, outages, losses, metadata_loss, mut undecided } =
             evaluator.finish(plan, deployment, steps, log, application.is_some());
         if let Err(error) = self.recorder.write_trace() {
-            undecided.push(format!("the trace could not be written: {error}"));
+            let message = format!("the trace could not be written: {error}");
+            undecided.push(InconclusiveKind::TraceNotWritten.with(message));
         }
         let fingerprint = format!("{:016x}", self.deployment.world.fingerprint());
         let clients = summary::clients(&self.plan, &self.deployment);
@@ -663,40 +667,33 @@ impl<'w> Runner<'w> {
         );
         let view = self.steps.view(&self.plan, &self.deployment);
         let story = self.recorder.finish_story(end, &view, &self.log.timeline);
-        let run = Run {
-            scenario: self.plan.scenario.clone(),
-            seed: self.plan.seed,
-            verdict: verdict::of(&self.log.violations, &undecided),
-            fingerprint,
-            violations: self.log.violations,
-            accepted: self.log.accepted,
-            inconclusive_reasons: undecided,
-            not_simulated: self.plan.not_simulated.clone(),
-            platform: None,
-            differences: self.log.differences.unwrap_or_default(),
-            outages,
-            clients,
-            readers: summary::readers(&self.deployment.history.kafka),
-            application,
-            diagnoses: Vec::new(),
-            suspensions: [summary::suspensions(&self.evaluator.checks, &self.deployment), unread]
-                .concat(),
-            steps: self.log.steps,
-            expectations,
-            marks: self.log.marks.iter().map(|mark| (*mark).to_owned()).collect(),
-            timeline: self.log.timeline,
-            final_state,
-            read_back: self.log.read_back,
-            topics: summary::describe_topics(&self.deployment),
-            losses,
-            metadata_loss,
-            remarks: std::mem::take(&mut self.deployment.notices),
-            statistics,
-            reproduce: self.recorder.into_reproduce_command(),
-            shrink: None,
-            confirm: None,
-            story,
-        };
+        let verdict = verdict::of(&self.log.violations, &undecided);
+        let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed, verdict);
+        run.fingerprint = fingerprint;
+        run.violations = self.log.violations;
+        run.accepted = self.log.accepted;
+        run.inconclusive_reasons = undecided;
+        run.not_simulated = self.plan.not_simulated.clone();
+        run.differences = self.log.differences.unwrap_or_default();
+        run.outages = outages;
+        run.clients = clients;
+        run.readers = summary::readers(&self.deployment.history.kafka);
+        run.application = application;
+        run.suspensions =
+            [summary::suspensions(&self.evaluator.checks, &self.deployment), unread].concat();
+        run.steps = self.log.steps;
+        run.expectations = expectations;
+        run.marks = self.log.marks.iter().map(|mark| (*mark).to_owned()).collect();
+        run.final_state = final_state;
+        run.read_back = self.log.read_back;
+        run.topics = summary::describe_topics(&self.deployment);
+        run.losses = losses;
+        run.metadata_loss = metadata_loss;
+        run.remarks = std::mem::take(&mut self.deployment.notices);
+        run.statistics = statistics;
+        run.reproduce = self.recorder.into_reproduce_command();
+        *recording::timeline_mut(&mut run) = self.log.timeline;
+        *recording::story_mut(&mut run) = story;
         (run, self.deployment)
     }
 }

@@ -7,7 +7,9 @@
 use history::KafkaState;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Instant, SortedMap};
-use report::run::{ExecutedStep, StepEffect};
+use report::run::InconclusiveKind::{StepFailed, StepHadNoEffect, StepIncomplete};
+use report::run::{ExecutedStep, InconclusiveReason, StepEffect};
+use report::time::Micros;
 use scenario::action::{Action, ActionKind, DiskAction};
 use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::selector::Selector;
@@ -254,7 +256,11 @@ impl StepEffects {
     }
 
     /// Sets the effect of each step. Returns why the run is inconclusive: one reason for each id.
-    pub fn finish(mut self, steps: &mut [ExecutedStep], deployment: &Deployment) -> Vec<String> {
+    pub fn finish(
+        mut self,
+        steps: &mut [ExecutedStep],
+        deployment: &Deployment,
+    ) -> Vec<InconclusiveReason> {
         for index in self.tools.into_values() {
             self.outcomes[index]
                 .tool_failed("its admin tool had not ended with the run".to_owned());
@@ -271,18 +277,24 @@ impl StepEffects {
                     Some(format!("{name} was not started with the change; `stop` it first"));
             }
         }
-        let mut reasons: Vec<(String, String, usize)> = Vec::new();
+        let mut reasons: Vec<(String, InconclusiveReason, usize)> = Vec::new();
         for (step, mut outcome) in steps.iter_mut().zip(self.outcomes) {
             let is_unused = |fault| !deployment.world.would_change(fault);
             if !outcome.corruptions.is_empty() && outcome.corruptions.iter().all(is_unused) {
                 outcome.effect = StepEffect::None("no packet was sent there afterwards".to_owned());
             }
-            let at = Instant::from_micros(step.at);
+            let at = Instant::from_micros(step.at.micros());
             let problem = match (&outcome.effect, &outcome.shortfall) {
                 _ if outcome.is_excused => None,
-                (StepEffect::None(why), _) => Some(format!("had no effect at {at}: {why}")),
-                (StepEffect::Unknown(why), _) => Some(format!("did not succeed at {at}: {why}")),
-                (_, Some(why)) => Some(format!("did too little at {at}: {why}")),
+                (StepEffect::None(why), _) => {
+                    Some(StepHadNoEffect.with(format!("had no effect at {at}: {why}")))
+                }
+                (StepEffect::Unknown(why), _) => {
+                    Some(StepFailed.with(format!("did not succeed at {at}: {why}")))
+                }
+                (_, Some(why)) => {
+                    Some(StepIncomplete.with(format!("did too little at {at}: {why}")))
+                }
                 _ => None,
             };
             step.effect = outcome.effect;
@@ -292,10 +304,11 @@ impl StepEffects {
                 None => reasons.push((step.id.clone(), problem, 1)),
             }
         }
-        let text = |(id, problem, count)| {
+        let text = |(id, problem, count): (String, InconclusiveReason, usize)| {
             let times =
                 if count > 1 { format!(" (the first of {count} times)") } else { String::new() };
-            format!("step `{id}` {problem}{times}; `best-effort = true` would allow that")
+            let hint = "`best-effort = true` would allow that";
+            problem.kind.with(format!("step `{id}` {problem}{times}; {hint}"))
         };
         reasons.into_iter().map(text).collect()
     }
@@ -312,7 +325,7 @@ impl Outcome {
 pub(crate) fn partial_effects(steps: &[ExecutedStep]) -> impl Iterator<Item = String> {
     steps.iter().filter_map(|step| {
         let StepEffect::Partial(why) = &step.effect else { return None };
-        let at = Instant::from_micros(step.at);
+        let at = Instant::from_micros(step.at.micros());
         Some(format!("step `{}` changed only some of its nodes at {at}: {why}", step.id))
     })
 }

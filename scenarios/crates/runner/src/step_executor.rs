@@ -3,6 +3,7 @@
 
 use kafka_proxy::RuleFired;
 use machine::{Duration, Instant, SortedMap};
+use report::run::InconclusiveReason;
 use scenario::action::{Action, ActionKind};
 use scenario::plan::{Plan, Step, Trigger};
 use world::{Fault, NodeId};
@@ -154,7 +155,11 @@ impl StepExecutor {
     }
 
     /// Sets the effect of each executed step. Returns why the run is inconclusive.
-    pub fn finish(&mut self, deployment: &mut Deployment, log: &mut RunLog) -> Vec<String> {
+    pub fn finish(
+        &mut self,
+        deployment: &mut Deployment,
+        log: &mut RunLog,
+    ) -> Vec<InconclusiveReason> {
         let undecided = std::mem::take(&mut self.effects).finish(&mut log.steps, deployment);
         deployment.notices.extend(step_effects::partial_effects(&log.steps));
         log.mark_idle_steps();

@@ -7,6 +7,7 @@ use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::BrokerId;
 use machine::{Instant, Machine};
 use report::run::{ClientSummary, ReaderSummary, Statistics, Suspension, Table};
+use report::time::duration;
 use scenario::plan::{Client, Plan};
 use world::NodeId;
 
@@ -133,43 +134,41 @@ fn broker_table(deployment: &Deployment) -> Table {
 pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
     let state = &deployment.history;
     let now = deployment.world.now();
-    let age = |since: Option<Instant>| now.duration_since(since.unwrap_or(now)).as_micros();
+    let age =
+        |since: Option<Instant>| duration(now.duration_since(since.unwrap_or(now)).as_micros());
     let summary = |(client, node): (&Client, &NodeId)| {
-        let operation = format!("{}({})", client.work.keyword(), client.id);
+        let mut summary = ClientSummary::default();
+        summary.operation = format!("{}({})", client.work.keyword(), client.id);
         if let Some(known) = state.kafka.client_on(*node) {
             let counts = known.counts;
             let oldest = known.pending_batches().map(|batch| batch.offered_at).min();
-            return ClientSummary {
-                operation,
-                counts_records: true,
-                offered: counts.offered,
-                acknowledged: counts.acknowledged,
-                refused: counts.refused,
-                given_up: counts.given_up,
-                expired: counts.expired,
-                stranded: counts.stranded,
-                waiting: known.pending_records(),
-                oldest_waiting: age(oldest),
-                never_arrived: state.kafka.never_arrived(known, now),
-                lost: counts.lost,
-                read: counts.read,
-                duplicated: counts.duplicated,
-                longest_wait: known.longest_wait(now).as_micros(),
-            };
+            summary.counts_records = true;
+            summary.offered = counts.offered;
+            summary.acknowledged = counts.acknowledged;
+            summary.refused = counts.refused;
+            summary.given_up = counts.given_up;
+            summary.expired = counts.expired;
+            summary.stranded = counts.stranded;
+            summary.waiting = known.pending_records();
+            summary.oldest_waiting = age(oldest);
+            summary.never_arrived = state.kafka.never_arrived(known, now);
+            summary.lost = counts.lost;
+            summary.read = counts.read;
+            summary.duplicated = counts.duplicated;
+            summary.longest_wait = duration(known.longest_wait(now).as_micros());
+            return summary;
         }
         let known = state.clients.get(node);
         let pending = known.map_or(0, |known| known.pending.len() as u64);
         let (done, failed) = known.map_or((0, 0), |known| (known.acked, known.failed));
-        ClientSummary {
-            operation,
-            offered: done + failed + pending,
-            acknowledged: done,
-            given_up: failed,
-            waiting: pending,
-            oldest_waiting: age(known.and_then(|known| known.waiting_since())),
-            longest_wait: known.map_or(0, |known| known.longest_wait(now).as_micros()),
-            ..ClientSummary::default()
-        }
+        summary.offered = done + failed + pending;
+        summary.acknowledged = done;
+        summary.given_up = failed;
+        summary.waiting = pending;
+        summary.oldest_waiting = age(known.and_then(|known| known.waiting_since()));
+        summary.longest_wait =
+            duration(known.map_or(0, |known| known.longest_wait(now).as_micros()));
+        summary
     };
     plan.clients.iter().zip(&deployment.clients).map(summary).collect()
 }
@@ -180,34 +179,34 @@ pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
         let ReaderCounts { committed, read, skipped, unread, unnoticed } =
             kafka.reader_counts(reader);
         assert_eq!(committed, read + skipped + unread, "the books of {} balance", reader.name);
-        ReaderSummary {
-            name: reader.name.to_string(),
-            is_group: reader.is_group,
-            topic: reader.topic.to_string(),
-            resets_to_end: reader.resets_to_end,
-            committed,
-            read,
-            skipped,
-            unread,
-            unnoticed,
-        }
+        let mut summary = ReaderSummary::default();
+        summary.name = reader.name.to_string();
+        summary.is_group = reader.is_group;
+        summary.topic = reader.topic.to_string();
+        summary.resets_to_end = reader.resets_to_end;
+        summary.committed = committed;
+        summary.read = read;
+        summary.skipped = skipped;
+        summary.unread = unread;
+        summary.unnoticed = unnoticed;
+        summary
     };
     kafka.readers.iter().filter(|reader| reader.has_started).map(summary).collect()
 }
 
 pub fn suspensions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension> {
-    let summary = |(suspension, checks): (invariants::Suspension, _)| Suspension {
-        exemption: suspension.exemption.name(),
-        subject: match suspension.scope {
+    let summary = |(suspension, checks): (invariants::Suspension, _)| {
+        let invariants::Suspension { exemption, from, to, .. } = suspension;
+        let from = duration(from.as_micros());
+        let mut summary = Suspension::new(exemption.name(), exemption.reason(), from, checks);
+        summary.subject = match suspension.scope {
             Scope::Cluster => None,
             Scope::Node(node) => Some(deployment.world.name_of(node).to_owned()),
             Scope::Partition(key) => Some(deployment.history.kafka.partition(key).name.to_string()),
-        },
-        reason: suspension.exemption.reason(),
-        from: suspension.from.as_micros(),
-        to: suspension.to.map(Instant::as_micros),
-        checks,
-        is_routine: suspension.exemption == Exemption::Disturbed,
+        };
+        summary.to = to.map(|to| duration(to.as_micros()));
+        summary.is_routine = exemption == Exemption::Disturbed;
+        summary
     };
     checks.suspensions().into_iter().map(summary).collect()
 }
@@ -247,6 +246,8 @@ pub fn describe_topics(deployment: &Deployment) -> String {
 
 /// Statistics about the simulation. The caller adds the CPU time and memory.
 pub fn statistics(end: Instant, events: u64) -> Statistics {
-    let simulated_seconds = end.as_micros() as f64 / 1e6;
-    Statistics { simulated_seconds, events, ..Statistics::default() }
+    let mut statistics = Statistics::default();
+    statistics.simulated_seconds = end.as_micros() as f64 / 1e6;
+    statistics.events = events;
+    statistics
 }

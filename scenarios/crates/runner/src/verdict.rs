@@ -3,14 +3,16 @@
 
 use invariants::{CheckFailure, CheckSet};
 use machine::Instant;
-use report::run::{AllowedLoss, Expectation, Verdict, Violation};
+use report::failure_id::FailureReason;
+use report::run::{AllowedLoss, Expectation, InconclusiveReason, Verdict, Violation};
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 
+use crate::check_list::EXPECT;
 use crate::cluster_view::ClusterView;
 
 /// `undecided` has the reasons why the run is inconclusive.
-pub(crate) fn of(violations: &[Violation], undecided: &[String]) -> Verdict {
+pub(crate) fn of(violations: &[Violation], undecided: &[InconclusiveReason]) -> Verdict {
     match (violations.is_empty(), undecided.is_empty()) {
         (false, _) => Verdict::Fail,
         (true, false) => Verdict::Inconclusive,
@@ -26,10 +28,8 @@ pub(crate) fn judge_losses(
     checks: &mut CheckSet,
 ) -> (Vec<AllowedLoss>, Vec<(CheckFailure, Instant)>) {
     let allowed = &plan.expectations.allowed_losses;
-    let allowed_loss = |loss: &scenario::expect::LossEntry| AllowedLoss {
-        topic: loss.topic.clone(),
-        allowed_by: loss.exception.keyword().to_owned(),
-        records: 0,
+    let allowed_loss = |loss: &scenario::expect::LossEntry| {
+        AllowedLoss::new(loss.topic.clone(), loss.exception.keyword().to_owned())
     };
     let mut losses: Vec<AllowedLoss> = allowed.iter().map(allowed_loss).collect();
     let mut violations = Vec::new();
@@ -52,7 +52,7 @@ pub(crate) fn judge_losses(
 
 /// Compares the results of admin tools with the expectations of their steps. Returns all
 /// expectations and those that failed.
-pub(crate) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Vec<String>) {
+pub(crate) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Vec<CheckFailure>) {
     let mut expectations = Vec::new();
     let mut failed = Vec::new();
     for (index, node) in &view.deployment.step_admins {
@@ -80,14 +80,11 @@ pub(crate) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Ve
             };
             let condition = format!("{} {what}", step.id);
             if !held {
-                failed.push(format!("{condition}: {explanation}"));
+                // The id of the step is left out: a generated id changes when steps are removed.
+                let message = format!("{condition}: {explanation}");
+                failed.push(CheckFailure::new(&EXPECT, FailureReason::named(what), message));
             }
-            expectations.push(Expectation {
-                condition,
-                held: Some(held),
-                after: None,
-                explanation,
-            });
+            expectations.push(Expectation::new(condition, Some(held), explanation));
         }
     }
     (expectations, failed)

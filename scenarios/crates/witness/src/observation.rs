@@ -13,6 +13,7 @@ use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
 use kraft::metadata::{MetadataDelta, MetadataImage};
 use report::run::{Run, Verdict};
+use report::time::Micros;
 use runner::RunObserver;
 use scenario::action::ActionKind;
 use scenario::admin::AdminToolCommand;
@@ -378,7 +379,7 @@ impl Observer {
 
     pub fn finish(mut self, run: &Run) -> Observation {
         let step = |step: &report::run::ExecutedStep| ObservedStep {
-            at: step.at / 1_000,
+            at: step.at.micros() / 1_000,
             id: step.id.clone(),
             action: step.action.clone(),
         };
@@ -399,9 +400,9 @@ impl Observer {
         Observation {
             verdict: run.verdict,
             failures,
-            doubts: run.inconclusive_reasons.clone(),
+            doubts: run.inconclusive_reasons.iter().map(ToString::to_string).collect(),
             unmet: run.differences.clone(),
-            end: run.end() / 1_000,
+            end: run.end().micros() / 1_000,
             steps,
             changes: self.changes,
             clients,
@@ -412,8 +413,8 @@ impl Observer {
         let name = &client.operation;
         let outages = run.outages.iter().filter(|outage| outage.operation == *name);
         let interruptions = outages.map(|outage| Interruption {
-            from: outage.from / 1_000,
-            to: outage.to.map(|to| to / 1_000),
+            from: outage.from.micros() / 1_000,
+            to: outage.to.map(|to| to.micros() / 1_000),
         });
         let errors = self.errors.iter().find(|(id, _)| name.ends_with(&format!("({id})")));
         ClientBooks {

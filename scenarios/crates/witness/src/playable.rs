@@ -278,7 +278,7 @@ fn selector_problem(selector: &Selector) -> Option<&'static str> {
         problem = problem.or(match part {
             Selector::Role { seen_by: Some(_), .. } | Selector::ServerOf(_) => Some(INSIDE),
             Selector::Marked { .. } => Some("real nodes do not report the marks of `on`"),
-            Selector::InState(state) => state_problem(*state),
+            Selector::InState(state, _) => state_problem(*state),
             _ => None,
         });
         None
@@ -302,7 +302,7 @@ fn predicate_problem(predicate: &Predicate) -> Option<&'static str> {
 /// `is_final`: it is only evaluated at the end, when the logs have been read.
 fn condition_problem(condition: &Condition, is_final: bool) -> Option<&'static str> {
     match condition {
-        Condition::Quorum
+        Condition::Quorum(_)
         | Condition::TopicExists(_)
         | Condition::Done(_)
         | Condition::Migration(_) => None,

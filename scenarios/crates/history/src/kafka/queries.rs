@@ -177,9 +177,9 @@ impl KafkaState {
 
     /// The same as [`Self::effective_min_isr`], unless the defaults of the brokers differ.
     pub fn lowest_min_isr(&self, partition: &ObservedPartition) -> usize {
-        let (lowest, _) = self.limits.min_insync_replicas;
-        let configured = self.min_insync_replicas_or(&partition.name.topic, lowest);
-        configured.min(self.effective_min_isr(partition))
+        let (lowest, highest) = self.limits.min_insync_replicas;
+        let configured = self.min_insync_replicas_or(&partition.name.topic, lowest.min(highest));
+        self.cap_min_isr(configured, partition)
     }
 
     fn min_insync_replicas_or(&self, topic: &str, default: u32) -> usize {
@@ -191,7 +191,10 @@ impl KafkaState {
 
     /// How many in-sync replicas a partition needs for acks=all.
     pub fn effective_min_isr(&self, partition: &ObservedPartition) -> usize {
-        let configured = self.min_insync_replicas(&partition.name.topic);
+        self.cap_min_isr(self.min_insync_replicas(&partition.name.topic), partition)
+    }
+
+    fn cap_min_isr(&self, configured: usize, partition: &ObservedPartition) -> usize {
         if self.limits.is_min_isr_capped {
             configured.min(partition.assigned_replicas.len())
         } else {

@@ -389,7 +389,7 @@ fn unsynced_segment(
 
 fn is_unsynced(by: BrokerKey, name: &TopicPartition, base: Offset, cx: &CheckContext<'_>) -> bool {
     let broker = cx.state.kafka.broker(by);
-    let path = |suffix| format!("{}/{name}/{:020}.{suffix}", broker.log_dir, base.0);
+    let path = |suffix| format!("{}/{name}/{}.{suffix}", broker.log_dir, base.file_name_prefix());
     // While the cleaner replaces a segment, a power loss leaves the old file or the new one.
     let is_being_replaced = || cx.world.durable_len(broker.node, &path("swap")).is_some();
     cx.world.has_unsynced_data(broker.node, &path("log"))

@@ -25,8 +25,8 @@ use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 use zookeeper::id::{Epoch, ServerId, SessionId, Zxid};
 use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};
 
-use crate::check_set::{CheckFailure, CheckSet};
 use crate::registry::ALL_CHECKS;
+use crate::{CheckFailure, CheckSet};
 
 /// A world in which all nodes are healthy and connected, except for `down`.
 #[derive(Default)]
@@ -218,7 +218,7 @@ impl CheckHarness {
         let config = ClientConfig {
             id: "p1".to_owned(),
             bootstrap: Vec::new(),
-            release: table::FIXED,
+            release: table::V2_5,
             start_delay: Duration::ZERO,
             kind: ClientKind::Producer(producer),
             injected_defects: Default::default(),

@@ -164,7 +164,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
             .brokers
             .first()
             .or(cluster.controllers.first())
-            .map_or(KafkaRelease::FIXED, |one| one.release),
+            .map_or(KafkaRelease::LAST_WITH_ZOOKEEPER, |one| one.release),
         notices: Vec::new(),
         networks: all_networks,
         marked_nodes: SortedMap::new(),
