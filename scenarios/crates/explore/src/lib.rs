@@ -2,7 +2,6 @@
 //! failing run ([`shrink`]), causes and mitigations ([`diagnosis`]), and the fault search for an
 //! application ([`search`]).
 
-pub mod accept;
 pub mod chaos;
 pub mod diagnosis;
 pub mod parallel;

@@ -1,33 +1,96 @@
-//! Many runs on all cores.
+//! Runs jobs on several threads. This is the only thread pool of the workspace.
+//!
+//! It does not use rayon: jobs are whole runs, taken in order from one queue, so work stealing has
+//! nothing to gain, and every user of the library would have to compile it.
 
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// The results of all jobs, in their order.
+/// The stack size of a thread that simulates: enough for the deepest calls of an unoptimised build.
+pub const STACK_SIZE: usize = 16 << 20;
+
+/// The number of threads that this machine can run at the same time.
+pub fn cores() -> usize {
+    thread::available_parallelism().map_or(1, NonZeroUsize::get)
+}
+
+/// Calls `work` for each job, on `threads` new threads, and waits for them. A thread takes the next
+/// job only when it is idle, so `jobs` may be endless, may block, and may decide when to stop.
+///
+/// WebAssembly has no threads, so there the calling thread does the work.
+///
+/// # Panics
+/// If `threads` is 0, or if a job panics. The other threads first finish the remaining jobs.
+pub fn for_each<J>(threads: usize, jobs: impl Iterator<Item = J> + Send, work: impl Fn(J) + Sync) {
+    assert!(threads > 0, "jobs need a thread");
+    if cfg!(target_family = "wasm") {
+        return jobs.for_each(work);
+    }
+    let queue = Mutex::new(jobs.fuse());
+    let next = || queue.lock().expect("the iterator has not panicked").next();
+    thread::scope(|scope| {
+        for _ in 0..threads {
+            let worker = thread::Builder::new().name("worker".to_owned()).stack_size(STACK_SIZE);
+            let work_through_queue = || std::iter::from_fn(next).for_each(&work);
+            worker.spawn_scoped(scope, work_through_queue).expect("the system can start a thread");
+        }
+    });
+}
+
+/// Returns `work(0)` to `work(count - 1)` in this order, computed on at most `threads` threads.
+pub fn map<T: Send>(threads: usize, count: usize, work: impl Fn(usize) -> T + Sync) -> Vec<T> {
+    let results = Mutex::new(BTreeMap::new());
+    for_each(threads.min(count.max(1)), 0..count, |index| {
+        let result = work(index);
+        results.lock().expect("inserting does not panic").insert(index, result);
+    });
+    results.into_inner().expect("inserting does not panic").into_values().collect()
+}
+
+/// Like [`map`], on all cores. `on_progress` gets the numbers of finished jobs and of all jobs.
 pub fn in_parallel<J: Sync, T: Send>(
     jobs: &[J],
     on_progress: &(dyn Fn(usize, usize) + Sync),
     run: impl Fn(&J) -> T + Sync,
 ) -> Vec<T> {
-    let next = AtomicUsize::new(0);
     let done = AtomicUsize::new(0);
-    let work = || {
-        let mut results = Vec::new();
-        loop {
-            let index = next.fetch_add(1, Ordering::Relaxed);
-            let Some(job) = jobs.get(index) else { return results };
-            results.push((index, run(job)));
-            on_progress(done.fetch_add(1, Ordering::Relaxed) + 1, jobs.len());
+    map(cores(), jobs.len(), |index| {
+        let result = run(&jobs[index]);
+        on_progress(done.fetch_add(1, Ordering::Relaxed) + 1, jobs.len());
+        result
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+    use std::sync::Barrier;
+    use std::thread;
+
+    use super::map;
+
+    #[test]
+    fn results_are_in_order_and_come_from_the_requested_number_of_threads() {
+        for threads in [1, 2, 6] {
+            // Makes the threads take turns, so that none of them has consecutive jobs only.
+            let barrier = Barrier::new(threads);
+            let results = map(threads, 60, |index| {
+                barrier.wait();
+                (index, thread::current().id())
+            });
+            let (indices, workers): (Vec<_>, HashSet<_>) = results.into_iter().unzip();
+            assert_eq!(indices, Vec::from_iter(0..60));
+            assert_eq!(workers.len(), threads);
         }
-    };
-    let cores = thread::available_parallelism().map_or(1, usize::from);
-    // This thread works too: a browser has no others.
-    let mut results: Vec<(usize, T)> = thread::scope(|scope| {
-        let others: Vec<_> = (1..cores).map(|_| scope.spawn(work)).collect();
-        let own = work();
-        let others = others.into_iter().flat_map(|it| it.join().expect("a run does not panic"));
-        others.chain(own).collect()
-    });
-    results.sort_by_key(|(index, _)| *index);
-    results.into_iter().map(|(_, result)| result).collect()
+        assert_eq!(map(4, 0, |index| index), [0; 0]);
+    }
+
+    #[test]
+    #[should_panic(expected = "a scoped thread panicked")]
+    fn a_panic_of_a_job_reaches_the_caller() {
+        map(2, 4, |index| assert_ne!(index, 2));
+    }
 }

@@ -5,7 +5,12 @@ use broker::config::PROTOCOL_VERSION;
 use cluster::migration::{FilesPhase, MetadataMode};
 use cluster::{Broker, Cluster};
 use kafka_wire::release::KafkaRelease;
+use machine::Duration;
+use scenario::build::kind::{Roll, StartsNodes};
 use scenario::build::{self, Step};
+use scenario::cluster_query::{MigrationMetric, MigrationPhase};
+use scenario::condition::{Condition, NumericExpr};
+use scenario::selector::{NodeState, QuorumName, Role, Selector};
 
 /// What is to be done to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,16 +114,23 @@ impl Safeguard {
         }
     }
 
-    fn condition(self) -> Option<&'static str> {
-        match self {
-            Self::Moved => Some("reassigning-partitions = 0"),
-            Self::Copied => Some("migration is dual-write"),
-            Self::NoZkBrokers => Some("zk-brokers = 0"),
-            Self::NoWriteLag => Some("(zk-write-lag = 0 or not migration is dual-write)"),
-            _ => None,
-        }
+    fn condition(self) -> Option<Condition> {
+        let dual_write = Condition::Migration(MigrationPhase::DualWrite);
+        Some(match self {
+            Self::Moved => NumericExpr::ReassigningPartitions.equals(0),
+            Self::Copied => dual_write,
+            Self::NoZkBrokers => ZK_BROKERS.equals(0),
+            Self::NoWriteLag => ZK_WRITE_LAG.equals(0).or(dual_write.negated()),
+            _ => return None,
+        })
     }
 }
+
+const ZK_BROKERS: NumericExpr = NumericExpr::Migration(MigrationMetric::ZkBrokers);
+const ZK_WRITE_LAG: NumericExpr = NumericExpr::Migration(MigrationMetric::ZkWriteLag);
+
+/// The timeout of admin tools. It outlasts every failure of a trial.
+const TOOL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The ids of the stages of a migration, and of the step that ends every runbook.
 pub const START_CONTROLLERS: &str = "start-controllers";
@@ -143,25 +155,31 @@ $tool --execute --reassignment-json-file moves.json --throttle "${BYTES_PER_SECO
 $tool --verify --reassignment-json-file moves.json  # until it is done, which lifts the throttle"#;
 
 #[derive(Clone, Debug)]
+enum StageStep {
+    Roll(Step<Roll>),
+    Other(Step),
+}
+
+#[derive(Clone, Debug)]
 pub struct Stage {
     pub id: String,
     /// Empty if it continues the stage before it.
     pub title: String,
-    pub step: Step,
+    step: StageStep,
     pub safeguards: Vec<Safeguard>,
     /// What it waits for in any case.
-    pub condition: Option<String>,
+    condition: Option<Condition>,
     /// The nodes that it restarts, one after the other.
     pub rolled: Vec<String>,
     pub command: Option<String>,
 }
 
 impl Stage {
-    pub fn new(id: &str, title: &str, step: Step) -> Self {
+    pub fn new<Kind>(id: &str, title: &str, step: Step<Kind>) -> Self {
         Self {
             id: id.to_owned(),
             title: title.to_owned(),
-            step,
+            step: StageStep::Other(step.general()),
             safeguards: Vec::new(),
             condition: None,
             rolled: Vec::new(),
@@ -169,12 +187,20 @@ impl Stage {
         }
     }
 
-    pub fn once(self, condition: &str) -> Self {
-        Self { condition: Some(condition.to_owned()), ..self }
+    pub fn once(self, condition: Condition) -> Self {
+        Self { condition: Some(condition), ..self }
     }
 
-    pub fn with(self, change: impl FnOnce(Step) -> Step) -> Self {
-        Self { step: change(self.step), ..self }
+    /// Makes a roll forget one of its nodes.
+    pub fn leave_out(&mut self, node: &str) {
+        let nodes = Selector::nodes(&self.rolled).without(Selector::node(node));
+        *self = self.clone().with(|step| step.nodes(nodes));
+    }
+
+    /// Changes the step of a roll.
+    fn with(self, change: impl FnOnce(Step<Roll>) -> Step<Roll>) -> Self {
+        let StageStep::Roll(step) = self.step else { unreachable!("`{}` is a roll", self.id) };
+        Self { step: StageStep::Roll(change(step)), ..self }
     }
 
     fn guarded_by(mut self, safeguard: Safeguard) -> Self {
@@ -203,15 +229,18 @@ impl Runbook<'_> {
     }
 
     /// The steps of these stages. The first one waits for the condition `start`.
-    pub fn chain(&self, start: &str, stages: &[Stage]) -> Vec<Step> {
-        let mut previous = start.to_owned();
+    pub fn chain(&self, start: Condition, stages: &[Stage]) -> Vec<Step> {
+        let mut previous = start;
         let step = |stage: &Stage| {
             let gates =
                 stage.safeguards.iter().filter(|it| self.has(**it)).filter_map(|it| it.condition());
-            let mut conditions =
-                vec![std::mem::replace(&mut previous, format!("done({})", stage.id))];
-            conditions.extend(gates.map(str::to_owned).chain(stage.condition.clone()));
-            stage.step.clone().id(&*stage.id).when(conditions.join(" and ")).best_effort(true)
+            let start = std::mem::replace(&mut previous, Condition::done(&stage.id));
+            let step = match stage.step.clone() {
+                StageStep::Roll(step) => step.general(),
+                StageStep::Other(step) => step,
+            };
+            let condition = gates.chain(stage.condition.clone()).fold(start, Condition::and);
+            step.id(&stage.id).when(condition).best_effort(true)
         };
         stages.iter().map(step).collect()
     }
@@ -221,16 +250,20 @@ impl Runbook<'_> {
         if !self.cluster.is_migrating() || !self.has(Safeguard::NoWriteLag) {
             return Vec::new();
         }
-        let restart = build::stop("controller.leader").lasting("6s").best_effort(true);
-        let all_registered = format!("zk-brokers = {}", self.cluster.brokers.len());
-        vec![
-            build::nothing().id("overdue").when(all_registered).after("120s").best_effort(true),
-            restart.clone().id("wake-driver").when("done(overdue) and migration is on-zookeeper"),
-            restart
-                .id("restart-driver")
-                .when("migration is dual-write and zk-write-lag > 40 and zk.quorum")
-                .times(5),
-        ]
+        let restart =
+            build::stop(Selector::role(Role::KRaftLeader)).lasting(Duration::from_secs(6));
+        let all_registered = ZK_BROKERS.equals(self.cluster.brokers.len() as u64);
+        let has_not_begun =
+            Condition::done("overdue").and(Condition::Migration(MigrationPhase::ZooKeeper));
+        let falls_behind = Condition::Migration(MigrationPhase::DualWrite)
+            .and(ZK_WRITE_LAG.exceeds(40))
+            .and(Condition::Quorum(QuorumName::Zk));
+        let steps = [
+            build::nothing().id("overdue").when(all_registered).after(Duration::from_secs(120)),
+            restart.clone().id("wake-driver").when(has_not_begun),
+            restart.id("restart-driver").when(falls_behind).times(5),
+        ];
+        steps.map(|step| step.best_effort(true)).into()
     }
 
     pub fn stages(&self) -> Vec<Stage> {
@@ -271,15 +304,19 @@ impl Runbook<'_> {
     ) -> Stage {
         let rolled: Vec<_> = nodes.into_iter().map(|node| node.name.clone()).collect();
         let tool = if self.has(Safeguard::InSync) { self.tool } else { "shell" };
-        let mut step = build::roll(&rolled.join(", ")).by(tool);
-        if matches!(tool, "statefulset" | "strimzi" | "drain") {
-            step = step.new_address(true);
-        }
-        Stage { rolled, ..Stage::new(id, title, step) }.guarded_by(Safeguard::InSync)
+        let step = build::roll_by(tool, Selector::nodes(&rolled))
+            .new_address(matches!(tool, "statefulset" | "strimzi" | "drain"));
+        Stage { rolled, step: StageStep::Roll(step), ..Stage::new(id, title, build::nothing()) }
+            .guarded_by(Safeguard::InSync)
     }
 
     /// `change` also gets the first of the nodes.
-    fn roll_all(&self, id: &str, verb: &str, change: &dyn Fn(Step, &Broker) -> Step) -> Vec<Stage> {
+    fn roll_all(
+        &self,
+        id: &str,
+        verb: &str,
+        change: &dyn Fn(Step<Roll>, &Broker) -> Step<Roll>,
+    ) -> Vec<Stage> {
         let groups =
             [("controllers", &self.cluster.controllers), ("brokers", &self.cluster.brokers)];
         let stages = groups.into_iter().filter_map(|(group, nodes)| {
@@ -292,7 +329,7 @@ impl Runbook<'_> {
         stages.collect()
     }
 
-    fn with_release(&self, step: Step, release: &KafkaRelease) -> Step {
+    fn with_release(&self, step: Step<Roll>, release: &KafkaRelease) -> Step<Roll> {
         let step = step.kafka_version(release.name());
         if self.cluster.is_kraft() {
             step
@@ -308,7 +345,7 @@ impl Runbook<'_> {
             Stage::new(
                 FINALIZE,
                 "Raise the features",
-                build::upgrade_features(release.name()).all(true).with("timeout", "10m"),
+                build::upgrade_features(release.name()).timeout(TOOL_TIMEOUT),
             )
             .command(&format!(
                 "kafka-features.sh --bootstrap-server $BROKERS upgrade --release-version {release}"
@@ -343,7 +380,7 @@ impl Runbook<'_> {
             Stage::new(
                 "remove",
                 "Remove the voter",
-                build::remove_voter(name).with("timeout", "10m"),
+                build::remove_voter(Selector::node(name)).timeout(TOOL_TIMEOUT),
             )
             .command(&format!("{tool} remove-controller -i $ID -d $DIRECTORY_ID"))
             .guarded_by(Safeguard::InSync),
@@ -351,7 +388,9 @@ impl Runbook<'_> {
             Stage::new(
                 "add",
                 "Add the voter",
-                build::add_voter(name).after("10s").with("timeout", "10m"),
+                build::add_voter(Selector::node(name))
+                    .after(Duration::from_secs(10))
+                    .timeout(TOOL_TIMEOUT),
             )
             .command(&format!("{tool} --command-config controller.properties add-controller")),
         ]
@@ -379,21 +418,19 @@ impl Runbook<'_> {
                         .filter_map(|id| if Some(*id) == removed.id() { heir } else { Some(*id) }),
                 )
             });
-            let step = build::reassign_partitions(&topic.name)
-                .with("replicas", Vec::from_iter(moved))
-                .with("admin-client", true);
+            let step = build::reassign_partitions(&topic.name, moved).admin_client(true);
             let title = if stages.is_empty() { "Move its replicas" } else { "" };
             stages.push(
                 Stage::new(
                     &format!("move-{}", stages.len() + 1),
                     title,
-                    step.with("timeout", "10m"),
+                    step.timeout(TOOL_TIMEOUT),
                 )
                 .command(MOVE_REPLICAS),
             );
         }
         stages.push(
-            Stage::new("stop", &format!("Stop {name}"), build::stop(name))
+            Stage::new("stop", &format!("Stop {name}"), build::stop(Selector::node(name)))
                 .guarded_by(Safeguard::Moved),
         );
         if self.cluster.is_kraft() {
@@ -402,9 +439,9 @@ impl Runbook<'_> {
                 Stage::new(
                     "unregister",
                     "Unregister it",
-                    build::unregister_broker(name).with("timeout", "10m"),
+                    build::unregister_broker(Selector::node(name)).timeout(TOOL_TIMEOUT),
                 )
-                .once(&format!("{name} is down"))
+                .once(Selector::node(name).is(NodeState::Down))
                 .command(&format!(
                     "kafka-cluster.sh unregister --bootstrap-server $BROKERS --id {id}"
                 )),
@@ -418,9 +455,9 @@ impl Runbook<'_> {
         let Cluster { brokers, controllers, new_nodes, .. } = self.cluster;
         let roll_to = |id, title, nodes: &[Broker], mode: MetadataMode| {
             let stage = self.roll(id, title, nodes.iter().filter(|it| MetadataMode::of(it) < mode));
-            (!stage.rolled.is_empty()).then(|| stage.with(|step| step.mode(mode.name())))
+            (!stage.rolled.is_empty()).then(|| stage.with(|step| step.mode(mode)))
         };
-        let start = build::restart("controllers");
+        let start = build::restart(Selector::Controllers);
         let start = Stage::new(START_CONTROLLERS, "Start the controllers", start).command(
             "zookeeper-shell.sh $ZOOKEEPER get /cluster/id\n\
              kafka-storage.sh format --cluster-id $CLUSTER_ID --config controller.properties",
@@ -442,7 +479,7 @@ impl Runbook<'_> {
     fn rollback(&self, stage: &str, formatted_broker: Option<&str>) -> Vec<Stage> {
         let Cluster { brokers, controllers, .. } = self.cluster;
         let roll_to = |id, title, nodes: &[Broker], mode: MetadataMode| {
-            self.roll(id, title, nodes).with(|step| step.mode(mode.name()))
+            self.roll(id, title, nodes).with(|step| step.mode(mode))
         };
         let delete = |id, path| {
             Stage::new(id, &format!("Delete {path}"), build::delete_znode(path))
@@ -466,8 +503,12 @@ impl Runbook<'_> {
             ));
         }
         stages.push(
-            Stage::new("stop-controllers", "Stop all controllers", build::kill("controllers"))
-                .guarded_by(Safeguard::NoWriteLag),
+            Stage::new(
+                "stop-controllers",
+                "Stop all controllers",
+                build::kill(Selector::Controllers),
+            )
+            .guarded_by(Safeguard::NoWriteLag),
         );
         if stage == START_CONTROLLERS {
             return stages;
@@ -489,8 +530,9 @@ impl Runbook<'_> {
         let formatted = brokers
             .iter()
             .filter(|it| Some(&*it.name) == formatted_broker && self.has(Safeguard::OldDiskFormat));
-        let wipe =
-            self.roll("empty-disk", "", formatted).with(|step| step.wipe(true).mode("zookeeper"));
+        let wipe = self
+            .roll("empty-disk", "", formatted)
+            .with(|step| step.wipe(true).mode(MetadataMode::ZooKeeper));
         stages.extend((!wipe.rolled.is_empty()).then_some(wipe));
         stages.push(
             roll_to(
@@ -505,7 +547,7 @@ impl Runbook<'_> {
             Stage::new(
                 "remove-controllers",
                 "Empty the disks of the controllers",
-                build::wipe("controllers"),
+                build::wipe(Selector::Controllers),
             )
             .guarded_by(Safeguard::ForgottenMigration),
         );
@@ -514,13 +556,13 @@ impl Runbook<'_> {
 }
 
 /// Lets a step give these keys the values in the file of `node`.
-pub fn restore<'k>(mut step: Step, node: &Broker, keys: impl Iterator<Item = &'k str>) -> Step {
-    let mut removed = Vec::new();
-    for key in keys {
-        match node.property(key) {
-            Some(line) => step = step.kafka_config(key, &*line.value),
-            None => removed.push(key),
-        }
-    }
-    step.remove_config(removed)
+pub fn restore<'k, Kind: StartsNodes>(
+    step: Step<Kind>,
+    node: &Broker,
+    keys: impl Iterator<Item = &'k str>,
+) -> Step<Kind> {
+    keys.fold(step, |step, key| match node.property(key) {
+        Some(line) => step.kafka_config(key, &*line.value),
+        None => step.remove_config(key),
+    })
 }

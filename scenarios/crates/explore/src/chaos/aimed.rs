@@ -3,8 +3,9 @@
 
 use machine::{Duration, Rng};
 use scenario::ScenarioNames;
-use scenario::build::{Step, cut, isolate, kill, pause, power_loss, stall_disk, stop};
+use scenario::build::{Step, cut_one_way, isolate, kill, pause, power_loss, stall_disk, stop};
 use scenario::chaos::ChaosFault;
+use scenario::selector::Selector;
 
 use super::{FIRST_FAULT_AT, Swarm};
 
@@ -39,7 +40,7 @@ const GROUPS: [&str; 5] =
 const TRANSACTIONS: [&str; 4] =
     ["transaction-ending", "transaction-prepared", "marker-written", "transaction-loaded"];
 
-type MakeStep = fn(&str) -> Step;
+pub type MakeStep = fn(Selector) -> Step;
 
 /// The faults that hit at once, each with the function that makes its step.
 const FAULTS: [(ChaosFault, MakeStep); 6] = [
@@ -90,29 +91,25 @@ pub fn draw(
     let within = healed_at.saturating_sub(starting + after + lasts);
     let others: Vec<_> = swarm.nodes.iter().filter(|node| !lost.contains(node)).collect();
     let marked =
-        lost.iter().fold(format!("marked({id})"), |nodes, node| format!("{nodes} - {node}"));
+        lost.iter().fold(Selector::marked(id), |nodes, node| nodes.without(Selector::node(node)));
     let hits_clients = swarm.may_fail_clients && [&GROUPS[..], &TRANSACTIONS].contains(&marks);
     let (kind, step) = if hits_clients && rng.random_ratio(1, 2) {
-        (ChaosFault::ClientFailure, client_fault(&marked, swarm, rng)?)
+        (ChaosFault::ClientFailure, client_fault(marked, swarm, rng)?)
     } else if rng.random_ratio(1, 3) {
-        (*kind, make_step(rng.choose(&others)?))
+        (*kind, make_step(Selector::node(rng.choose(&others)?)))
     } else {
-        (*kind, make_step(&marked))
+        (*kind, make_step(marked))
     };
-    let step = step.id(id).on(*rng.choose(marks)?);
-    let mut step = step.starting(starting.to_string()).within(within.to_string());
-    if after > Duration::ZERO {
-        step = step.after(after.to_string());
-    }
-    (within > Duration::ZERO).then(|| (starting, kind, step.lasting(lasts.to_string())))
+    let step = step.id(id).on(rng.choose(marks)?).starting(starting).within(within).after(after);
+    (within > Duration::ZERO).then(|| (starting, kind, step.lasting(lasts)))
 }
 
 /// A client fails before it has its coordinator's response, or does not get it.
-fn client_fault(marked: &str, swarm: &Swarm, rng: &mut Rng) -> Option<Step> {
-    let client = rng.choose(&swarm.coordinated_clients)?;
+fn client_fault(marked: Selector, swarm: &Swarm, rng: &mut Rng) -> Option<Step> {
+    let client = Selector::node(rng.choose(&swarm.coordinated_clients)?);
     Some(match rng.below(4) {
         0 => pause(client),
         1 => kill(client),
-        _ => cut(marked, &swarm.coordinated_clients.join(", ")).one_way(true),
+        _ => cut_one_way(marked, Selector::nodes(&swarm.coordinated_clients)),
     })
 }

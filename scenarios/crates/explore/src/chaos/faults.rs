@@ -3,16 +3,20 @@
 use cluster::Cluster;
 use machine::{Duration, Rng, RngKey, SortedSet};
 use scenario::ScenarioNames;
+use scenario::build::kind::Admin;
 use scenario::build::{
-    Step, add_members, add_partitions, add_voter, alter_config, bit_rot, clock_drift, clock_jump,
-    corrupt_packet, create_topic, cut, delete_group, delete_topic, describe_quorum, describe_topic,
-    elect_leaders, fail_disk, force_standalone, full_disk, isolate, kill, latency, list_topics,
+    self, Election, Step, add_members, add_partitions, add_voter, alter_config, bit_rot,
+    cancel_reassignment, clock_drift, clock_jump, clock_jump_back, corrupt_packet, create_topic,
+    cut, cut_one_way, delete_group, delete_topic, describe_quorum, describe_topics, elect_leaders,
+    fail_syncs, fail_writes, force_standalone, full_disk, isolate, kill, latency, list_topics,
     lose_renames, loss, lying_fsync, pause, power_loss, read_back, reassign_partitions,
     remove_voter, restart, service_time, slow_fsync, stall_disk, stop, torn_tail, wipe,
 };
 use scenario::chaos::ChaosFault;
+use scenario::selector::{NodeState, QuorumName, Role, Selector};
 
-use super::{FIRST_FAULT_AT, LOST, Swarm, aimed};
+use super::aimed::{self, MakeStep};
+use super::{FIRST_FAULT_AT, LOST, Swarm};
 
 /// The kinds of faults in [`FaultGenerator::maintenance_steps`].
 pub const MAINTENANCE_FAULTS: [ChaosFault; 6] = [
@@ -41,8 +45,13 @@ pub struct FaultGenerator<'a> {
     healed_at: Duration,
 }
 
-/// The keyword of a fault, and the step that makes it.
-type LossStep = (&'static str, fn(&str) -> Step);
+/// The faults of one seed.
+pub struct Timeline {
+    /// Ordered by time.
+    pub faults: Vec<DrawnFault>,
+    /// The broker that gets an empty disk.
+    pub replaced_disk: Option<String>,
+}
 
 /// The time in which a node is broken.
 struct BrokenNode {
@@ -61,15 +70,15 @@ impl<'a> FaultGenerator<'a> {
         Self { swarm, names, cluster, healed_at }
     }
 
-    /// All faults, ordered by time. `lost` are the nodes that never come back.
-    pub fn draw(&self, lost: &[String]) -> Vec<DrawnFault> {
+    /// `lost` are the nodes that never come back.
+    pub fn draw(&self, lost: &[String]) -> Timeline {
         let mut times = self.draw_times(lost.len());
         let mut broken: Vec<BrokenNode> = Vec::new();
         let mut drawn = Vec::new();
         for (number, node) in lost.iter().enumerate() {
             let at = times.swap_remove(number % times.len());
             let mut rng = self.rng(number, "loss");
-            let losses: [LossStep; 4] = [
+            let losses: [(&str, MakeStep); 4] = [
                 ("kill", kill),
                 ("power-loss", power_loss),
                 ("pause", pause),
@@ -77,10 +86,11 @@ impl<'a> FaultGenerator<'a> {
             ];
             let (kind, step) = *rng.choose(&losses).expect("there are four");
             broken.push(BrokenNode { node: node.clone(), from: at, to: self.healed_at });
-            let step = step(node).id(format!("{LOST}{}", number + 1)).at(at.to_string());
+            let step = step(Selector::node(node)).id(&format!("{LOST}{}", number + 1)).at(at);
             drawn.push((at, DrawnFault { kind, step }));
         }
         let mut has_replaced_disk = false;
+        let mut replaced_disk = None;
         for (number, at) in times.into_iter().enumerate() {
             let kind = *self.rng(number, "kind").choose(&self.swarm.faults).expect("not empty");
             let lasts = self.draw_length(number, at);
@@ -98,6 +108,9 @@ impl<'a> FaultGenerator<'a> {
                 continue;
             }
             let mut steps = self.steps(number, kind, &node, lost, at, lasts);
+            if kind == ChaosFault::ReplaceDisk && !steps.is_empty() {
+                replaced_disk = Some(node.clone());
+            }
             steps.splice(..0, self.uncommitted_operation(number, kind, lost, at));
             for peer in self.draw_peers(number, kind, &node, lost) {
                 steps.extend(self.steps(number, kind, peer, lost, at, lasts));
@@ -115,7 +128,7 @@ impl<'a> FaultGenerator<'a> {
         }
         if self.swarm.has_maintenance {
             for (at, kind, step) in self.maintenance_steps(lost) {
-                drawn.push((at, DrawnFault { kind, step: step.at(at.to_string()) }));
+                drawn.push((at, DrawnFault { kind, step: step.at(at) }));
             }
         }
         if let (Some((client, coordinator)), []) = (&self.swarm.client_and_coordinator, lost) {
@@ -130,7 +143,7 @@ impl<'a> FaultGenerator<'a> {
         drawn.extend(self.retirement());
         drawn.extend(self.quiet_read_back(&broken));
         drawn.sort_by_key(|(at, _)| *at);
-        drawn.into_iter().map(|(_, fault)| fault).collect()
+        Timeline { faults: drawn.into_iter().map(|(_, fault)| fault).collect(), replaced_disk }
     }
 
     fn aimed_faults(&self, lost: &[String]) -> Vec<(Duration, DrawnFault)> {
@@ -150,7 +163,7 @@ impl<'a> FaultGenerator<'a> {
     fn retirement(&self) -> Option<(Duration, DrawnFault)> {
         let mut rng = self.rng(0, "retirement");
         let groups: Vec<_> = self.swarm.groups.values().collect();
-        let step = stop(&rng.choose(&groups)?.join(", ")).at(self.healed_at.to_string());
+        let step = stop(Selector::nodes(*rng.choose(&groups)?)).at(self.healed_at);
         let is_drawn = self.swarm.goes_on && self.swarm.may_fail_clients && rng.random_ratio(1, 2);
         is_drawn.then_some((self.healed_at, DrawnFault { kind: "client-failure", step }))
     }
@@ -164,7 +177,7 @@ impl<'a> FaultGenerator<'a> {
         let starts = broken.iter().map(|one| one.from).chain([self.healed_at]);
         let (_, end) = starts.filter_map(|at| Some((quiet_time(at)?, at))).max()?;
         let at = end.saturating_sub(Duration::from_millis(50));
-        let fault = DrawnFault { kind: "read-back", step: read_back().at(at.to_string()) };
+        let fault = DrawnFault { kind: "read-back", step: read_back().at(at).general() };
         (!self.names.brokers.is_empty()).then_some((at, fault))
     }
 
@@ -184,25 +197,27 @@ impl<'a> FaultGenerator<'a> {
             Duration::from_millis(rng.between(room * min / 100, room * max / 100).max(1))
         };
         let deleted_at = FIRST_FAULT_AT + percent(10, 40);
-        let create = create_topic(&topic.name)
+        let again = build::topic(&topic.name)
             .partitions(topic.partitions)
-            .replication_factor(i32::from(topic.replication_factor));
-        let mut steps =
-            vec![(deleted_at, delete_topic(&topic.name)), (deleted_at + percent(0, 40), create)];
+            .replication_factor(topic.replication_factor);
+        let mut steps = vec![
+            (deleted_at, delete_topic(&topic.name).general()),
+            (deleted_at + percent(0, 40), create_topic(again).general()),
+        ];
         if is_missed && self.names.brokers.len() > 1 {
-            let away = kill("any 1 of brokers").lasting(percent(40, 90).to_string());
+            let away = kill(Selector::Brokers.any(1)).lasting(percent(40, 90));
             steps.push((FIRST_FAULT_AT, away));
         }
         if !clients.is_empty() && are_clients_stopped {
             let stopped_at = deleted_at.saturating_sub(percent(2, 8));
             let lasts = self.healed_at.saturating_sub(stopped_at);
-            steps.push((stopped_at, stop(&clients.join(", ")).lasting(lasts.to_string())));
+            steps.push((stopped_at, stop(Selector::nodes(clients)).lasting(lasts)));
         } else if !clients.is_empty() {
-            let restarted = kill(&clients.join(", ")).lasting("10ms");
+            let restarted = kill(Selector::nodes(clients)).lasting(Duration::from_millis(10));
             steps.push((self.healed_at.saturating_sub(Duration::from_millis(20)), restarted));
         }
         let fault = |(at, step): (Duration, Step)| {
-            (at, DrawnFault { kind: "delete-topic", step: step.at(at.to_string()) })
+            (at, DrawnFault { kind: "delete-topic", step: step.at(at) })
         };
         steps.into_iter().map(fault).collect()
     }
@@ -217,21 +232,21 @@ impl<'a> FaultGenerator<'a> {
     ) -> Vec<Step> {
         let groups: Vec<_> = self.swarm.groups.iter().collect();
         let Some((group, members)) = rng.choose(&groups) else { return Vec::new() };
-        let away = |members: &str| stop(members).at(at.to_string()).lasting(lasts.to_string());
+        let away = |members: Selector| stop(members).at(at).lasting(lasts);
         if kind == ChaosFault::DeleteGroup {
             let deleted_at = at + Duration::from_millis(rng.between(0, lasts.as_millis() / 2));
-            let delete = delete_group(group).at(deleted_at.to_string());
+            let delete = delete_group(group).at(deleted_at).general();
             // With members, the deletion must be refused.
             return if rng.random_ratio(1, 4) {
                 vec![delete]
             } else {
-                vec![away(&members.join(", ")), delete]
+                vec![away(Selector::nodes(*members)), delete]
             };
         }
         if rng.random_ratio(1, 3) {
-            return vec![add_members(group).at(at.to_string())];
+            return vec![add_members(group, 1).at(at)];
         }
-        Vec::from_iter(rng.choose(members).map(|member| away(member)))
+        Vec::from_iter(rng.choose(members).map(|member| away(Selector::node(member))))
     }
 
     /// TCP retransmits after 6.2, 12.6, 25.4 and 51 s. So what was sent into a cut arrives long
@@ -244,12 +259,12 @@ impl<'a> FaultGenerator<'a> {
             _ => (node, other),
         };
         let held_up =
-            cut(sender, receiver).one_way(true).at(at.to_string()).lasting(lasts.to_string());
+            cut_one_way(Selector::node(sender), Selector::node(receiver)).at(at).lasting(lasts);
         let third = lasts.divided_by(3);
         if rng.random_ratio(1, 2) || third < Duration::from_millis(1) {
             return vec![held_up];
         }
-        vec![held_up, stop(sender).at((at + third).to_string()).lasting(third.to_string())]
+        vec![held_up, stop(Selector::node(sender)).at(at + third).lasting(third)]
     }
 
     /// Makes a broker the leader of a follower that is registered, but cannot fetch from it.
@@ -258,10 +273,9 @@ impl<'a> FaultGenerator<'a> {
         self.rng(0, "successors").shuffle(&mut brokers);
         let [stopped, one, other, ..] = &brokers[..] else { return Vec::new() };
         let lasts = self.healed_at.saturating_sub(FIRST_FAULT_AT);
-        let fault = |kind, step: Step| DrawnFault {
-            kind,
-            step: step.at(FIRST_FAULT_AT.to_string()).lasting(lasts.to_string()),
-        };
+        let fault =
+            |kind, step: Step| DrawnFault { kind, step: step.at(FIRST_FAULT_AT).lasting(lasts) };
+        let [stopped, one, other] = [stopped, one, other].map(|name| Selector::node(name));
         vec![fault("cut", cut(one, other)), fault("stop", stop(stopped))]
     }
 
@@ -273,16 +287,19 @@ impl<'a> FaultGenerator<'a> {
         let at = FIRST_FAULT_AT;
         let later = FIRST_FAULT_AT + room.divided_by(10);
         let lasts = Duration::from_millis(rng.between(1, room.as_millis().max(1)));
-        let held_up = cut("controller", "any 1 of brokers - controller").id("held-up");
-        let replicas = self.names.brokers.len().min(3) as u32;
+        let controller = Selector::role(Role::Controller);
+        let other = Selector::Brokers.without(controller.clone()).any(1);
+        let held_up = cut(controller, other).id("held-up");
+        let replicas = self.names.brokers.len().min(3) as i16;
         let mut steps = vec![
-            held_up.at(at.to_string()).lasting(lasts.to_string()),
-            create_topic("news").replication_factor(replicas).at(at.to_string()),
+            held_up.at(at).lasting(lasts),
+            create_topic(build::topic("news").replication_factor(replicas)).at(at).general(),
         ];
         if rng.random_ratio(1, 2) {
-            let rest = self.healed_at.saturating_sub(later).to_string();
-            let quorum = if self.cluster.is_kraft() { "controllers" } else { "zk.servers" };
-            steps.push(cut("victims(held-up)", quorum).at(later.to_string()).lasting(rest));
+            let rest = self.healed_at.saturating_sub(later);
+            let quorum =
+                if self.cluster.is_kraft() { Selector::Controllers } else { Selector::Servers };
+            steps.push(cut(Selector::victims("held-up"), quorum).at(later).lasting(rest));
         }
         steps
     }
@@ -301,72 +318,78 @@ impl<'a> FaultGenerator<'a> {
         let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
         let part = |percent: u64| Duration::from_millis((room * percent / 100).max(1));
         let at = |percent| FIRST_FAULT_AT + part(percent);
-        let create = create_topic(TOPIC).replicas([vec![other], vec![away]]);
+        let topic = build::topic(TOPIC).replicas([[other], [away]]).config("retention.ms", 600_000);
+        let victim = Selector::node(victim);
         let (kind, outage) = if rng.random_ratio(1, 2) {
             ("kill", kill(victim))
         } else {
             ("isolate", isolate(victim))
         };
         let mut steps = vec![
-            (at(0), "create-topic", create.config("retention.ms", 600_000u32)),
-            (at(5), kind, outage.lasting(part(rng.between(20, 80)).to_string())),
+            (at(0), "create-topic", create_topic(topic).general()),
+            (at(5), kind, outage.lasting(part(rng.between(20, 80)))),
         ];
         let meanwhile = at(rng.between(10, 50));
         if rng.random_ratio(1, 3) {
-            steps.push((meanwhile, "create-topic", delete_topic(TOPIC)));
+            steps.push((meanwhile, "create-topic", delete_topic(TOPIC).general()));
             return steps;
         }
-        let reassign = || reassign_partitions(TOPIC).admin_client(true);
-        steps.push((at(6), "reassign-partitions", reassign().replicas([vec![away]])));
+        let reassign = reassign_partitions(TOPIC, [[away]]).admin_client(true);
+        steps.push((at(6), "reassign-partitions", reassign.general()));
         match rng.below(3) {
-            0 => steps.push((meanwhile, "reassign-partitions", reassign().cancel(true))),
+            0 => {
+                let cancel = cancel_reassignment(TOPIC).admin_client(true);
+                steps.push((meanwhile, "reassign-partitions", cancel.general()));
+            }
             // The restart must not bring back a node that is lost.
             1 if lost.is_empty() => {
-                steps.push((meanwhile, "stop", stop("controller").lasting(part(10).to_string())))
+                let failover = stop(Selector::role(Role::Controller)).lasting(part(10));
+                steps.push((meanwhile, "stop", failover));
             }
             _ => {}
         }
-        let alter = alter_config(TOPIC).config("retention.ms", 900_000u32);
+        let alter = alter_config(TOPIC, [("retention.ms", 900_000)]).general();
         steps.push((at(rng.between(60, 99)), "alter-config", alter));
         steps
     }
 
     /// Interrupts a client, and moves its coordinator away and back in the middle of the rebalance
     /// or the transaction. A cut from other brokers keeps the coordinator's writes unfinished.
-    fn coordinator_faults(&self, client: &str, coordinator: &str) -> Vec<(Duration, DrawnFault)> {
+    fn coordinator_faults(
+        &self,
+        client: &str,
+        coordinator: &Selector,
+    ) -> Vec<(Duration, DrawnFault)> {
         let mut rng = self.rng(0, "coordinator");
         let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
         let [is_cut, is_stopped, is_killed] = [4, 6, 5].map(|it| rng.random_ratio(it, 8));
-        let peers = if rng.random_ratio(1, 2) { "any 1 of brokers" } else { "brokers" };
+        let others = Selector::Brokers.without(coordinator.clone());
+        let peers = if rng.random_ratio(1, 2) { others.clone().any(1) } else { others.clone() };
         // A whole group expires, or a batch arrives after its transaction has timed out.
-        let unreachable = if rng.random_ratio(1, 2) {
-            "brokers".to_owned()
-        } else {
-            format!("brokers - {coordinator}")
-        };
-        let clients = self.swarm.coordinated_clients.join(", ");
+        let unreachable = if rng.random_ratio(1, 2) { Selector::Brokers } else { others };
+        let clients = Selector::nodes(&self.swarm.coordinated_clients);
         let mut percent = |min: u64, max: u64| {
             Duration::from_millis(rng.between(room * min / 100, room * max / 100).max(1))
         };
         let mut faults = Vec::new();
         let mut add = |kind, step: Step, after: Duration| {
             let at = FIRST_FAULT_AT + after;
-            faults.push((at, DrawnFault { kind, step: step.at(at.to_string()) }));
+            faults.push((at, DrawnFault { kind, step: step.at(at) }));
         };
         if is_cut {
-            let step = cut(coordinator, &format!("{peers} - {coordinator}"));
-            add("cut", step.lasting(percent(30, 80).to_string()), percent(0, 15));
+            let step = cut(coordinator.clone(), peers);
+            add("cut", step.lasting(percent(30, 80)), percent(0, 15));
         }
         if is_stopped {
-            add("stop", stop(coordinator).lasting(percent(3, 15).to_string()), percent(15, 40));
-            add("elect-leaders", elect_leaders(), percent(50, 70));
+            add("stop", stop(coordinator.clone()).lasting(percent(3, 15)), percent(15, 40));
+            add("elect-leaders", elect_leaders(Election::Preferred).general(), percent(50, 70));
         }
         let (step, after, lasts) = if is_killed {
-            (kill(client), percent(30, 55), percent(1, 20))
+            (kill(Selector::node(client)), percent(30, 55), percent(1, 20))
         } else {
-            (cut(&clients, &unreachable), percent(0, 20), percent(30, 80))
+            (cut(clients, unreachable), percent(0, 20), percent(30, 80))
         };
-        add("client-failure", step.lasting(lasts.to_string()), after);
+        add("client-failure", step.lasting(lasts), after);
         faults
     }
 
@@ -391,8 +414,9 @@ impl<'a> FaultGenerator<'a> {
             && rng.random_ratio(1, 2);
         let lasts =
             Duration::from_millis(rng.between(3_000, 8_000)).min(self.healed_at.saturating_sub(at));
-        let step = cut("controller.leader", "controller.followers");
-        is_drawn.then(|| step.at(at.to_string()).lasting(lasts.to_string()))
+        let followers = Selector::InState(NodeState::Following, QuorumName::Controller);
+        let step = cut(Selector::role(Role::KRaftLeader), followers);
+        is_drawn.then(|| step.at(at).lasting(lasts))
     }
 
     /// The other nodes of the same sort that a correlated fault hits.
@@ -464,9 +488,10 @@ impl<'a> FaultGenerator<'a> {
         lasts: Duration,
     ) -> Vec<Step> {
         let mut rng = self.rng(number, "how");
-        let millis = |value: u64| Duration::from_millis(value).to_string();
-        let timed = |step: Step| step.at(at.to_string());
-        let lasting = |step: Step| step.at(at.to_string()).lasting(lasts.to_string());
+        let millis = Duration::from_millis;
+        let timed = |step: Step| step.at(at);
+        let tool = |step: Step<Admin>| step.at(at).general();
+        let lasting = |step: Step| step.at(at).lasting(lasts);
         // When a fault of a connection ends, the connection works again: one to a lost node would
         // bring that node back.
         let remaining = |nodes: &'a [String]| nodes.iter().filter(|one| !lost.contains(one));
@@ -481,94 +506,94 @@ impl<'a> FaultGenerator<'a> {
         let topics: Vec<&String> = topics.filter(|topic| Some(*topic) != deleted).collect();
         let topic = rng.choose(&topics).map(|topic| topic.as_str());
         let is_broker = self.names.brokers.iter().any(|broker| broker == node);
+        let target = || Selector::node(node);
+        let peer = Selector::node(other);
         vec![match kind {
-            ChaosFault::Kill => lasting(kill(node)),
-            ChaosFault::Stop => lasting(stop(node)),
+            ChaosFault::Kill => lasting(kill(target())),
+            ChaosFault::Stop => lasting(stop(target())),
             ChaosFault::PowerLoss if rng.random_ratio(1, 2) => {
-                return vec![timed(torn_tail(node)), lasting(power_loss(node))];
+                return vec![timed(torn_tail(target())), lasting(power_loss(target()))];
             }
-            ChaosFault::PowerLoss => lasting(power_loss(node)),
-            ChaosFault::Pause => lasting(pause(node)),
-            ChaosFault::Isolate => lasting(isolate(node)),
-            ChaosFault::Cut => lasting(cut(node, other)),
-            ChaosFault::OneWayCut => lasting(cut(node, other).one_way(true)),
-            ChaosFault::Loss => lasting(loss(node, other).percent(rng.between(1, 40) as u32)),
+            ChaosFault::PowerLoss => lasting(power_loss(target())),
+            ChaosFault::Pause => lasting(pause(target())),
+            ChaosFault::Isolate => lasting(isolate(target())),
+            ChaosFault::Cut => lasting(cut(target(), peer)),
+            ChaosFault::OneWayCut => lasting(cut_one_way(target(), peer)),
+            ChaosFault::Loss => lasting(loss(target(), peer, rng.between(1, 40) as u32 * 10_000)),
             ChaosFault::Latency => {
                 let max = rng.between(5, 3_000);
-                lasting(latency(node, other).min(millis(max / 4)).max(millis(max)))
+                lasting(latency(target(), peer, millis(max / 4)..=millis(max)))
             }
             ChaosFault::SlowFsync => {
                 let max = rng.between(20, 5_000);
-                lasting(slow_fsync(node).min(millis(max / 4)).max(millis(max)))
+                lasting(slow_fsync(target(), millis(max / 4)..=millis(max)))
             }
-            ChaosFault::StallDisk => lasting(stall_disk(node)),
-            ChaosFault::FullDisk => lasting(full_disk(node).free_bytes(rng.below(20_000) as u32)),
-            ChaosFault::FailDisk => {
-                let what = if rng.random_ratio(1, 2) { "writes" } else { "syncs" };
-                lasting(fail_disk(node).operations(what))
-            }
+            ChaosFault::StallDisk => lasting(stall_disk(target())),
+            ChaosFault::FullDisk => lasting(full_disk(target(), rng.below(20_000))),
+            ChaosFault::FailDisk if rng.random_ratio(1, 2) => lasting(fail_writes(target())),
+            ChaosFault::FailDisk => lasting(fail_syncs(target())),
             ChaosFault::ClockJump => {
-                let sign = if rng.random_ratio(1, 2) { '+' } else { '-' };
+                let jump = if rng.random_ratio(1, 2) { clock_jump } else { clock_jump_back };
                 let by = rng.between(1, 100) * [100, 1_000, 60_000][rng.below(3) as usize];
-                lasting(clock_jump(node).by(format!("{sign}{}", millis(by))))
+                lasting(jump(target(), millis(by)))
             }
             ChaosFault::ClockDrift => {
-                let ppm = rng.between(100, 200_000) as i32;
-                lasting(clock_drift(node).ppm(if rng.random_ratio(1, 2) { ppm } else { -ppm }))
+                let ppm = rng.between(100, 200_000) as i64;
+                lasting(clock_drift(target(), if rng.random_ratio(1, 2) { ppm } else { -ppm }))
             }
             ChaosFault::ChangeVoters => {
                 let controllers = remaining(servers).map(String::as_str).collect::<Vec<_>>();
-                let one = rng.choose(&controllers).copied().unwrap_or(node);
-                let add = || add_voter("any 1 of controller.observers");
+                let one = Selector::node(rng.choose(&controllers).copied().unwrap_or(node));
+                let add = || add_voter(Selector::observers().any(1));
                 // After a removal, the voters that are lost could be half of the quorum.
                 let may_remove = controllers.len() == servers.len();
                 let (first, second) = match rng.below(if may_remove { 4 } else { 1 }) {
                     0 => (add(), add()),
                     1 => (add(), remove_voter(one)),
-                    2 => (remove_voter("controller.leader"), add()),
-                    _ => (remove_voter(one), add_voter(one)),
+                    2 => (remove_voter(Selector::role(Role::KRaftLeader)), add()),
+                    _ => (remove_voter(one.clone()), add_voter(one)),
                 };
-                return vec![timed(first), second.at((at + lasts).to_string())];
+                return vec![tool(first), second.at(at + lasts).general()];
             }
             ChaosFault::ExpireSession | ChaosFault::ElectLeaders if brokers.is_empty() => {
                 return Vec::new();
             }
             ChaosFault::ExpireSession => {
                 let others = remaining(if is_broker { servers } else { brokers });
-                let others = others.map(String::as_str).collect::<Vec<_>>().join(", ");
-                lasting(cut(node, &others))
+                lasting(cut(target(), Selector::nodes(others)))
             }
-            ChaosFault::ElectLeaders => timed(elect_leaders()),
+            ChaosFault::ElectLeaders => tool(elect_leaders(Election::Preferred)),
             ChaosFault::AlterConfig => match topic {
                 Some(topic) => {
                     let replicas = self.replication_factor(topic);
-                    let step = alter_config(topic);
-                    timed(match rng.below(6) {
-                        0 => step.config("retention.bytes", rng.between(100_000, 1_000_000) as u32),
-                        1 => step.config("retention.ms", rng.between(5_000, 60_000) as u32),
-                        2 => step.config("flush.messages", rng.between(1, 100) as u32),
-                        _ => {
-                            let min = rng.between(1, replicas + 1).min(replicas.max(1));
-                            step.config("min.insync.replicas", min as u32)
-                        }
-                    })
+                    let setting = match rng.below(6) {
+                        0 => ("retention.bytes", rng.between(100_000, 1_000_000)),
+                        1 => ("retention.ms", rng.between(5_000, 60_000)),
+                        2 => ("flush.messages", rng.between(1, 100)),
+                        _ => (
+                            "min.insync.replicas",
+                            rng.between(1, replicas + 1).min(replicas.max(1)),
+                        ),
+                    };
+                    tool(alter_config(topic, [setting]))
                 }
                 None => return Vec::new(),
             },
             ChaosFault::CreateTopic if !self.names.brokers.is_empty() => {
                 let name = format!("extra-{}", number + 1);
                 let replicas = rng.between(1, self.names.brokers.len().min(3) as u64);
-                let create = create_topic(&name).id(format!("create-{}", number + 1));
-                let create = create.partitions(rng.between(1, 4) as u32);
-                let create = timed(create.replication_factor(replicas as u32));
-                let delete = delete_topic(&name).at((at + lasts).to_string());
+                let extra = build::topic(&name)
+                    .partitions(rng.between(1, 4) as i32)
+                    .replication_factor(replicas as i16);
+                let create = tool(create_topic(extra).id(&format!("create-{}", number + 1)));
+                let delete = delete_topic(&name).at(at + lasts).general();
                 return if rng.random_ratio(1, 2) { vec![create, delete] } else { vec![create] };
             }
             ChaosFault::AddPartitions => match topic {
                 Some(topic) => {
                     let known = self.names.topics.get(topic).copied().flatten().unwrap_or(1);
                     let more = rng.between(1, 3) as i32;
-                    timed(add_partitions(topic).partitions(known + more))
+                    tool(add_partitions(topic, known + more))
                 }
                 None => return Vec::new(),
             },
@@ -576,27 +601,24 @@ impl<'a> FaultGenerator<'a> {
                 return self.reassignment_steps(&mut rng, lost, at, lasts);
             }
             ChaosFault::ClientFailure => match rng.choose(&self.swarm.coordinated_clients) {
-                Some(client) if rng.random_ratio(1, 3) => lasting(pause(client)),
-                Some(client) if rng.random_ratio(1, 2) => lasting(kill(client)),
-                Some(client) => timed(kill(client)),
+                Some(client) if rng.random_ratio(1, 3) => lasting(pause(Selector::node(client))),
+                Some(client) if rng.random_ratio(1, 2) => lasting(kill(Selector::node(client))),
+                Some(client) => timed(kill(Selector::node(client))),
                 None => return Vec::new(),
             },
             ChaosFault::CreateTopic => return Vec::new(),
-            ChaosFault::Wipe => timed(wipe(node)),
-            ChaosFault::LyingFsync => lasting(lying_fsync(node)),
+            ChaosFault::Wipe => timed(wipe(target())),
+            ChaosFault::LyingFsync => lasting(lying_fsync(target())),
             ChaosFault::BitRot => {
-                timed(bit_rot(node).path(if is_broker || self.cluster.is_kraft() {
-                    ".log"
-                } else {
-                    "log."
-                }))
+                let path = if is_broker || self.cluster.is_kraft() { ".log" } else { "log." };
+                timed(bit_rot(target(), path))
             }
-            ChaosFault::CorruptPacket => timed(corrupt_packet(node, other)),
+            ChaosFault::CorruptPacket => timed(corrupt_packet(target(), peer)),
             ChaosFault::LoseRenames => {
-                return vec![timed(lose_renames(node)), lasting(power_loss(node))];
+                return vec![timed(lose_renames(target())), lasting(power_loss(target()))];
             }
             ChaosFault::ServiceTime => {
-                lasting(service_time(node).per_input(millis(rng.between(1, 30))))
+                lasting(service_time(target(), millis(rng.between(1, 30)), 0))
             }
             ChaosFault::ChangeMembers | ChaosFault::DeleteGroup => {
                 return self.group_steps(kind, &mut rng, at, lasts);
@@ -605,24 +627,24 @@ impl<'a> FaultGenerator<'a> {
             ChaosFault::Describe | ChaosFault::UncleanElection if brokers.is_empty() => {
                 return Vec::new();
             }
-            ChaosFault::Describe => timed(match rng.below(3) {
+            ChaosFault::Describe => tool(match rng.below(3) {
                 0 => list_topics(),
                 1 if self.cluster.is_kraft() => describe_quorum(),
-                _ => describe_topic(),
+                _ => describe_topics(),
             }),
             ChaosFault::UncleanElection => match topic {
                 Some(topic) if rng.random_ratio(1, 2) => {
-                    timed(alter_config(topic).config("unclean.leader.election.enable", true))
+                    tool(alter_config(topic, [("unclean.leader.election.enable", true)]))
                 }
-                _ => timed(elect_leaders().unclean(true)),
+                _ => tool(elect_leaders(Election::Unclean)),
             },
             ChaosFault::ReplaceDisk
                 if is_broker && !servers.iter().any(|server| server == node) =>
             {
-                return vec![timed(wipe(node)), restart(node).at((at + lasts).to_string())];
+                return vec![timed(wipe(target())), restart(target()).at(at + lasts).general()];
             }
             ChaosFault::ForceStandalone if self.cluster.is_kraft() && !is_broker => {
-                timed(force_standalone(node))
+                timed(force_standalone(target()))
             }
             ChaosFault::ReplaceDisk | ChaosFault::ForceStandalone => return Vec::new(),
             ChaosFault::DeleteTopic => unreachable!("it is drawn once for a run"),
@@ -654,17 +676,11 @@ impl<'a> FaultGenerator<'a> {
         }
         rng.shuffle(&mut ids);
         ids.truncate(fewest + usize::from(rng.random_ratio(1, 4)));
-        let partition = rng.below(topic.partitions.unsigned_abs().into()) as u32;
+        let partition = rng.below(topic.partitions.unsigned_abs().into()) as i32;
         // The tool would refuse a broker that is down.
-        let start = reassign_partitions(&topic.name)
-            .admin_client(true)
-            .partition(partition)
-            .replicas([ids])
-            .at(at.to_string());
-        let cancel = reassign_partitions(&topic.name)
-            .admin_client(true)
-            .cancel(true)
-            .at((at + lasts).to_string());
+        let start = reassign_partitions(&topic.name, [ids]).partition(partition);
+        let start = start.admin_client(true).at(at).general();
+        let cancel = cancel_reassignment(&topic.name).admin_client(true).at(at + lasts).general();
         if rng.random_ratio(1, 4) { vec![start, cancel] } else { vec![start] }
     }
 

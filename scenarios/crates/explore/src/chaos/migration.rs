@@ -2,8 +2,9 @@
 //! end, or to some stage and back.
 
 use cluster::Cluster;
-use machine::Rng;
+use machine::{Duration, Rng};
 use scenario::build::{self, Step};
+use scenario::condition::Condition;
 use scenario::roll::TOOLS;
 
 use crate::runbook::{FINALIZE, FINISHED, Operation, Runbook, Safeguard, Stage};
@@ -27,15 +28,14 @@ pub(super) fn steps(
         stages.truncate(rng.between(1, stages.len() as u64 - 1) as usize);
     }
     let last = stages[stages.len() - 1].id.clone();
-    stages.push(
-        Stage::new("calm", "", build::nothing().after("30s")).once(&format!("done({healed})")),
-    );
+    let calm = build::nothing().after(Duration::from_secs(30));
+    stages.push(Stage::new("calm", "", calm).once(Condition::done(healed)));
     if last != FINALIZE {
         stages.extend(runbook.way_back(&last, formatted_broker).into_iter().flatten());
     }
     stages.push(Stage::new(FINISHED, "", build::nothing()));
-    let mut steps = vec![build::nothing().id("begin").at("6s")];
-    steps.extend(runbook.chain("done(begin)", &stages));
+    let mut steps = vec![build::nothing().id("begin").at(Duration::from_secs(6))];
+    steps.extend(runbook.chain(Condition::done("begin"), &stages));
     steps.extend(runbook.standing_steps());
     steps
 }

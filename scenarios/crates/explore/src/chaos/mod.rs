@@ -10,25 +10,28 @@
 //! seed first decides which kinds of faults exist at all, how many nodes they hit, and how long
 //! they last. A run with nothing but short pauses finds what a mixture of everything hides.
 //!
-//! The result is an ordinary scenario file, which can be run, changed and shrunk like any other.
+//! The result is an ordinary scenario, which can be run, saved and shrunk like any other.
 
 mod aimed;
 mod faults;
 mod migration;
 mod workload;
 
+use std::borrow::Cow;
+
 use cluster::Cluster;
 use machine::{Duration, Rng, RngKey, SortedMap, SortedSet};
-use scenario::build::{self, Builder, Table, restart};
+use scenario::build::{self, Builder, ClientOperation, END, START, restart, time_of};
 use scenario::chaos::{ChaosFault, ChaosSection};
 use scenario::client::{Acks, ClientEntry};
 use scenario::cluster_section::ServerSource;
-use scenario::expect::ALL_KNOWN;
+use scenario::expect::{ALL_KNOWN, LossCause};
 use scenario::platform::Platform;
-use scenario::{ScenarioError, ScenarioFile, ScenarioNames, TargetCluster};
+use scenario::selector::{Role, Selector};
+use scenario::{Scenario, ScenarioError, ScenarioNames};
 
 use crate::runbook::FINISHED;
-use faults::{COORDINATOR_FAULTS, FaultGenerator, MAINTENANCE_FAULTS};
+use faults::{COORDINATOR_FAULTS, FaultGenerator, MAINTENANCE_FAULTS, Timeline};
 use workload::default_scenario;
 
 /// When the first fault may happen: clients have started by then.
@@ -38,8 +41,8 @@ const RECOVERY_TIME: Duration = Duration::from_secs(90);
 /// How often dead processes are restarted after the faults, as a service manager does.
 const RESTART_INTERVAL: Duration = Duration::from_secs(5);
 /// How often that is tried.
-const RESTARTS: u32 = 14;
-const RESTARTS_BEFORE_ROLLBACK: u32 = 5;
+const RESTARTS: u64 = 14;
+const RESTARTS_BEFORE_ROLLBACK: u64 = 5;
 
 /// For a migration and its rollback, per broker.
 const MIGRATION_TIME: Duration = Duration::from_secs(200);
@@ -52,7 +55,7 @@ pub(crate) const LOST: &str = "lost-";
 #[derive(Clone, Debug)]
 pub enum ChaosSource {
     /// The cluster and the clients of a scenario.
-    Scenario(Box<ScenarioFile>, Box<Cluster>),
+    Scenario(Box<Scenario>, Box<Cluster>),
     /// The cluster that these files describe, with clients that the seed draws.
     Files(Vec<String>, Box<Cluster>, Option<Platform>),
     /// Three ZooKeeper servers and three brokers, with clients that the seed draws.
@@ -66,39 +69,30 @@ impl ChaosSource {
     ///
     /// # Errors
     /// The `[chaos]` table does not fit the cluster, or a topic of the files does not.
-    pub fn draw(&self, seed: u64) -> Result<(ScenarioFile, Cluster), ScenarioError> {
+    pub fn draw(&self, seed: u64) -> Result<(Scenario, Cluster), ScenarioError> {
+        let generated = |files, imported: Option<&Cluster>, platform| {
+            let base = default_scenario(files, imported, platform, seed)?;
+            let cluster = base.build_cluster(imported.cloned());
+            let cluster = cluster.expect("it has imported or generated nodes");
+            Ok::<_, ScenarioError>((Cow::Owned(base), cluster))
+        };
         let (base, cluster) = match self {
-            Self::Scenario(base, cluster) => (base.clone(), cluster.clone()),
-            Self::Files(files, imported, platform) => {
-                let text = default_scenario(files, Some(imported), *platform, seed);
-                let base = scenario::parse(&text, "chaos")?;
-                let cluster = TargetCluster::Cluster(imported.clone()).resolve(&base)?;
-                (Box::new(base), Box::new(cluster))
-            }
-            Self::Default | Self::Platform(_) => {
-                let platform = if let Self::Platform(it) = self { Some(*it) } else { None };
-                let base = scenario::parse(&default_scenario(&[], None, platform, seed), "chaos")?;
-                let cluster = TargetCluster::FromScenario.resolve(&base)?;
-                (Box::new(base), Box::new(cluster))
-            }
+            Self::Scenario(base, cluster) => (Cow::Borrowed(&**base), (**cluster).clone()),
+            Self::Files(files, imported, platform) => generated(files, Some(imported), *platform)?,
+            Self::Default => generated(&[], None, None)?,
+            Self::Platform(platform) => generated(&[], None, Some(*platform))?,
         };
         let mut section = base.chaos.clone().unwrap_or_default();
         if matches!(self, Self::Default | Self::Platform(_)) {
             section.faults.extend(workload::destructive_operations(seed));
         }
-        let text = draw_text(&base, section, &cluster, seed);
-        let script = scenario::parse(&text, &base.file)?;
+        let script = Scenario::try_from(generate(&base, section, &cluster, seed))?;
         let problems = script.check(&cluster);
-        if problems.is_empty() { Ok((script, *cluster)) } else { Err(problems.into()) }
+        if problems.is_empty() { Ok((script, cluster)) } else { Err(problems.into()) }
     }
 }
 
-fn draw_text(
-    base: &ScenarioFile,
-    mut section: ChaosSection,
-    cluster: &Cluster,
-    seed: u64,
-) -> String {
+fn generate(base: &Scenario, mut section: ChaosSection, cluster: &Cluster, seed: u64) -> Builder {
     let is_static =
         cluster.all_controllers().all(|it| it.list("controller.quorum.voters").next().is_some());
     if is_static && section.faults.iter().any(|fault| *fault != ChaosFault::ChangeVoters) {
@@ -108,10 +102,10 @@ fn draw_text(
         // These let Kafka lose acknowledged records, whatever the program does.
         section.faults.retain(|it| ![ChaosFault::PowerLoss, ChaosFault::ReplaceDisk].contains(it));
     }
-    // The topics that steps create are gone with the timeline.
-    let mut without_steps = base.clone();
-    without_steps.steps.clear();
-    let names = ScenarioNames::new(&without_steps, cluster);
+    // The topics and the members that steps create are gone with the timeline.
+    let declared = Scenario { seed: Some(seed), fingerprint: None, ..base.without_timeline() };
+    let base = &*declared.with_members();
+    let names = ScenarioNames::new(base, cluster);
     let healed_at = FIRST_FAULT_AT + section.lasts;
     let swarm = Swarm::new(base, &section, &names, seed);
     let voters = match base.cluster_section.source {
@@ -125,84 +119,68 @@ fn draw_text(
         swarm.draw_lost_nodes(&names, voters)
     };
     let generator = FaultGenerator::new(&swarm, &names, cluster, healed_at);
-    let faults = generator.draw(&lost);
+    let Timeline { faults, replaced_disk } = generator.draw(&lost);
     let kinds: SortedSet<&str> = faults.iter().map(|fault| fault.kind).collect();
     let kinds = kinds.into_iter().collect::<Vec<_>>().join(", ");
-    let mut scenario = Builder::from_toml(&base.source)
-        .without_story()
+    let nodes = Selector::nodes(names.cluster_nodes().filter(|node| !lost.contains(node)));
+    let restart_dead = restart(nodes.clone()).best_effort(true);
+    let restarts = if cluster.is_migrating() { RESTARTS_BEFORE_ROLLBACK } else { RESTARTS };
+    let restarted = restart_dead.clone().id("restarted").every(RESTART_INTERVAL).times(restarts);
+    let scenario = Builder::from(declared.clone())
         .about(&format!("Random faults, drawn by seed {seed}: {kinds}."))
-        .with("seed", build::Value::Scalar(seed.to_string()))
-        .duration((healed_at + RECOVERY_TIME + RESTART_INTERVAL).to_string());
-    let replaced_disk = faults.iter().find(|fault| {
-        fault.kind == ChaosFault::ReplaceDisk.keyword()
-            && fault.step.table.text("do") == Some("wipe")
-    });
-    let formatted = replaced_disk.and_then(|it| it.step.table.text("nodes")).map(str::to_owned);
-    // Faults are drawn without knowing the state that they will meet.
-    for fault in faults {
-        scenario = scenario.step(fault.step.best_effort(true));
-    }
-    let nodes = names.cluster_nodes().filter(|node| !lost.contains(node));
-    let nodes = nodes.cloned().collect::<Vec<_>>().join(", ");
-    let restart_dead = restart(&nodes).best_effort(true);
-    let restarted = restart_dead.clone().id("restarted").every(RESTART_INTERVAL.to_string());
-    scenario = scenario.step(restart_dead.id(HEALED).at(healed_at.to_string())).step(
-        restarted
-            .starting(format!("{HEALED} + {RESTART_INTERVAL}"))
-            .times(if cluster.is_migrating() { RESTARTS_BEFORE_ROLLBACK } else { RESTARTS }),
-    );
+        // Faults are drawn without knowing the state that they will meet.
+        .steps(faults.into_iter().map(|fault| fault.step.best_effort(true)))
+        .step(restart_dead.id(HEALED).at(healed_at))
+        .step(restarted.starting(time_of(HEALED) + RESTART_INTERVAL));
     if !cluster.is_migrating() {
-        return add_expectations(scenario, base, &swarm, &nodes, HEALED).to_toml();
+        let scenario = scenario.duration(healed_at + RECOVERY_TIME + RESTART_INTERVAL);
+        return add_expectations(scenario, base, &swarm, nodes, HEALED);
     }
     let duration =
         healed_at + MIGRATION_TIME.saturating_mul(names.brokers.len() as u64) + RECOVERY_TIME;
     let steps =
-        migration::steps(cluster, HEALED, formatted.as_deref(), &mut stream(seed, "migration"));
-    scenario = steps.into_iter().fold(scenario, Builder::step).duration(duration.to_string());
-    add_expectations(scenario, base, &swarm, "zk.servers, brokers", FINISHED).to_toml()
+        migration::steps(cluster, HEALED, replaced_disk.as_deref(), &mut stream(seed, "migration"));
+    let nodes = Selector::union([Selector::Servers, Selector::Brokers]);
+    add_expectations(scenario.steps(steps).duration(duration), base, &swarm, nodes, FINISHED)
 }
 
 /// Clients may be interrupted at any time, and may lose what Kafka's rules allow after these
 /// faults. In the end everything works again. Known behaviours are reported, and fail nothing.
 fn add_expectations(
     mut scenario: Builder,
-    base: &ScenarioFile,
+    base: &Scenario,
     swarm: &Swarm,
-    nodes: &str,
+    nodes: Selector,
     last_step: &str,
 ) -> Builder {
-    let mut operations: SortedSet<String> = SortedSet::new();
-    let mut losses: SortedSet<(String, &str)> = SortedSet::new();
+    let mut operations = SortedSet::new();
+    let mut losses = SortedSet::new();
     for client in &base.clients {
-        operations.insert(format!("{}(*)", client.work.keyword()));
+        operations.insert(client.work.keyword());
         let Some(topic) = client.work.topic() else {
-            operations.insert("session(*)".to_owned());
+            operations.insert("session");
             continue;
         };
         let is_loose = client.work.producer().is_some_and(|it| it.acks != Acks::All);
-        let acks_one = is_loose.then_some("acks=1");
-        for rule in swarm.allowed_losses().into_iter().chain(acks_one) {
+        let acks_one = is_loose.then_some(LossCause::AcksOne);
+        for cause in swarm.allowed_losses().into_iter().chain(acks_one) {
             let offsets = client.work.group().map(|_| broker::topic_names::CONSUMER_OFFSETS);
             let topics = client.work.written_topics().chain([topic]).chain(offsets);
-            losses.extend(topics.map(|topic| (format!("acked({topic})"), rule)));
+            losses.extend(topics.map(|topic| (topic, cause)));
         }
     }
-    for operation in &operations {
-        scenario = scenario.expect(build::outage(operation).may_begin("0s..end"));
+    for work in operations {
+        let outage = build::outage(ClientOperation::new(work, "*"));
+        scenario = scenario.expect(outage.may_begin(START..=END));
     }
-    for (records, rule) in &losses {
-        scenario = scenario.expect(build::allowed_loss(records, rule));
+    for (topic, cause) in losses {
+        scenario = scenario.expect(build::allowed_loss(topic, cause));
     }
     if [ChaosFault::Wipe, ChaosFault::ForceStandalone].iter().any(|it| swarm.faults.contains(it)) {
-        scenario = scenario.expect(build::allowed_loss("metadata", "E5"));
+        scenario = scenario.expect(build::allowed_metadata_loss());
     }
-    let mut recovery = Table::default();
-    recovery.set("within", format!("{RECOVERY_TIME} after {last_step}"));
-    recovery.set("nodes", nodes);
-    recovery.set("ends-run", !swarm.goes_on);
-    scenario.expect.set("recovers", recovery);
-    scenario.expect.push("known", ALL_KNOWN);
-    scenario
+    let recovery = build::recovers(RECOVERY_TIME, time_of(last_step));
+    scenario.expect(recovery.nodes(nodes).ends_run(!swarm.goes_on)).expect(build::known(ALL_KNOWN))
 }
 
 /// What a seed has decided about all of its faults.
@@ -215,7 +193,7 @@ struct Swarm {
     /// The clients whose failure a coordinator has to handle.
     coordinated_clients: Vec<String>,
     /// One of them that fails at about the same time as its coordinator, and a selector for that.
-    client_and_coordinator: Option<(String, String)>,
+    client_and_coordinator: Option<(String, Selector)>,
     /// The consumer groups, each with the members that run from the start.
     groups: SortedMap<String, Vec<String>>,
     has_transactions: bool,
@@ -245,7 +223,7 @@ struct Swarm {
 }
 
 impl Swarm {
-    fn new(base: &ScenarioFile, section: &ChaosSection, names: &ScenarioNames, seed: u64) -> Self {
+    fn new(base: &Scenario, section: &ChaosSection, names: &ScenarioNames, seed: u64) -> Self {
         let rng = |purpose| stream(seed, purpose);
         let mut faults = subset(&mut rng("kinds"), &section.faults);
         let deleted_topic = deleted_topic(base, &faults);
@@ -282,10 +260,7 @@ impl Swarm {
             client.work.producer().is_some_and(|it| it.transactions.is_some())
         };
         let coordinated = base.clients.iter().filter(|client| {
-            // Members that a step adds are gone with the timeline.
-            client.start.is_some()
-                && section.nodes.is_none()
-                && (is_transactional(client) || client.work.group().is_some())
+            section.nodes.is_none() && (is_transactional(client) || client.work.group().is_some())
         });
         let coordinated: Vec<_> = coordinated.collect();
         let hits_coordinator = may_combine(&COORDINATOR_FAULTS, &section.faults)
@@ -301,8 +276,8 @@ impl Swarm {
         Self {
             client_and_coordinator: client.map(|client| {
                 let coordinator = match client.work.group() {
-                    Some(group) => format!("coordinator({group})"),
-                    None => format!("leader({}-0)", broker::topic_names::TRANSACTION_STATE),
+                    Some(group) => Selector::role(Role::Coordinator(group.to_owned())),
+                    None => Selector::leader(broker::topic_names::TRANSACTION_STATE, 0),
                 };
                 (client.id.value.clone(), coordinator)
             }),
@@ -360,36 +335,33 @@ impl Swarm {
     }
 
     /// The rules by which Kafka may lose records of acks=all after these faults.
-    fn allowed_losses(&self) -> Vec<&'static str> {
+    fn allowed_losses(&self) -> Vec<LossCause> {
         let has = |fault| self.faults.contains(&fault);
         let is_damaged =
             has(ChaosFault::ReplaceDisk) || self.faults.iter().any(|it| it.damages_disks());
         let mut rules = Vec::new();
         if has(ChaosFault::UncleanElection) {
-            rules.push("E1");
+            rules.push(LossCause::UncleanElection);
         }
         // Kafka does not sync records before it acknowledges them.
         if is_damaged || has(ChaosFault::PowerLoss) {
-            rules.push("E2");
+            rules.push(LossCause::LostDiskData);
         }
         if is_damaged {
-            rules.push("E5");
+            rules.push(LossCause::ExternalDamage);
         }
         rules
     }
 }
 
-fn deleted_topic(
-    base: &ScenarioFile,
-    faults: &[ChaosFault],
-) -> Option<(cluster::Topic, Vec<String>)> {
+fn deleted_topic(base: &Scenario, faults: &[ChaosFault]) -> Option<(cluster::Topic, Vec<String>)> {
     if !faults.contains(&ChaosFault::DeleteTopic) {
         return None;
     }
     let topic = &base.cluster_section.topics.last()?.value;
     let users = base.clients.iter().filter(|client| {
         let mut used = client.work.written_topics().chain(client.work.topic());
-        client.start.is_some() && used.any(|name| name == topic.name)
+        used.any(|name| name == topic.name)
     });
     Some((topic.clone(), users.map(|client| client.id.value.clone()).collect()))
 }

@@ -4,11 +4,12 @@ use cluster::Cluster;
 use kafka_client::GroupProtocol;
 use machine::Rng;
 use scenario::build::{
-    self, Builder, Client, WorkloadEntry, client, cluster, consume, lock, multi, produce, read,
-    sequence, topic, watch, write,
+    self, Acks, Builder, Client, Consumer, Producer, client, cluster, consume, lock, millis, multi,
+    produce, read, secs, sequence, topic, watch, write,
 };
 use scenario::chaos::ChaosFault;
 use scenario::platform::Platform;
+use scenario::{Scenario, ScenarioError};
 
 use super::{goes_on, stream};
 
@@ -44,36 +45,33 @@ pub fn destructive_operations(seed: u64) -> Vec<ChaosFault> {
 /// mostly on three brokers with three ZooKeeper servers or with KRaft controllers.
 ///
 /// `imported` is the cluster that the files describe.
-pub fn default_scenario(
+pub(super) fn default_scenario(
     files: &[String],
     imported: Option<&Cluster>,
     platform: Option<Platform>,
     seed: u64,
-) -> String {
+) -> Result<Scenario, ScenarioError> {
     let is_kraft = platform.map_or(imported.is_some_and(Cluster::is_kraft), |it| it.is_kraft);
-    let mut scenario = Builder::new("chaos").duration("60s");
+    let mut scenario = Builder::new("chaos").duration(secs(60));
     let mut topics: Vec<String> = Vec::new();
     let mut rng = stream(seed, "cluster");
     let mut section = cluster();
     let mut broker_count = 3;
     if let Some(imported) = imported {
-        section = section.from(files.to_vec());
+        section = section.from_files(files);
         topics.extend(imported.user_topics().map(|topic| topic.name.clone()));
-        if let Some(platform) = platform {
-            section = section.with("platform", platform.to_string());
-        }
     } else {
         let brokers_rng = &mut stream(seed, "brokers");
         if brokers_rng.random_ratio(1, 5) {
-            broker_count = brokers_rng.between(4, 5) as u32;
+            broker_count = brokers_rng.between(4, 5);
             if brokers_rng.random_ratio(1, 2) {
-                section = section.racks(brokers_rng.between(2, 3) as u32);
+                section = section.racks(brokers_rng.between(2, 3) as u8);
             }
         }
         section = if is_kraft {
             with_controllers(section, broker_count, &mut stream(seed, "quorum"))
         } else {
-            let servers: u32 = [1, 5, 3, 3, 3, 3, 3, 3][stream(seed, "quorum").below(8) as usize];
+            let servers = [1, 5, 3, 3, 3, 3, 3, 3][stream(seed, "quorum").below(8) as usize];
             section.zookeepers(servers).brokers(broker_count)
         };
         if let Some(platform) = platform {
@@ -92,15 +90,15 @@ pub fn default_scenario(
             // Now and then not every broker has a replica.
             let replicas = if rng.random_ratio(1, 4) { replicas.min(2) } else { replicas };
             let mut topic = topic(name)
-                .partitions(rng.between(1, 3) as u32)
-                .replication_factor(replicas as u32)
+                .partitions(rng.between(1, 3) as i32)
+                .replication_factor(replicas as i16)
                 .min_insync_replicas(rng.between(1, replicas) as u32);
             if rng.random_ratio(1, 3) {
-                topic = topic.config("segment.bytes", rng.between(2_000, 10_000) as u32);
+                topic = topic.config("segment.bytes", rng.between(2_000, 10_000));
                 if rng.random_ratio(1, 2) {
-                    topic = topic.config("retention.ms", rng.between(3_000, 30_000) as u32);
+                    topic = topic.config("retention.ms", rng.between(3_000, 30_000));
                 } else if rng.random_ratio(1, 4) {
-                    topic = topic.config("retention.bytes", rng.between(4_000, 20_000) as u32);
+                    topic = topic.config("retention.bytes", rng.between(4_000, 20_000));
                 }
             }
             section = section.topic(topic);
@@ -141,17 +139,22 @@ pub fn default_scenario(
             scenario = scenario.client(client);
         }
     }
-    scenario.to_toml()
+    let mut scenario = Scenario::try_from(scenario)?;
+    scenario.source.file = "chaos".to_owned();
+    if imported.is_some() {
+        scenario.cluster_section.platform = platform;
+    }
+    Ok(scenario)
 }
 
 /// One, three or five voters: dedicated or combined, static or dynamic. Some seeds have short
 /// timeouts, and some a metadata log so short that nodes need snapshots to catch up.
-fn with_controllers(mut section: build::Cluster, brokers: u32, rng: &mut Rng) -> build::Cluster {
-    let mut controllers: u32 = [1, 3, 3, 3, 3, 5][rng.below(6) as usize];
+fn with_controllers(mut section: build::Cluster, brokers: u64, rng: &mut Rng) -> build::Cluster {
+    let mut controllers: u64 = [1, 3, 3, 3, 3, 5][rng.below(6) as usize];
     section = section.controllers(controllers);
     if rng.random_ratio(1, 2) {
-        let spares = rng.below(3) as u32;
-        section = section.voters("dynamic").spare_controllers(spares);
+        let spares = rng.below(3);
+        section = section.dynamic_voters(true).spare_controllers(spares);
         controllers += spares;
     }
     section = if rng.random_ratio(1, 3) {
@@ -182,7 +185,7 @@ fn with_controllers(mut section: build::Cluster, brokers: u32, rng: &mut Rng) ->
 /// the preferred leaders, retention. A quarter of the seeds keep the defaults.
 fn with_settings(mut section: build::Cluster, is_kraft: bool, rng: &mut Rng) -> build::Cluster {
     if !is_kraft && rng.random_ratio(1, 3) {
-        section = section.zookeeper_config("snapCount", rng.between(20, 200) as u32);
+        section = section.zookeeper_config("snapCount", rng.between(20, 200));
     }
     if rng.random_ratio(1, 4) {
         return section;
@@ -201,14 +204,14 @@ fn with_settings(mut section: build::Cluster, is_kraft: bool, rng: &mut Rng) -> 
     for (key, smallest, factor) in settings {
         if !(is_kraft && key.starts_with("zookeeper.")) && rng.random_ratio(3, 4) {
             let value = rng.between(smallest, smallest * factor);
-            section = section.kafka_config(key, value as u32);
+            section = section.kafka_config(key, value);
         }
     }
     if rng.random_ratio(1, 8) {
-        section = section.kafka_config("log.flush.interval.messages", 1u32);
+        section = section.kafka_config("log.flush.interval.messages", 1);
     }
     if !is_kraft && rng.random_ratio(1, 2) {
-        section = section.zookeeper_config("tickTime", rng.between(500, 2_000) as u32);
+        section = section.zookeeper_config("tickTime", rng.between(500, 2_000));
     }
     section
 }
@@ -262,7 +265,7 @@ fn with_some_of(
     for group in groups {
         if rng.random_ratio(1, one_in) {
             for (key, min, max) in *group {
-                section = section.kafka_config(key, rng.between(*min, *max) as u32);
+                section = section.kafka_config(key, rng.between(*min, *max));
             }
         }
     }
@@ -274,44 +277,44 @@ fn with_some_of(
 fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
     let mut clients = Vec::new();
     for (number, topic) in (1..).zip(topics) {
-        let rate = format!("{}/s", [1, 2, 2, 5, 5, 15][rng.below(6) as usize]);
-        let mut strict = produce(topic).rate(rate.clone()).acks("all");
+        let rate = [1, 2, 2, 5, 5, 15][rng.below(6) as usize];
+        let mut strict = produce(topic).rate(rate);
         if rng.random_ratio(1, 2) {
-            strict = strict.in_flight(1u32);
+            strict = strict.in_flight(1);
         }
         if rng.random_ratio(1, 3) {
             // Requests with records for several partitions.
-            strict = strict.linger(format!("{}ms", rng.between(50, 500)));
+            strict = strict.linger(millis(rng.between(50, 500)));
         }
         if rng.random_ratio(1, 3) {
-            strict = strict.request_timeout(format!("{}s", rng.between(2, 10)));
+            strict = strict.request_timeout(secs(rng.between(2, 10)));
         }
         if rng.random_ratio(1, 3) {
-            strict = strict.with("idempotent", true);
+            strict = strict.idempotent(true);
         }
         if rng.random_ratio(1, 6) {
             // Batches expire, and an idempotent producer has to begin a new epoch.
-            strict =
-                strict.request_timeout("2s").delivery_timeout(format!("{}s", rng.between(3, 10)));
+            strict = strict.request_timeout(secs(2)).delivery_timeout(secs(rng.between(3, 10)));
         }
         clients.push(client(&format!("producer-{number}")).does(strict));
         if rng.random_ratio(1, 3) {
             let loose = produce(topic)
                 .rate(rate)
-                .acks(rng.between(0, 1) as u32)
+                .acks(if rng.between(0, 1) == 0 { Acks::None } else { Acks::Leader })
                 .records(rng.between(1, 10) as u32)
-                .linger(format!("{}ms", rng.below(50)));
+                .linger(millis(rng.below(50)));
             clients.push(client(&format!("loose-producer-{number}")).does(loose));
         }
-        clients.push(client(&format!("consumer-{number}")).does(consume(topic).from("beginning")));
+        clients.push(client(&format!("consumer-{number}")).does(consume(topic)));
         if rng.random_ratio(1, 3) {
-            let late = client(&format!("late-consumer-{number}")).does(consume(topic).from("end"));
-            clients.push(late.start(format!("{}s", rng.between(10, 40))));
+            let late = client(&format!("late-consumer-{number}"))
+                .does(consume(topic).from_beginning(false));
+            clients.push(late.start(secs(rng.between(10, 40))));
         }
         if rng.random_ratio(1, 2) {
             // Reads everything again, from whichever replica leads after the faults.
             let again = client(&format!("final-consumer-{number}")).does(consume(topic));
-            clients.push(again.start("41s"));
+            clients.push(again.start(secs(41)));
         }
     }
     clients
@@ -319,34 +322,34 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
 
 /// So few records that timeouts of consumers and followers pass between them.
 fn idle_clients(topic: &str) -> [Client; 2] {
-    let producer = produce(topic).every("13s").acks("all").with("idempotent", false);
-    let consumer = consume(topic).request_timeout("5s");
+    let producer = produce(topic).every(secs(13)).idempotent(false);
+    let consumer = consume(topic).request_timeout(secs(5));
     [client("idle-producer").does(producer), client("idle-consumer").does(consumer)]
 }
 
 /// One or two partitions for the offsets of groups. In half of the seeds they are compacted soon.
 fn with_offsets_topic(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
-    section = section.kafka_config("offsets.topic.num.partitions", rng.between(1, 2) as u32);
+    section = section.kafka_config("offsets.topic.num.partitions", rng.between(1, 2));
     if rng.random_ratio(1, 2) {
         section = with_busy_cleaner(section, rng)
-            .kafka_config("offsets.topic.segment.bytes", rng.between(2_000, 4_000) as u32);
+            .kafka_config("offsets.topic.segment.bytes", rng.between(2_000, 4_000));
     }
     section
 }
 
 fn with_transaction_log(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
     section = section
-        .kafka_config("transaction.state.log.num.partitions", 1u32)
-        .kafka_config("transaction.abort.timed.out.transaction.cleanup.interval.ms", 2_000u32);
+        .kafka_config("transaction.state.log.num.partitions", 1)
+        .kafka_config("transaction.abort.timed.out.transaction.cleanup.interval.ms", 2_000);
     if rng.random_ratio(1, 2) {
         section = with_busy_cleaner(section, rng)
-            .kafka_config("transaction.state.log.segment.bytes", rng.between(2_000, 8_000) as u32);
+            .kafka_config("transaction.state.log.segment.bytes", rng.between(2_000, 8_000));
     }
     section
 }
 
 fn with_busy_cleaner(section: build::Cluster, rng: &mut Rng) -> build::Cluster {
-    section.kafka_config("log.cleaner.backoff.ms", rng.between(500, 4_000) as u32)
+    section.kafka_config("log.cleaner.backoff.ms", rng.between(500, 4_000))
 }
 
 /// The protocols that the groups and the transactional producers of one seed speak.
@@ -392,38 +395,35 @@ impl Protocols {
     }
 }
 
-fn members(group: &str, topic: &str, protocols: &Protocols, rng: &mut Rng) -> WorkloadEntry {
+fn members(group: &str, topic: &str, protocols: &Protocols, rng: &mut Rng) -> Consumer {
     let members = consume(topic)
         .group(group)
-        .members(rng.between(1, 3) as u32)
+        .members(rng.between(1, 3) as usize)
+        .protocol(protocols.group.clone())
         .static_membership(rng.random_ratio(2, 5));
-    let session_timeout = format!("{}s", rng.between(6, 10));
-    match &protocols.group {
-        GroupProtocol::Eager => members.session_timeout(session_timeout),
-        GroupProtocol::Cooperative => {
-            members.session_timeout(session_timeout).assignor("cooperative-sticky")
-        }
-        GroupProtocol::Consumer { assignor: None } => members.protocol("consumer"),
-        GroupProtocol::Consumer { assignor: Some(name) } => {
-            members.protocol("consumer").assignor(name.as_str())
-        }
+    let session_timeout = secs(rng.between(6, 10));
+    // With the consumer protocol, the brokers decide.
+    if matches!(protocols.group, GroupProtocol::Consumer { .. }) {
+        members
+    } else {
+        members.session_timeout(session_timeout)
     }
 }
 
-fn in_transactions(producer: WorkloadEntry, protocols: &Protocols, rng: &mut Rng) -> WorkloadEntry {
+fn in_transactions(producer: Producer, protocols: &Protocols, rng: &mut Rng) -> Producer {
     let producer =
-        if protocols.has_old_producers { producer.transaction_version(1u32) } else { producer };
+        if protocols.has_old_producers { producer.transaction_version(1) } else { producer };
     producer
-        .commit_after(format!("{}ms", rng.between(100, 600)))
-        .transaction_timeout(format!("{}s", rng.between(4, 20)))
-        .abort_every(rng.between(2, 10) as u32)
-        .request_timeout(format!("{}s", [3, 8, 30][rng.below(3) as usize]))
+        .commit_after(millis(rng.between(100, 600)))
+        .transaction_timeout(secs(rng.between(4, 20)))
+        .abort_every(rng.between(2, 10))
+        .request_timeout(secs([3, 8, 30][rng.below(3) as usize]))
 }
 
 fn replicated_topic(name: &str, rng: &mut Rng) -> build::Topic {
     topic(name)
-        .partitions(rng.between(1, 2) as u32)
-        .replication_factor(rng.between(2, 3) as u32)
+        .partitions(rng.between(1, 2) as i32)
+        .replication_factor(rng.between(2, 3) as i16)
         .min_insync_replicas(rng.between(1, 2) as u32)
 }
 
@@ -433,8 +433,8 @@ fn consumer_group(
     protocols: &Protocols,
     rng: &mut Rng,
 ) -> (build::Cluster, Vec<Client>) {
-    let members = members("workers", topic, protocols, rng)
-        .commit_interval(format!("{}s", rng.between(1, 5)));
+    let members =
+        members("workers", topic, protocols, rng).commit_interval(secs(rng.between(1, 5)));
     (with_offsets_topic(section, rng), vec![client("worker").does(members)])
 }
 
@@ -445,17 +445,16 @@ fn transactional_clients(
     protocols: &Protocols,
     rng: &mut Rng,
 ) -> (build::Cluster, Vec<Client>) {
-    let producer =
-        in_transactions(produce(topic).rate("3/s").transactional_id("shop"), protocols, rng);
-    let consumer = consume(topic).isolation_level("read_committed");
+    let producer = in_transactions(produce(topic).rate(3).transactional_id("shop"), protocols, rng);
+    let consumer = consume(topic).read_committed(true);
     let mut clients = vec![
         client("transactional-producer").does(producer.clone()),
         client("committed-consumer").does(consumer.clone()),
-        client("final-committed-consumer").does(consumer).start("41s"),
+        client("final-committed-consumer").does(consumer).start(secs(41)),
     ];
     if rng.random_ratio(1, 4) {
         // It fences the first one, wherever that is.
-        clients.push(client("successor").does(producer).start(format!("{}s", rng.between(12, 38))));
+        clients.push(client("successor").does(producer).start(secs(rng.between(12, 38))));
     }
     (with_transaction_log(section, rng), clients)
 }
@@ -469,13 +468,12 @@ fn pipeline(
 ) -> (build::Cluster, Vec<Client>) {
     const OUTPUT: &str = "invoices";
     section = with_offsets_topic(section, rng).topic(replicated_topic(OUTPUT, rng));
-    let mut output = produce(OUTPUT).acks("all");
+    let mut output = produce(OUTPUT);
     if rng.random_ratio(5, 6) {
-        output = in_transactions(output.transactional(true), protocols, rng);
+        output = in_transactions(output.transactional(), protocols, rng);
         section = with_transaction_log(section, rng);
     }
-    let members =
-        members("billing", topic, protocols, rng).isolation_level("read_committed").output(output);
+    let members = members("billing", topic, protocols, rng).read_committed(true).output(output);
     (section, vec![client("biller").does(members)])
 }
 
@@ -489,33 +487,32 @@ fn compacted_topic(
     const NAME: &str = "accounts";
     let mut topic = replicated_topic(NAME, rng)
         .config("cleanup.policy", "compact")
-        .config("segment.ms", rng.between(1_000, 5_000) as u32)
+        .config("segment.ms", rng.between(1_000, 5_000))
         .config("min.cleanable.dirty.ratio", format!("0.{}", rng.between(1, 5)));
     if rng.random_ratio(1, 4) {
-        topic = topic.config("min.compaction.lag.ms", rng.between(1_000, 20_000) as u32);
+        topic = topic.config("min.compaction.lag.ms", rng.between(1_000, 20_000));
     }
     let mut section = with_busy_cleaner(section, rng);
-    let mut steady = produce(NAME).rate("4/s").acks("all").keys(rng.between(2, 7) as u32);
+    let mut steady = produce(NAME).rate(4).keys(rng.between(2, 7) as u32);
     let mut passing = produce(NAME)
-        .rate("5/s")
-        .acks("all")
+        .rate(5)
         .records(rng.between(1, 3) as u32)
         .keys(rng.between(10, 30) as u32)
         .tombstone_every(rng.between(2, 7) as u32)
-        .batches(rng.between(30, 120) as u32);
+        .batches(rng.between(30, 120));
     if rng.random_ratio(1, 3) {
         let producer = if rng.random_ratio(1, 2) { &mut steady } else { &mut passing };
-        *producer = in_transactions(producer.clone().transactional(true), protocols, rng);
+        *producer = in_transactions(producer.clone().transactional(), protocols, rng);
         section = with_transaction_log(section, rng);
         // Longer than any absence: a replica that misses a marker could show anything.
-        topic = topic.config("delete.retention.ms", rng.between(50_000, 60_000) as u32);
+        topic = topic.config("delete.retention.ms", rng.between(50_000, 60_000));
     } else if rng.random_ratio(2, 3) {
-        topic = topic.config("delete.retention.ms", rng.between(2_000, 30_000) as u32);
+        topic = topic.config("delete.retention.ms", rng.between(2_000, 30_000));
     }
     let clients = vec![
         client("account-producer").does(steady),
         client("deleting-producer").does(passing),
-        client("account-consumer").does(consume(NAME)).start(format!("{}s", rng.between(0, 41))),
+        client("account-consumer").does(consume(NAME)).start(secs(rng.between(0, 41))),
     ];
     (section.topic(topic), clients)
 }
@@ -528,17 +525,17 @@ fn short_lived_topic(
 ) -> (build::Cluster, Vec<Client>) {
     const NAME: &str = "sessions";
     let mut section = section
-        .kafka_config("num.partitions", 2u32)
-        .kafka_config("default.replication.factor", rng.between(2, 3) as u32);
-    let mut producer = produce(NAME).rate("3/s").acks("all");
+        .kafka_config("num.partitions", 2)
+        .kafka_config("default.replication.factor", rng.between(2, 3));
+    let mut producer = produce(NAME).rate(3);
     let mut consumer = consume(NAME);
     if rng.random_ratio(1, 2) {
         section = with_offsets_topic(section, rng);
-        consumer = members("visitors", NAME, protocols, rng).commit_interval("1s");
+        consumer = members("visitors", NAME, protocols, rng).commit_interval(secs(1));
     }
     if rng.random_ratio(1, 4) {
         section = with_transaction_log(section, rng);
-        producer = in_transactions(producer.transactional(true), protocols, rng);
+        producer = in_transactions(producer.transactional(), protocols, rng);
     }
     section = section.topic(replicated_topic(NAME, rng));
     let clients =
@@ -549,24 +546,24 @@ fn short_lived_topic(
 /// Up to five of ZooKeeper's usual clients, and in some runs one that watches an ephemeral znode.
 fn zookeeper_clients(seed: u64) -> Vec<Client> {
     let rng = &mut stream(seed, "zookeeper-clients");
-    let interval = format!("{}ms", [40, 200, 200, 500, 500, 500][rng.below(6) as usize]);
+    let interval = millis([40, 200, 200, 500, 500, 500][rng.below(6) as usize]);
     let is_queued = rng.random_ratio(1, 2);
     let mut all = vec![
         client("writer").does(write("/chaos").every(interval)),
-        client("checked-writer").does(write("/chaos").every("500ms").checked(true)),
-        client("reader").does(read("/chaos").every("400ms").sync(rng.random_ratio(1, 2))),
+        client("checked-writer").does(write("/chaos").every(millis(500)).checked(true)),
+        client("reader").does(read("/chaos").every(millis(400)).sync(rng.random_ratio(1, 2))),
         client("lock-1").does(lock("/chaos-lock").queued(is_queued)),
         client("lock-2").does(lock("/chaos-lock").queued(is_queued)),
         client("watcher").does(watch("/chaos").children(true)),
-        client("sequence").does(sequence("/chaos-sequence").every("700ms")),
-        client("multi").does(multi("/chaos-multi").every("700ms")),
+        client("sequence").does(sequence("/chaos-sequence").every(millis(700))),
+        client("multi").does(multi("/chaos-multi").every(millis(700))),
     ];
     rng.shuffle(&mut all);
     all.truncate(rng.below(6) as usize);
     let rng = &mut stream(seed, "zookeeper-sessions");
     if rng.random_ratio(1, 3) {
         // Shorter than syncLimit: a session can expire while its client is connected.
-        all = all.into_iter().map(|client| client.session_timeout("3s")).collect();
+        all = all.into_iter().map(|client| client.session_timeout(secs(3))).collect();
     }
     if rng.random_ratio(1, 4) {
         all.push(client("controller-watcher").does(watch("/controller")));

@@ -1,10 +1,11 @@
 //! Finds the steps without which an interruption is gone or shorter, or a check does not fail.
 
-use history::waits::INTERRUPTION_MIN;
+use std::time::Duration;
+
 use report::diagnosis::{Cause, CausingStep, Subject};
 use report::run::Run;
 
-use super::reruns::{Rerun, Reruns};
+use super::reruns::{OUTAGE_MIN, Rerun, Reruns};
 
 /// A step of the scenario that was executed in time to be a cause.
 struct Candidate<'a> {
@@ -31,7 +32,7 @@ pub(super) fn find(subject: Subject, reruns: &mut Reruns<'_>) -> Cause {
                 Subject::Violation(_) => true,
             };
             let is_direct = candidate.is_before && ends_beginning;
-            found.push((is_direct, CausingStep { step: candidate.executed, left }));
+            found.push((is_direct, CausingStep::new(candidate.executed, left)));
         }
     }
     if !found.is_empty() {
@@ -75,9 +76,9 @@ fn together(
 
 /// How much of the subject is left in a run without a step; `None` if that is no less. Leaving out
 /// any step shifts the phases of timers, so an interruption that still begins has to be halved.
-fn what_is_left(subject: Subject, rerun: &Rerun, run: &Run) -> Option<u64> {
+fn what_is_left(subject: Subject, rerun: &Rerun, run: &Run) -> Option<Duration> {
     if rerun.is_free_of(subject, run) {
-        return Some(0);
+        return Some(Duration::ZERO);
     }
     let Subject::Outage(index) = subject else { return None };
     if rerun.fails_before(subject, run) {
@@ -87,12 +88,8 @@ fn what_is_left(subject: Subject, rerun: &Rerun, run: &Run) -> Option<u64> {
     let length = run.length_of(outage);
     let left = rerun.interrupted(outage, run)?;
     let saved = length.saturating_sub(left);
-    let is_shorter = if rerun.has_beginning_of(outage) {
-        saved > left
-    } else {
-        saved > INTERRUPTION_MIN.as_micros()
-    };
-    is_shorter.then_some(left.max(1))
+    let is_shorter = if rerun.has_beginning_of(outage) { saved > left } else { saved > OUTAGE_MIN };
+    is_shorter.then_some(left.max(Duration::from_micros(1)))
 }
 
 /// The steps before the effect, the last one first, and then those during it. A repair may be
@@ -105,7 +102,7 @@ fn candidates<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Candidate<'a>> {
         Subject::Outage(index) => {
             let outage = &run.outages[index];
             let ends = outage.to.unwrap_or(run.end());
-            ((outage.from + INTERRUPTION_MIN.as_micros()).min(ends), ends)
+            ((outage.from + OUTAGE_MIN).min(ends), ends)
         }
     };
     let before = run.steps.iter().enumerate().rev().filter(|(_, step)| step.at <= begins);

@@ -1,8 +1,12 @@
 //! Chooses the events that lead from the causes of a diagnosis to its effect.
 
+use std::time::Duration;
+
 use history::waits::INTERRUPTION_MIN;
 use report::diagnosis::{Diagnosis, Subject};
+use report::recording;
 use report::run::{Outage, Run};
+use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
 
 /// The maximum number of events that are looked at, and of those that are told.
@@ -14,14 +18,15 @@ const SAME_MOMENT: u64 = 100_000;
 
 /// Indices into the timeline, in order: the causing steps, the events, and the effect.
 pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
-    let timeline = &run.timeline;
+    let timeline = recording::timeline(run);
     let steps: Vec<_> = diagnosis.steps().into_iter().map(|index| &run.steps[index]).collect();
-    let find = |kind, node: &str, at| {
+    let find = |kind, node: &str, at: Duration| {
+        let at = at.micros();
         timeline.iter().position(|line| line.kind == kind && line.at == at && line.node == node)
     };
     let mut chain: Vec<_> =
         steps.iter().filter_map(|step| find(TimelineKind::Fault, &step.id, step.at)).collect();
-    let first_cause_at = steps.iter().map(|step| step.at).min();
+    let first_cause_at = steps.iter().map(|step| step.at.micros()).min();
 
     let (events, until) = match diagnosis.subject {
         Subject::Violation(index) => {
@@ -47,7 +52,7 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
     // What was done later to the nodes of the causes may have ended it.
     let is_hit = |node: &String| steps.iter().any(|step| step.nodes.contains(node));
     let later = timeline.iter().enumerate().filter(|(_, line)| {
-        first_cause_at.is_some_and(|at| at < line.at && line.at <= until)
+        first_cause_at.is_some_and(|at| at < line.at && line.at <= until.micros())
             && line.targets.iter().any(is_hit)
     });
     let mut told: Vec<&String> = Vec::new();
@@ -64,7 +69,7 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
 
 /// What ended an interruption, or else what the cluster did when it began.
 fn during(outage: &Outage, end: Option<&TimelineEntry>, run: &Run) -> Vec<usize> {
-    let since = outage.from.saturating_sub(INTERRUPTION_MIN.as_micros());
+    let since = outage.from.micros().saturating_sub(INTERRUPTION_MIN.as_micros());
     if let Some(end) = end.filter(|end| end.step > 0) {
         let events = before(end, since, run);
         if !events.is_empty() {
@@ -72,9 +77,9 @@ fn during(outage: &Outage, end: Option<&TimelineEntry>, run: &Run) -> Vec<usize>
         }
     }
     let partition = outage.partitions.first().map(String::as_str);
-    let events = run.timeline.iter().enumerate().filter(|(_, line)| {
+    let events = recording::timeline(run).iter().enumerate().filter(|(_, line)| {
         line.kind == TimelineKind::KeyEvent
-            && (since..=outage.to.unwrap_or(u64::MAX)).contains(&line.at)
+            && (since..=outage.to.map_or(u64::MAX, Micros::micros)).contains(&line.at)
             && line.may_concern(partition)
     });
     let mut events = without_repetitions(events.map(|(index, _)| index).take(SEARCHED_MAX), run);
@@ -84,7 +89,7 @@ fn during(outage: &Outage, end: Option<&TimelineEntry>, run: &Run) -> Vec<usize>
 
 /// The last events on the way to an entry. What decided comes before what only followed.
 fn before(entry: &TimelineEntry, since: u64, run: &Run) -> Vec<usize> {
-    let timeline = &run.timeline;
+    let timeline = recording::timeline(run);
     let partition = entry.partition.as_deref();
     let found = match entry.step {
         0 => timeline.lead_up(None, entry.at, partition, usize::MAX),
@@ -106,14 +111,14 @@ fn before(entry: &TimelineEntry, since: u64, run: &Run) -> Vec<usize> {
 fn without_repetitions(events: impl Iterator<Item = usize>, run: &Run) -> Vec<usize> {
     let mut told: Vec<usize> = Vec::new();
     for index in events {
-        let line = &run.timeline[index];
+        let line = &recording::timeline(run)[index];
         let is_same = |other: &TimelineEntry| {
             let has_same_rule = line.rule.is_some() && other.rule == line.rule;
             other.node == line.node
                 && (other.message == line.message
                     || has_same_rule && line.at - other.at <= SAME_MOMENT)
         };
-        if !told.iter().any(|other| is_same(&run.timeline[*other])) {
+        if !told.iter().any(|other| is_same(&recording::timeline(run)[*other])) {
             told.push(index);
         }
     }

@@ -16,6 +16,7 @@ use cluster::Cluster;
 use machine::Instant;
 use report::diagnosis::{Diagnosis, Reason, Subject};
 use report::run::Run;
+use report::time::{Micros, duration};
 use runner::deploy::Deployment;
 use runner::{RunObserver, outages};
 use scenario::plan::Plan;
@@ -41,15 +42,9 @@ pub fn diagnose(run: &mut Run, plan: &Plan, cluster: &Cluster, deployment: Deplo
     let mut reruns = Reruns::new(run, plan, cluster);
     let mut diagnoses = Vec::new();
     for (subject, hindrances) in subjects.into_iter().zip(hindrances) {
-        let reason =
-            |it: &Hindrance| Reason { rule: it.rule.clone(), lasted: it.lasted.as_micros() };
-        let mut diagnosis = Diagnosis {
-            subject,
-            cause: causes::find(subject, &mut reruns),
-            reasons: hindrances.iter().map(reason).collect(),
-            chain: Vec::new(),
-            remedies: Vec::new(),
-        };
+        let reason = |it: &Hindrance| Reason::new(it.rule.clone(), duration(it.lasted.as_micros()));
+        let mut diagnosis = Diagnosis::new(subject, causes::find(subject, &mut reruns));
+        diagnosis.reasons = hindrances.iter().map(reason).collect();
         diagnosis.chain = chain::of(&diagnosis, run);
         diagnosis.remedies = remedies::find(&diagnosis, &hindrances, &mut reruns);
         diagnoses.push(diagnosis);
@@ -86,8 +81,8 @@ fn hindrances_of(
     let wait = rules::Wait {
         client: service.node,
         partition: None,
-        from: Instant::from_micros(outage.from),
-        to: outage.to.map(Instant::from_micros),
+        from: Instant::from_micros(outage.from.micros()),
+        to: outage.to.map(|to| Instant::from_micros(to.micros())),
     };
     rules::hindrances(&wait, deployment, cluster)
 }

@@ -6,6 +6,7 @@ use invariants::obstacles::Obstacle;
 use machine::Duration;
 use report::diagnosis::{Diagnosis, Outcome, Remedy, Subject};
 use report::run::ExecutedStep;
+use report::time::Micros;
 use runner::check_list::EXPECT;
 use scenario::action::ActionKind;
 use scenario::client::{Acks, ClientWorkload};
@@ -74,12 +75,12 @@ pub(super) fn find(
         changes.extend(proposals_against_losses(reruns.plan));
     }
 
-    let outcome = |rerun: &Rerun| Outcome {
-        interrupted: match diagnosis.subject {
-            Subject::Outage(index) => rerun.interrupted(&run.outages[index], run).unwrap_or(0),
-            Subject::Violation(_) => 0,
-        },
-        lost: rerun.lost,
+    let outcome = |rerun: &Rerun| {
+        let interrupted = match diagnosis.subject {
+            Subject::Outage(index) => rerun.interrupted(&run.outages[index], run),
+            Subject::Violation(_) => None,
+        };
+        Outcome::new(interrupted.unwrap_or_default(), rerun.lost)
     };
     let before = outcome(&original);
     let mut remedies = Vec::new();
@@ -94,15 +95,15 @@ pub(super) fn find(
                 rerun.is_free_of(diagnosis.subject, run) && after.lost < before.lost
             }
             Subject::Outage(_) => {
-                let needed =
-                    (before.interrupted / SAVED_PART).max(INTERRUPTION_MIN.as_micros() / 2);
-                after.interrupted + needed <= before.interrupted
+                let needed = (before.interrupted.micros() / SAVED_PART)
+                    .max(INTERRUPTION_MIN.as_micros() / 2);
+                after.interrupted.micros() + needed <= before.interrupted.micros()
                     && rerun.all_interruptions() < original.all_interruptions()
             }
         };
         let is_whole = !rerun.fails_before(diagnosis.subject, run);
         if is_better && is_whole && !breaks_more(&rerun, &original, &change) {
-            remedies.push(Remedy { change: words, before, after, price: change.price() });
+            remedies.push(Remedy::new(words, before, after, change.price()));
         }
     }
     remedies

@@ -2,6 +2,7 @@
 //! violation. Each variant is run once, whoever asks for it.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use cluster::Cluster;
 use history::waits::INTERRUPTION_MIN;
@@ -11,6 +12,9 @@ use report::run::{Outage, Run, Violation};
 use runner::RunObserver;
 use runner::check_list::EXPECT;
 use scenario::plan::Plan;
+
+/// A client that waits for less than this has no outage.
+pub(super) const OUTAGE_MIN: Duration = Duration::from_micros(INTERRUPTION_MIN.as_micros());
 
 /// The events of all repetitions together: some ten seconds of CPU time.
 const EVENTS_MAX: u64 = 20_000_000;
@@ -36,7 +40,7 @@ pub(super) struct Rerun {
     pub violations: Vec<Violation>,
     /// Acknowledged records.
     pub lost: u64,
-    end: u64,
+    end: Duration,
 }
 
 impl<'a> Reruns<'a> {
@@ -88,7 +92,12 @@ impl Rerun {
     }
 
     /// The interruptions of the same client that touch the time from `from` to `to`.
-    fn touching(&self, outage: &Outage, from: u64, to: u64) -> impl Iterator<Item = (u64, u64)> {
+    fn touching(
+        &self,
+        outage: &Outage,
+        from: Duration,
+        to: Duration,
+    ) -> impl Iterator<Item = (Duration, Duration)> {
         let own = self.outages.iter().filter(|one| one.operation == outage.operation);
         let times = own.map(|one| (one.from, one.to.unwrap_or(self.end)));
         times.filter(move |(begins, ends)| *begins <= to && from <= *ends)
@@ -96,19 +105,19 @@ impl Rerun {
 
     /// For how long the client of an outage of `run` is interrupted from its beginning on, by
     /// interruptions that begin before its end. `None` if there is none.
-    pub fn interrupted(&self, outage: &Outage, run: &Run) -> Option<u64> {
+    pub fn interrupted(&self, outage: &Outage, run: &Run) -> Option<Duration> {
         let times = self.touching(outage, outage.from, outage.to.unwrap_or(run.end()));
         times.map(|(from, to)| to - from.max(outage.from)).reduce(|sum, length| sum + length)
     }
 
     /// Whether the client is also interrupted when the outage begins.
     pub fn has_beginning_of(&self, outage: &Outage) -> bool {
-        let to = (outage.from + INTERRUPTION_MIN.as_micros()).min(outage.to.unwrap_or(u64::MAX));
+        let to = (outage.from + OUTAGE_MIN).min(outage.to.unwrap_or(Duration::MAX));
         self.touching(outage, outage.from, to).next().is_some()
     }
 
     /// The time for which all clients together are interrupted.
-    pub fn all_interruptions(&self) -> u64 {
+    pub fn all_interruptions(&self) -> Duration {
         self.outages.iter().map(|one| one.to.unwrap_or(self.end) - one.from).sum()
     }
 

@@ -121,12 +121,12 @@ pub struct Setting {
 impl Setting {
     pub fn decides(self, effect: impl Into<String>) -> DecidingSetting {
         let setting = format!("{}={}", self.key, self.value);
-        DecidingSetting { setting, origin: Some(self.origin), effect: effect.into() }
+        DecidingSetting::new(setting, Some(self.origin), effect.into())
     }
 }
 
 pub fn fact(fact: impl Into<String>, effect: impl Into<String>) -> DecidingSetting {
-    DecidingSetting { setting: fact.into(), origin: None, effect: effect.into() }
+    DecidingSetting::new(fact.into(), None, effect.into())
 }
 
 /// What is left as a reason when nothing in the cluster stands in the way.
@@ -321,7 +321,8 @@ impl Rules<'_> {
         let limit = server_setting("syncLimit", server).value;
         let tick =
             tick.decides(format!("followers wait this long for a silent leader; then {effect}"));
-        DecidingSetting { setting: format!("syncLimit={limit} × {}", tick.setting), ..tick }
+        let setting = format!("syncLimit={limit} × {}", tick.setting);
+        DecidingSetting::new(setting, tick.origin, tick.effect)
     }
 
     /// How long a broker that is away counts as alive. With ZooKeeper, that is the timeout that it
@@ -349,11 +350,11 @@ impl Rules<'_> {
             Some(line) => (bound, line.origin.clone()),
             None => ("tickTime", server_setting("tickTime", &servers[0]).origin),
         };
-        DecidingSetting {
-            setting: format!("session of {granted} ms by {limit}"),
-            origin: Some(origin),
-            effect: format!("{effect} (it asks for {requested})"),
-        }
+        DecidingSetting::new(
+            format!("session of {granted} ms by {limit}"),
+            Some(origin),
+            format!("{effect} (it asks for {requested})"),
+        )
     }
 
     fn request_timeout(&self) -> DecidingSetting {
@@ -399,20 +400,17 @@ pub fn quorum(
     };
     let origin = line.map(|line| line.origin.clone());
     if voters <= 1 {
-        return DecidingSetting {
-            origin,
-            ..fact(single, "without it nothing is decided or changed")
-        };
+        return fact(single, "without it nothing is decided or changed").with_origin(origin);
     }
     let mut lines = cluster.zookeepers.iter().flat_map(|server| &server.properties);
     if let Some(group) = lines.find(|line| line.key.starts_with("group.")) {
         let rule = "a quorum is a majority of the groups, each with a majority of its own weight";
         let decided = fact("the groups of zoo.cfg", format!("{rule}; {consequence}"));
-        return DecidingSetting { origin: Some(group.origin.clone()), ..decided };
+        return decided.with_origin(Some(group.origin.clone()));
     }
     let majority = zookeeper::quorum::majority_of(voters);
     let effect = format!("{majority} of {voters} {noun} are a quorum, {consequence}");
-    DecidingSetting { setting, origin, effect }
+    DecidingSetting::new(setting, origin, effect)
 }
 
 /// The session timeout of a broker, or of the first one.
@@ -448,11 +446,7 @@ pub fn broker_setting(key: &'static str, broker: &Broker) -> Setting {
     }
     let value =
         broker_key_default(key, broker.release).expect("the settings of rules have defaults");
-    let software = if broker.release.is_released() {
-        format!("Kafka {}", broker.release)
-    } else {
-        "Kafka".to_owned()
-    };
+    let software = format!("Kafka {}", broker.release);
     Setting { key, value: value.to_string(), origin: Origin::Default(software) }
 }
 

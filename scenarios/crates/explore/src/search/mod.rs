@@ -4,7 +4,6 @@
 mod points;
 
 use std::path::PathBuf;
-use std::sync::Mutex;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -14,25 +13,26 @@ use cluster::Cluster;
 use kafka_wire::Api;
 use render::search::{PointOutcome, Search, TriedPoint};
 use report::application::{ApplicationReport, ClientProfile};
-use report::run::{Run, Verdict};
+use report::run::{InconclusiveKind, Run, Verdict};
 use runner::interactive::InteractiveRun;
 use runner::{RunObserver, add_cluster_errors};
 use scenario::application::Application;
-use scenario::build::{self, Builder, Table};
-use scenario::expect::ALL_KNOWN;
-use scenario::{ScenarioError, ScenarioFile, TargetCluster, plan, record};
+use scenario::build::{self, Builder};
+use scenario::expect::Expectations;
+use scenario::known_behaviour::KnownBehaviour;
+use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
 
-use points::{Point, Points};
+use crate::parallel::{self, STACK_SIZE};
+use points::{Point, Points, application_of};
 
 /// 12 s at the default rate: time for two automatic commits.
-const RECORDS: u32 = 240;
+const RECORDS: u64 = 240;
 /// Only a limit: a run ends when its records and its steps are through.
-const DURATION: &str = "3600s";
+const DURATION: machine::Duration = machine::Duration::from_secs(3600);
 /// Of a larger cluster, only the topics that the program uses are created.
 const PARTITIONS_MAX: i32 = 100;
 /// On the real clock, where programs mostly wait.
 const JOBS_PER_CORE_MAX: f64 = 16.0;
-const STACK_SIZE: usize = 16 << 20;
 
 /// How to search.
 pub struct SearchOptions<'a> {
@@ -66,29 +66,18 @@ impl Default for SearchOptions<'_> {
     }
 }
 
-/// The text of a scenario with the keys of this application. `source` must be valid TOML.
-pub fn with_application(source: &str, application: build::Application) -> String {
-    let mut scenario = Builder::from_toml(source);
-    let has_name = scenario.application.contains("name");
-    for (key, value) in application.table.0 {
-        if key != "name" || !has_name {
-            scenario.application.set(&key, value);
-        }
-    }
-    scenario.to_toml()
-}
-
-/// The text of a scenario for this application, on the cluster of these files or else on three
-/// brokers. Topics that the cluster lacks are added.
+/// A scenario for this application, on the cluster of these files or else on three brokers. Topics
+/// that the cluster lacks are added.
+///
+/// # Errors
+/// The application is invalid.
 pub fn default_scenario(
-    application: build::Application,
+    application: Application,
     files: &[PathBuf],
     imported: Option<&Cluster>,
-) -> String {
+) -> Result<Scenario, ScenarioError> {
     let mut cluster = match imported {
-        Some(_) => {
-            build::cluster().from(Vec::from_iter(files.iter().map(|it| it.display().to_string())))
-        }
+        Some(_) => build::cluster().from_files(files.iter().map(|it| it.display().to_string())),
         None => build::cluster()
             .controllers(3)
             .brokers(3)
@@ -97,16 +86,16 @@ pub fn default_scenario(
             .kafka_config("offsets.topic.num.partitions", 3)
             .kafka_config("transaction.state.log.num.partitions", 3),
     };
-    let replicas = imported.map_or(3, |it| it.brokers.len().clamp(1, 3) as u32);
-    for name in
-        ["input", "output", "dead-letters"].iter().filter_map(|it| application.table.text(it))
-    {
+    let replicas = imported.map_or(3, |it| it.brokers.len().clamp(1, 3) as i16);
+    for name in application.topics() {
         if imported.is_none_or(|it| it.topics.iter().all(|topic| topic.name != name)) {
             cluster = cluster.topic(build::topic(name).partitions(3).replication_factor(replicas));
         }
     }
-    let scenario = Builder::new(application.table.text("name").unwrap_or_default());
-    scenario.duration(DURATION).cluster(cluster).application(application).to_toml()
+    let scenario = Builder::new(&application.name).duration(DURATION).cluster(cluster);
+    let scenario = Scenario { application: Some(application.into()), ..scenario.try_into()? };
+    scenario.validate()?;
+    Ok(scenario)
 }
 
 /// Searches on the cluster of `script`, or plays its timeline if it has one. If the simulated
@@ -116,29 +105,32 @@ pub fn default_scenario(
 /// # Errors
 /// The scenario has no application, or does not fit the cluster.
 pub fn search(
-    script: &ScenarioFile,
+    script: &Scenario,
     target: &TargetCluster,
     options: &SearchOptions<'_>,
 ) -> Result<Search, ScenarioError> {
     let Some(application) = script.application.as_deref().cloned() else {
         let help = "give the program after `--`, or in a table [application]";
-        return Err(ScenarioError::new(&script.file, "there is no application to test", help));
+        return Err(ScenarioError::new(
+            &script.source.file,
+            "there is no application to test",
+            help,
+        ));
     };
     let cluster = target.resolve(script)?;
     let mut base = record::portable(script, &[]);
     if script.steps.is_empty() {
-        base = base.duration(DURATION);
-        base.expect = Table::default();
+        base.duration = DURATION.into();
+        base.expect = Expectations::default();
         if !options.denies_known {
-            base.expect.push("known", ALL_KNOWN);
+            base.expect.known = KnownBehaviour::ALL.to_vec();
         }
-        base.application.set("records", application.records.unwrap_or(RECORDS.into()));
+        application_of(&mut base).records.get_or_insert(RECORDS);
     }
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let cores = parallel::cores();
     let jobs = options.jobs.unwrap_or(if application.reset.is_some() { 1 } else { cores });
     let notes = Vec::new();
-    let searcher =
-        Searcher { file: &script.file, target, cluster, options, base, application, jobs, notes };
+    let searcher = Searcher { target, cluster, options, base, application, jobs, notes };
     Ok(std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().stack_size(STACK_SIZE);
         let thread = thread.spawn_scoped(scope, || searcher.search());
@@ -147,11 +139,11 @@ pub fn search(
     }))
 }
 
-/// A run with its scenario file.
+/// A run with the scenario that replays it.
 #[derive(Clone)]
 struct Trial {
     run: Run,
-    file: String,
+    scenario: Scenario,
 }
 
 impl Trial {
@@ -190,17 +182,17 @@ impl Trial {
     }
 
     fn first_problem(&self) -> Option<&String> {
-        self.run.violations.first().map(|it| &it.message).or(self.run.inconclusive_reasons.first())
+        let undecided = self.run.inconclusive_reasons.first().map(|reason| &reason.message);
+        self.run.violations.first().map(|it| &it.message).or(undecided)
     }
 }
 
 struct Searcher<'a> {
-    file: &'a str,
     target: &'a TargetCluster,
     cluster: Cluster,
     options: &'a SearchOptions<'a>,
     /// The undisturbed scenario, and its application.
-    base: Builder,
+    base: Scenario,
     application: Application,
     jobs: usize,
     notes: Vec<String>,
@@ -257,6 +249,7 @@ impl Searcher<'_> {
 
     fn give_up_on_simulated_clock(self, why: &str, mut trial: Trial) -> Search {
         let reason = format!("{} {why}. {REAL_CLOCK_HINT}", self.application.name);
+        let reason = InconclusiveKind::Application.with(reason);
         trial.run.verdict = trial.run.verdict.max(Verdict::Inconclusive);
         if !trial.run.inconclusive_reasons.contains(&reason) {
             trial.run.inconclusive_reasons.push(reason);
@@ -269,9 +262,9 @@ impl Searcher<'_> {
         let needs_copies = first.report().client.group.is_some() && self.application.copies == 1;
         let mut scenarios = [self.base.clone(), self.base.clone()];
         if needs_copies {
-            scenarios[1].application.set("copies", 2);
+            application_of(&mut scenarios[1]).copies = 2;
         }
-        let trials = self.for_each(2, |index| self.run(&scenarios[index]));
+        let trials = parallel::map(self.jobs, 2, |index| self.run(&scenarios[index]));
         let is_as_first =
             |trial: &Trial| trial.has_worked() && trial.report().crashes <= first.report().crashes;
         // Two copies that cannot even start together need a port or a file for themselves.
@@ -293,13 +286,12 @@ impl Searcher<'_> {
     fn learn_from(&mut self, report: &ApplicationReport) {
         let application = &self.application;
         if application.input.is_none() && application.sends.is_none() {
-            self.base.application.set("sends", report.records);
+            application_of(&mut self.base).sends = Some(report.records);
         }
         let partitions: i32 = self.cluster.topics.iter().map(|topic| topic.partitions).sum();
         if partitions > PARTITIONS_MAX && self.base.clients.is_empty() {
-            self.base
-                .application
-                .set("other-topics", Vec::from_iter(report.client.topics.iter().cloned()));
+            let topics = report.client.topics.iter().cloned();
+            application_of(&mut self.base).other_topics = Some(topics.collect());
         }
     }
 
@@ -340,7 +332,7 @@ impl Searcher<'_> {
             wanted
         });
         let done = AtomicUsize::new(0);
-        let results = self.for_each(points.len(), |index| {
+        let results = parallel::map(self.jobs, points.len(), |index| {
             (self.options.on_progress)(done.load(Relaxed), wanted);
             if self.options.skip.iter().any(|text| points[index].title.contains(text)) {
                 return (PointOutcome::Skipped, None);
@@ -385,7 +377,7 @@ impl Searcher<'_> {
             } else {
                 candidates.extend(trial.map(|trial| (trial, Some(title.clone()))));
             }
-            tried.push(TriedPoint { title, outcome });
+            tried.push(TriedPoint::new(title, outcome));
         }
         let worst = candidates
             .into_iter()
@@ -395,7 +387,9 @@ impl Searcher<'_> {
         if let Some(how) = worst.report().escape.clone() {
             return self.give_up_on_simulated_clock(&how, worst);
         }
-        Search { point: title, ..self.answer(worst, tried) }
+        let mut search = self.answer(worst, tried);
+        search.point = title;
+        search
     }
 
     fn answer(mut self, trial: Trial, points: Vec<TriedPoint>) -> Search {
@@ -432,20 +426,16 @@ impl Searcher<'_> {
         }
         if verdict == Verdict::Fail
             && trial.run.is_repeatable()
-            && self.run(&Builder::from_toml(&trial.file)).run.fingerprint != trial.run.fingerprint
+            && self.run(&trial.scenario).run.fingerprint != trial.run.fingerprint
         {
             self.notes
                 .push("this run did not repeat exactly, so its file may not fail again".to_owned());
         }
-        Search {
-            verdict,
-            headline,
-            point: None,
-            points,
-            notes: self.notes,
-            run: trial.run,
-            scenario: trial.file,
-        }
+        let mut search =
+            Search::new(verdict, headline, trial.run, record::saved_text(&trial.scenario));
+        search.points = points;
+        search.notes = self.notes;
+        search
     }
 
     /// Settings that were harmless with this input, and may not be with another.
@@ -469,40 +459,17 @@ impl Searcher<'_> {
         }
     }
 
-    /// Calls `work` with each index below `count`, on several threads.
-    fn for_each<T: Send>(&self, count: usize, work: impl Fn(usize) -> T + Sync) -> Vec<T> {
-        let next = AtomicUsize::new(0);
-        let results = Mutex::new(std::collections::BTreeMap::new());
-        let worker = || {
-            while let index = next.fetch_add(1, Relaxed)
-                && index < count
-            {
-                let result = work(index);
-                results.lock().expect("no worker panics with the lock").insert(index, result);
-            }
-        };
-        std::thread::scope(|scope| {
-            for _ in 0..self.jobs.min(count) {
-                let thread = std::thread::Builder::new().stack_size(STACK_SIZE);
-                thread
-                    .spawn_scoped(scope, worker)
-                    .expect("the system has room for one more thread");
-            }
-        });
-        results.into_inner().expect("no worker has panicked").into_values().collect()
-    }
-
-    fn run(&self, scenario: &Builder) -> Trial {
+    fn run(&self, scenario: &Scenario) -> Trial {
         self.run_unless(scenario, &|| false).expect("it is not cancelled")
     }
 
-    fn run_unless(&self, scenario: &Builder, is_cancelled: &dyn Fn() -> bool) -> Option<Trial> {
+    fn run_unless(&self, scenario: &Scenario, is_cancelled: &dyn Fn() -> bool) -> Option<Trial> {
         if is_cancelled() {
             return None;
         }
-        let script = scenario::parse(&scenario.to_toml(), self.file).expect("a point is valid");
-        let cluster = self.target.resolve(&script).expect("a point fits any cluster");
-        let plan = plan::make_plan(&script, &cluster, self.options.seed);
+
+        let cluster = self.target.resolve(scenario).expect("a point fits any cluster");
+        let plan = plan::make_plan(scenario, &cluster, self.options.seed);
         let observer = RunObserver { records_story: true, ..RunObserver::default() };
         let mut running = InteractiveRun::new(plan, &cluster, observer);
         if running.run_until(machine::Instant::NEVER, &mut |_| is_cancelled()) {
@@ -510,6 +477,6 @@ impl Searcher<'_> {
         }
         let mut run = running.finish();
         add_cluster_errors(&mut run, &cluster);
-        Some(Trial { file: record::record(&script, &cluster, &run, &[]), run })
+        Some(Trial { scenario: record::record(scenario, &cluster, &run, &[]), run })
     }
 }

@@ -1,0 +1,387 @@
+//! Reduces a failing run to the few steps that matter.
+//!
+//! It takes steps, clients, topics and settings away, shortens faults,
+//! and keeps each change with which the same check still fails. In the end no single step can be
+//! removed ("delta debugging", Zeller and Hildebrandt, TSE 2002).
+//!
+//! Every candidate describes or imports its own cluster, so that the saved result replays alone.
+
+mod edits;
+
+use std::path::PathBuf;
+
+use cluster::Cluster;
+use import::{ImportOptions, import_files_with};
+use machine::Duration;
+
+use report::run::{Run, Violation};
+use runner::RunObserver;
+use runner::check_list::RECOVERY;
+use scenario::action::ActionKind;
+use scenario::expect::Expectations;
+use scenario::step::{StepEntry, StepTime, default_id};
+use scenario::target_cluster::{cluster_files, import_options};
+use scenario::time::{Anchor, Window};
+use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
+
+use crate::chaos::LOST;
+use edits::{FEWER_NODES, SIMPLER_CLUSTER, SIMPLER_TOPIC, workload_edits};
+
+/// A reduced scenario.
+#[derive(Clone, Debug)]
+pub struct ShrunkScenario {
+    /// With the seed and the fingerprint of its run.
+    pub scenario: Scenario,
+    /// The violation that is still there.
+    pub violation: Violation,
+    /// The number of steps, before and after.
+    pub steps: (usize, usize),
+    /// How many runs it took.
+    pub runs: u64,
+}
+
+/// Progress of a reduction, for people who wait.
+#[derive(Clone, Copy, Debug)]
+pub struct ShrinkProgress {
+    /// The runs so far.
+    pub runs: u64,
+    /// The steps that are left.
+    pub steps: usize,
+}
+
+/// Where a cluster comes from that the scenario does not name itself.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterOrigin {
+    /// The files that replace the scenario's own cluster, if any.
+    pub files: Vec<PathBuf>,
+    /// If they describe several clusters: a node of the one that is meant.
+    pub only: Option<String>,
+}
+
+/// Shrinks the run of `script` with this seed, for its main violation. `cluster` is the one it runs
+/// on, and which it describes or imports. If the scenario accepts that violation as a known
+/// behaviour, the result does not.
+///
+/// # Errors
+/// The run has no violation, or its scenario file alone does not repeat it.
+pub fn shrink(
+    script: &Scenario,
+    cluster: &Cluster,
+    seed: u64,
+    on_progress: &mut dyn FnMut(ShrinkProgress),
+) -> Result<ShrunkScenario, ScenarioError> {
+    shrink_on(script, cluster, &ClusterOrigin::default(), seed, on_progress)
+}
+
+/// As [`shrink`], for a cluster of another origin. The result imports it.
+///
+/// # Errors
+/// Those of [`shrink`].
+pub fn shrink_on(
+    script: &Scenario,
+    cluster: &Cluster,
+    origin: &ClusterOrigin,
+    seed: u64,
+    on_progress: &mut dyn FnMut(ShrinkProgress),
+) -> Result<ShrunkScenario, ScenarioError> {
+    if script.application.as_ref().is_some_and(|application| application.has_real_clock) {
+        let message = "runs on the real clock do not repeat, so they cannot be shrunk";
+        return Err(ScenarioError::new(
+            &script.source.file,
+            message,
+            "try `clock = \"simulated\"`",
+        ));
+    }
+    let first =
+        runner::run(&plan::make_plan(script, cluster, seed), cluster, &mut RunObserver::default());
+    let Some(violation) = first.main_violation().cloned() else {
+        let message =
+            format!("the run with seed {seed} does not fail, so there is nothing to shrink");
+        return Err(ScenarioError::new(
+            &script.source.file,
+            message,
+            "give the --seed of a run that fails",
+        ));
+    };
+    let mut best = record::standalone(script, cluster, &origin.files);
+    if let Some(node) = &origin.only {
+        best.cluster_section.only = Some(node.clone().into());
+    }
+    if first.violations.is_empty() {
+        best.expect.known.clear();
+    }
+    let mut shrinker = Shrinker {
+        target: import_cluster(&best)?,
+        seed,
+        check: violation.check.clone(),
+        runs: 1,
+        best: best.clone(),
+        last: (violation, first.fingerprint),
+        on_progress,
+    };
+    if !shrinker.try_candidate(best) {
+        let message = "a scenario file alone does not repeat this failure";
+        let help = "put the variables of --env into a file `.env` beside the compose file";
+        return Err(ScenarioError::new(&script.source.file, message, help));
+    }
+    let steps_before = shrinker.best.steps.len();
+    shrinker.remove_recovery();
+    shrinker.reduce();
+    shrinker.remove_names();
+    shrinker.remove_unneeded_expectations();
+    let Shrinker { best, last: (violation, fingerprint), runs, .. } = shrinker;
+    let steps = (steps_before, best.steps.len());
+    let mut about = format!("{}: {}", violation.check, violation.message);
+    about.extend(violation.kind.known().map(|known| format!(" (known: {})", known.name)));
+    let scenario = Scenario { about, seed: Some(seed), fingerprint: Some(fingerprint), ..best };
+    Ok(ShrunkScenario { scenario, violation, steps, runs })
+}
+
+/// The cluster that a scenario imports, before the scenario changes it.
+fn import_cluster(scenario: &Scenario) -> Result<TargetCluster, ScenarioError> {
+    let section = &scenario.cluster_section;
+    let files = cluster_files(section, &scenario.source.file);
+    if files.is_empty() {
+        return Ok(TargetCluster::FromScenario);
+    }
+    let options = import_options(section, &ImportOptions::default());
+    Ok(import_files_with(&files, &options)?.into())
+}
+
+struct Shrinker<'a> {
+    target: TargetCluster,
+
+    seed: u64,
+    /// The check that must fail.
+    check: String,
+    runs: u64,
+    best: Scenario,
+    /// The violation and the fingerprint of the last run that failed.
+    last: (Violation, String),
+    on_progress: &'a mut dyn FnMut(ShrinkProgress),
+}
+
+impl Shrinker<'_> {
+    fn reduce(&mut self) {
+        loop {
+            let before = self.best.clone();
+            self.remove_steps();
+            self.end_early();
+            self.remove_clients();
+            self.simplify_cluster();
+            self.simplify_steps();
+            if self.best == before {
+                return;
+            }
+        }
+    }
+
+    /// Guarantees are violated long before everything works again.
+    fn remove_recovery(&mut self) {
+        if self.check != RECOVERY.name {
+            self.try_edit(|scenario| scenario.expect.recovery = None);
+        }
+    }
+
+    /// Removes the names of steps that nothing refers to.
+    fn remove_names(&mut self) {
+        for index in 0..self.best.steps.len() {
+            self.try_edit(|scenario| scenario.steps[index].id.value = default_id(index + 1));
+        }
+    }
+
+    /// Removes the permissions without which nothing more fails.
+    fn remove_unneeded_expectations(&mut self) {
+        let Some(before) = self.run(&mut self.best.clone()) else { return };
+        let edits: [fn(&mut Expectations); 2] = [
+            |expect| expect.known.clear(),
+            |expect| {
+                expect.allowed_losses.clear();
+                expect.allows_metadata_loss = false;
+            },
+        ];
+        for edit in edits {
+            let mut candidate = self.best.clone();
+            edit(&mut candidate.expect);
+            if candidate != self.best
+                && self.run(&mut candidate).is_some_and(|run| run.violations == before.violations)
+            {
+                self.try_candidate(candidate);
+            }
+        }
+    }
+
+    /// As [`Self::try_candidate`], for the best scenario with this edit. `false` if the edit
+    /// changes nothing.
+    fn try_edit(&mut self, edit: impl FnOnce(&mut Scenario)) -> bool {
+        let mut candidate = self.best.clone();
+        edit(&mut candidate);
+        candidate != self.best && self.try_candidate(candidate)
+    }
+
+    /// Whether the main violation is still by the same check, for the same reason. Keeps the
+    /// candidate if it is.
+    fn try_candidate(&mut self, mut candidate: Scenario) -> bool {
+        let Some(run) = self.run(&mut candidate) else { return false };
+        let (wanted, _) = &self.last;
+        // Another reason would be another failure.
+        let same = run.main_violation().filter(|violation| {
+            !run.violations.is_empty() && violation.identity() == wanted.identity()
+        });
+        let Some(violation) = same.cloned() else { return false };
+        self.last = (violation, run.fingerprint);
+        self.best = candidate;
+        true
+    }
+
+    /// `None` if the candidate is not a valid scenario. Expectations about clients, topics and
+    /// steps that no longer exist, or about times after its end, are removed from it.
+    fn run(&mut self, candidate: &mut Scenario) -> Option<Run> {
+        let cluster = self.target.resolve(candidate).ok().or_else(|| {
+            remove_invalid_expectations(candidate, &self.target)?;
+            self.target.resolve(candidate).ok()
+        })?;
+        self.runs += 1;
+        (self.on_progress)(ShrinkProgress { runs: self.runs, steps: self.best.steps.len() });
+        let plan = plan::make_plan(candidate, &cluster, self.seed);
+        Some(runner::run(&plan, &cluster, &mut RunObserver::default()))
+    }
+
+    /// Removes ever smaller groups of steps, single ones in the end.
+    fn remove_steps(&mut self) {
+        let mut size = self.best.steps.len().div_ceil(2);
+        while size > 0 {
+            let mut from = 0;
+            while from < self.best.steps.len() {
+                let mut candidate = self.best.clone();
+                let to = (from + size).min(candidate.steps.len());
+                // `recovers` does not count on a lost node, so it must stay lost.
+                let revives_node =
+                    candidate.steps.drain(from..to).any(|step| step.id.starts_with(LOST));
+                if revives_node && self.check == RECOVERY.name || !self.try_candidate(candidate) {
+                    from += size;
+                }
+            }
+            size /= 2;
+        }
+    }
+
+    /// Ends the scenario soon after the violation.
+    fn end_early(&mut self) {
+        let end = Duration::from_secs(self.last.0.at.as_secs() + 1);
+        // A violation at the very end would move with it, for ever.
+        if end < self.best.duration.value {
+            self.try_edit(|scenario| scenario.duration.value = end);
+        }
+    }
+
+    fn remove_clients(&mut self) {
+        for index in (0..self.best.clients.len()).rev() {
+            self.try_edit(|scenario| _ = scenario.clients.remove(index));
+        }
+        for index in 0..self.best.clients.len() {
+            for edit in workload_edits() {
+                self.try_edit(|scenario| edit(&mut scenario.clients[index].work));
+            }
+        }
+    }
+
+    fn simplify_cluster(&mut self) {
+        for edit in FEWER_NODES {
+            while self.try_edit(|scenario| edit(&mut scenario.cluster_section)) {}
+        }
+        for index in (0..self.best.cluster_section.topics.len()).rev() {
+            let name = self.best.cluster_section.topics[index].name.clone();
+            if self.try_edit(|scenario| scenario.cluster_section.retain_topics(|own| own != name)) {
+                continue;
+            }
+            for edit in SIMPLER_TOPIC {
+                self.try_edit(|scenario| edit(&mut scenario.cluster_section.topics[index].value));
+            }
+        }
+        for edit in SIMPLER_CLUSTER {
+            self.try_edit(|scenario| edit(&mut scenario.cluster_section));
+        }
+    }
+
+    /// Faults without an end, shorter ones, and round times.
+    fn simplify_steps(&mut self) {
+        for index in 0..self.best.steps.len() {
+            if let Some(length) = length_of(&self.best.steps[index]) {
+                // That nothing recovers from a fault without an end would be another failure.
+                if self.check != RECOVERY.name && self.try_length(index, None) {
+                    continue;
+                }
+                let lengths = [100, 1_000, 2_000, 5_000, 10_000, 20_000].map(Duration::from_millis);
+                for shorter in lengths.into_iter().take_while(|shorter| *shorter < length) {
+                    if self.try_length(index, Some(shorter)) {
+                        break;
+                    }
+                }
+            }
+            let Some(at) = fixed_time_ms(&self.best.steps[index]) else { continue };
+            for unit in [5_000, 1_000, 100].into_iter().take_while(|unit| at % unit != 0) {
+                let round = Window::from(Duration::from_millis((at + unit / 2) / unit * unit));
+                if self.try_edit(|scenario| scenario.steps[index].when = StepTime::At(round.into()))
+                {
+                    break;
+                }
+            }
+        }
+    }
+
+    fn try_length(&mut self, index: usize, length: Option<Duration>) -> bool {
+        self.try_edit(|scenario| {
+            let step = &mut scenario.steps[index];
+            match &mut step.action.kind {
+                ActionKind::Request { lasts, .. } => *lasts = length.unwrap_or_default(),
+                _ => step.undo_after = length,
+            }
+        })
+    }
+}
+
+/// The `for` of a step.
+fn length_of(step: &StepEntry) -> Option<Duration> {
+    match step.action.kind {
+        ActionKind::Request { lasts, .. } => Some(lasts).filter(|lasts| *lasts > Duration::ZERO),
+        _ => step.undo_after,
+    }
+}
+
+/// The time of a step that has the same one in every run, in ms.
+fn fixed_time_ms(step: &StepEntry) -> Option<u64> {
+    let StepTime::At(window) = &step.when else { return None };
+    let is_fixed = window.from == window.to && window.from.anchor == Anchor::Start;
+    is_fixed.then(|| window.from.at(0) / 1_000)
+}
+
+/// Keeps the expectations that are valid on their own. `None` if the scenario is invalid even
+/// without any.
+fn remove_invalid_expectations(scenario: &mut Scenario, target: &TargetCluster) -> Option<()> {
+    fn retain_valid<T: Clone>(
+        entries: impl Fn(&mut Expectations) -> &mut Vec<T>,
+        expect: &mut Expectations,
+        is_valid: &mut impl FnMut(Expectations) -> bool,
+    ) {
+        entries(expect).retain(|entry| {
+            let mut alone = Expectations::default();
+            entries(&mut alone).push(entry.clone());
+            is_valid(alone)
+        });
+    }
+    let mut probe = Scenario { expect: Expectations::default(), ..scenario.clone() };
+    let cluster = target.resolve(&probe).ok()?;
+    let is_valid = &mut |expect| {
+        probe.expect = expect;
+        probe.check(&cluster).is_empty()
+    };
+    let expect = &mut scenario.expect;
+    retain_valid(|all| &mut all.outages, expect, is_valid);
+    retain_valid(|all| &mut all.allowed_losses, expect, is_valid);
+    retain_valid(|all| &mut all.eventually, expect, is_valid);
+    retain_valid(|all| &mut all.always, expect, is_valid);
+    retain_valid(|all| &mut all.never, expect, is_valid);
+    retain_valid(|all| &mut all.finally, expect, is_valid);
+    Some(())
+}
