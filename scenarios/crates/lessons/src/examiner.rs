@@ -1,7 +1,9 @@
 //! Asks a run when conditions become true, and whether facts hold.
 
 use machine::{Duration, Instant};
+use report::recording;
 use report::run::Run;
+use report::time::Micros;
 use runner::RunObserver;
 use runner::interactive::InteractiveRun;
 use scenario::condition::Condition;
@@ -61,8 +63,9 @@ impl<'a> Examiner<'a> {
 
     /// `run` is the whole run, with its story.
     pub fn holds(&mut self, fact: &Fact, at: Instant, run: &Run) -> Result<bool, ScenarioError> {
-        let story = run.story.as_deref().expect("it was recorded");
-        let error = |message: String| ScenarioError::new(&self.playground.script.file, message, "");
+        let story = recording::story(run).expect("it was recorded");
+        let error =
+            |message: String| ScenarioError::new(&self.playground.script.source.file, message, "");
         match fact {
             Fact::Condition(words) => Ok(self.first_time(words, at, at)?.is_some()),
             Fact::Ever(words) => Ok(self.first_time(words, STARTED, at)?.is_some()),
@@ -80,9 +83,10 @@ impl<'a> Examiner<'a> {
             Fact::Check(id) if runner::check_list::find(id).is_none() => {
                 Err(error(format!("there is no check `{id}`")))
             }
-            Fact::Check(id) => {
-                Ok(!run.violations.iter().any(|it| it.check == *id && it.at <= at.as_micros()))
-            }
+            Fact::Check(id) => Ok(!run
+                .violations
+                .iter()
+                .any(|it| it.check == *id && it.at.micros() <= at.as_micros())),
         }
     }
 }

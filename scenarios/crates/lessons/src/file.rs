@@ -27,9 +27,10 @@ pub(super) struct LessonFile {
     pub source: Option<String>,
     pub steps: Vec<LessonStep>,
     pub challenge: Option<Challenge>,
-    /// Changes to the scenario, by name.
-    #[serde(default, skip_serializing)]
-    pub variants: SortedMap<String, toml::Table>,
+    /// Changes to the scenario, by name. They are only validated here: the scenario's parser takes
+    /// them from the text of the file.
+    #[serde(default, skip_serializing, rename = "variants")]
+    _variants: SortedMap<String, toml::Table>,
 }
 
 /// One idea, and the part of a run that shows it.

@@ -8,11 +8,13 @@ pub mod playground;
 use cluster::diagnostic::Diagnostic;
 use import::Source;
 use machine::Instant;
+use report::recording;
 use report::run::Run;
 use runner::{RunObserver, TrafficWindow};
 use scenario::ScenarioError;
-use scenario::build::Builder;
+
 use serde::{Deserialize, Serialize};
+use toml::de::DeTable;
 
 use crate::playground::{Fork, Playground};
 use examiner::Examiner;
@@ -98,12 +100,15 @@ impl Lesson {
         &self,
         names: impl IntoIterator<Item = &'a String>,
     ) -> Result<Playground, ScenarioError> {
-        let change = |name: &String| {
-            self.file.variants.get(name).ok_or_else(|| self.error(format!("no [variants.{name}]")))
+        let document = DeTable::parse(&self.source.lesson.text).expect("it was parsed before");
+        let variants = document.get_ref().get("variants").map(|table| table.get_ref());
+        let patch = |name: &String| {
+            let patch = variants.and_then(|all| all.get(name.as_str())?.get_ref().as_table());
+            patch.ok_or_else(|| self.error(format!("no [variants.{name}]")))
         };
-        let changes = names.into_iter().map(change).collect::<Result<Vec<_>, _>>()?;
+        let patches = names.into_iter().map(patch).collect::<Result<Vec<_>, _>>()?;
         let Source { name, text } = &self.source.scenario;
-        Playground::of_scenario(&Builder::from_changed_toml(text, changes).to_toml(), name)
+        Playground::new(scenario::parse_with_patches(text, name, &patches)?)
     }
 
     /// Runs a variant. Returns the run with its traffic, and the scenes of all steps that show it.
@@ -121,7 +126,7 @@ impl Lesson {
         let traffic = Some(TrafficWindow::complete(Instant::ZERO));
         let mut observer = RunObserver { records_story: true, traffic, ..RunObserver::default() };
         let (run, _) = playground.run(&Fork::default(), seed, &mut observer)?;
-        let traffic = run.story.as_ref().and_then(|story| story.traffic.as_ref());
+        let traffic = recording::story(&run).and_then(|story| story.traffic.as_ref());
         let end = Instant::from_micros(traffic.expect("it was recorded").until);
         let mut examiner = Examiner::new(&playground, seed);
         let mut scenes = Vec::new();
@@ -200,7 +205,7 @@ impl Lesson {
         let attempt = Playground { script: given.script_of(fork)?, ..given };
         let mut observer = RunObserver { records_story: true, ..RunObserver::default() };
         let (run, _) = attempt.run(&Fork::default(), seed, &mut observer)?;
-        let end = Instant::from_micros(run.story.as_ref().expect("it was recorded").end);
+        let end = Instant::from_micros(recording::story(&run).expect("it was recorded").end);
         let mut examiner = Examiner::new(&attempt, seed);
         let goals = challenge
             .goals

@@ -1,21 +1,23 @@
 //! A scenario with what somebody has done to it by hand, on the web page.
 //!
-//! Nothing is kept between two actions. Each one becomes a step or a client of a new scenario file,
+//! Nothing is kept between two actions. Each one becomes a step or a client of a new scenario,
 //! which runs from the beginning. The same seed gives the same past, so every moment can be a fork,
 //! and what was seen on the screen is exactly what the saved file does.
 
 use std::path::PathBuf;
 
-use broker::mechanism::Mechanisms;
 use cluster::Cluster;
 use machine::{Duration, SortedSet};
 use report::run::Run;
 use runner::{RunObserver, add_cluster_errors};
-use scenario::build::{self, Builder, Step, Value, client, consume, produce};
+use scenario::action::ActionKind;
+use scenario::build::{self, Builder, ClientOperation, END, START, Step, client, consume, produce};
+use scenario::expect::Expectations;
 use scenario::platform::Platform;
+use scenario::selector::Selector;
 use scenario::step::StepTime;
-use scenario::time::{Anchor, TimePoint, Window};
-use scenario::{ScenarioError, ScenarioFile, TargetCluster, move_to_platform, plan, record};
+use scenario::time::{Anchor, TimePoint};
+use scenario::{Scenario, ScenarioError, TargetCluster, move_to_platform, plan, record};
 use serde::Deserialize;
 
 /// By how many minutes a run can be extended. Each action repeats all of it.
@@ -25,7 +27,7 @@ const EXTRA_MINUTES_MAX: u64 = 60;
 #[derive(Clone, Debug)]
 pub struct Playground {
     /// The scenario without any action.
-    pub script: ScenarioFile,
+    pub script: Scenario,
     /// The cluster that it runs on.
     pub cluster: Cluster,
     /// The files of that cluster, if it replaces the scenario's own.
@@ -78,23 +80,25 @@ impl Playground {
     pub fn of_cluster(files: &[PathBuf], imported: Option<Cluster>) -> Result<Self, ScenarioError> {
         let names: Vec<_> = files.iter().map(|file| file.display().to_string()).collect();
         let brokers = imported.as_ref().map_or(3, |cluster| cluster.brokers.len());
-        let orders = build::topic("orders").replication_factor(brokers.min(3) as u32);
+        let orders = build::topic("orders").replication_factor(brokers.min(3) as i16);
         let own_topic = imported.as_ref().and_then(|cluster| cluster.user_topics().next());
         let section = match &imported {
             None => build::cluster().zookeepers(3).brokers(3).topic(orders.min_insync_replicas(2)),
-            Some(_) if brokers == 0 || own_topic.is_some() => build::cluster().from(names),
-            Some(_) => build::cluster().from(names).topic(orders),
+            Some(_) if brokers == 0 || own_topic.is_some() => build::cluster().from_files(names),
+            Some(_) => build::cluster().from_files(names).topic(orders),
         };
         let topic = own_topic.map_or("orders", |topic| &topic.name);
-        let scenario = Builder::new("playground").duration("120s").cluster(section);
+        let scenario =
+            Builder::new("playground").duration(Duration::from_secs(120)).cluster(section);
         let scenario = match brokers {
             0 if imported.as_ref().is_some_and(Cluster::is_kraft) => scenario,
-            0 => scenario.client(client("w1").does(build::write("/app").every("200ms"))),
+            0 => scenario
+                .client(client("w1").does(build::write("/app").every(Duration::from_millis(200)))),
             _ => scenario
-                .client(client("p1").does(produce(topic).rate("5/s").acks("all")))
+                .client(client("p1").does(produce(topic).rate(5)))
                 .client(client("c1").does(consume(topic))),
         };
-        let script = scenario::parse(&scenario.to_toml(), "playground")?;
+        let script = scenario.try_into()?;
         let cluster = imported.map(TargetCluster::from).unwrap_or_default().resolve(&script)?;
         Ok(Self { script, cluster, imported: Vec::new() })
     }
@@ -115,7 +119,12 @@ impl Playground {
     /// # Errors
     /// It is invalid, or needs files.
     pub fn of_scenario(source: &str, path: &str) -> Result<Self, ScenarioError> {
-        let script = parse_without_application(source, path)?;
+        Self::new(scenario::parse(source, path)?)
+    }
+
+    pub(crate) fn new(script: Scenario) -> Result<Self, ScenarioError> {
+        reject_application(&script)?;
+        let path = &script.source.file;
         if script.build_cluster(None).is_none() {
             let help = "give it a cluster of its own, or run it with `rehearsal ui`";
             return Err(ScenarioError::new(
@@ -142,11 +151,12 @@ impl Playground {
         let plan = plan::make_plan(&script, &self.cluster, seed);
         let mut run = runner::run(&plan, &self.cluster, observer);
         add_cluster_errors(&mut run, &self.cluster);
-        let file = record::record(&script, &self.cluster, &run, &self.imported);
+        let file =
+            record::saved_text(&record::record(&script, &self.cluster, &run, &self.imported));
         Ok((run, file))
     }
 
-    pub(crate) fn script_of(&self, fork: &Fork) -> Result<ScenarioFile, ScenarioError> {
+    pub(crate) fn script_of(&self, fork: &Fork) -> Result<Scenario, ScenarioError> {
         if fork.actions.is_empty() && fork.extra_minutes == 0 {
             return Ok(self.script.clone());
         }
@@ -155,85 +165,52 @@ impl Playground {
             return Err(ScenarioError::new("", message, "save it, and raise its `duration`"));
         }
         let duration = self.script.duration.value + Duration::from_secs(60 * fork.extra_minutes);
-        let mut scenario = record::portable(&self.script, &self.imported)
+        let mut base = record::portable(&self.script, &self.imported);
+        reject_application(&base)?;
+        pin_steps(&mut base);
+        let numbered = (1..).map(|number| format!("you-{number}"));
+        let mut free_ids =
+            numbered.filter(|id| self.script.clients.iter().all(|own| *own.id != *id));
+        let mut scenario = Builder::from(base)
             .about(&format!("What was done by hand to {}.", self.script.name.value))
-            .duration(duration.to_string());
-        self.pin_steps(&mut scenario);
+            .duration(duration);
         for (at, action) in &fork.actions {
-            let at = Duration::from_micros(*at).to_string();
-            let is_free =
-                |id: &String| scenario.clients.iter().all(|one| one.text("id") != Some(id));
-            let id = (1..).map(|number| format!("you-{number}")).find(is_free);
-            let you = client(&id.expect("there are more numbers than clients")).start(&*at);
+            let at = Duration::from_micros(*at);
+            let mut you =
+                || client(&free_ids.next().expect("there are more numbers than clients")).start(at);
             // A click may meet any state.
-            let by_hand = |step: Step| step.at(&*at).best_effort(true);
+            let by_hand = |step: Step| step.at(at).best_effort(true);
+            let invalid = |message: String| ScenarioError::new("", message, "");
+            let node = |name: &String| Selector::node(name);
             scenario = match action {
-                ManualAction::Node(verb, node) => {
-                    scenario.step(by_hand(build::step(verb).nodes(&**node)))
+                ManualAction::Node(verb, name) => {
+                    let step = build::step(verb, node(name));
+                    let unknown = || invalid(format!("`{verb}` cannot be done to a node"));
+                    scenario.step(by_hand(step.ok_or_else(unknown)?))
                 }
                 ManualAction::Cut(from, to) => {
-                    scenario.step(by_hand(build::cut(from, to).one_way(true)))
+                    scenario.step(by_hand(build::cut_one_way(node(from), node(to))))
                 }
-                ManualAction::Heal(from, to) => scenario.step(by_hand(build::heal(from, to))),
-                ManualAction::ExpireSession(node) => {
-                    let no_session = format!("`{node}` is not a broker that can have a session");
-                    let step = self.expire_session(node);
-                    scenario.step(by_hand(step.ok_or(ScenarioError::new("", no_session, ""))?))
+                ManualAction::Heal(from, to) => {
+                    scenario.step(by_hand(build::heal(node(from), node(to))))
+                }
+                ManualAction::ExpireSession(name) => {
+                    let no_session =
+                        || invalid(format!("`{name}` is not a broker that can have a session"));
+                    scenario.step(by_hand(self.expire_session(name).ok_or_else(no_session)?))
                 }
                 ManualAction::Produce(topic, acks) => {
-                    let acks = acks.parse::<i32>().map_or(Value::from(&**acks), Value::from);
-                    scenario.client(you.does(produce(topic).acks(acks).batches(1)))
+                    let acks = what_if::parse_acks(acks).map_err(|help| {
+                        ScenarioError::new("", format!("`acks` cannot be `{acks}`"), &help)
+                    })?;
+                    scenario.client(you().does(produce(topic).acks(acks).batches(1)))
                 }
-                ManualAction::Consume(topic) => scenario.client(you.does(consume(topic))),
+                ManualAction::Consume(topic) => scenario.client(you().does(consume(topic))),
             };
         }
-        let text = self.without_expectations(scenario).to_toml();
-        let script = parse_without_application(&text, &self.script.file)?;
+        let script = without_expectations(scenario.try_into()?)?;
         let problems = script.check(&self.cluster);
         if problems.is_empty() { Ok(script) } else { Err(problems.into()) }
-    }
-
-    /// Keeps steps such as `end - 5s` at their times when the run gets longer.
-    fn pin_steps(&self, scenario: &mut Builder) {
-        let end = self.script.duration.as_micros();
-        let pinned = |point: &TimePoint| match point.anchor {
-            Anchor::End => TimePoint::after_start(Duration::from_micros(point.at(end))),
-            _ => point.clone(),
-        };
-        for (step, written) in self.script.steps.iter().zip(&mut scenario.steps) {
-            if let (Some((from, to)), Value::Table(written)) = (step.when.first_window(), written) {
-                let key = if matches!(step.when, StepTime::At(_)) { "at" } else { "starting" };
-                written.set(key, Window { from: pinned(from), to: pinned(to) }.to_string());
-            }
-        }
-    }
-
-    /// The author's expectations are about another run. Only the allowed losses still apply.
-    fn without_expectations(&self, mut scenario: Builder) -> Builder {
-        for step in &mut scenario.steps {
-            if let Value::Table(step) = step
-                && step.0.iter().any(|(key, _)| key.starts_with("expect-"))
-            {
-                step.0.retain(|(key, _)| !key.starts_with("expect-"));
-                step.set("best-effort", true);
-            }
-        }
-        if let Some(losses) = std::mem::take(&mut scenario.expect).remove("allowed-losses") {
-            scenario.expect.set("allowed-losses", losses);
-            // With an `[expect]` table, every interruption must be expected.
-            let is_used = |work: &&str| scenario.clients.iter().any(|one| one.contains(work));
-            let mut works: SortedSet<_> =
-                ["produce", "consume"].into_iter().filter(is_used).collect();
-            for client in &self.script.clients {
-                works.insert(client.work.keyword());
-                works.extend(client.work.topic().is_none().then_some("session"));
-            }
-            for work in works {
-                let outage = build::outage(&format!("{work}(*)"));
-                scenario = scenario.expect(outage.may_begin("start..end"));
-            }
-        }
-        scenario
     }
 
     /// A session only expires in silence. A broker that shares its host with a ZooKeeper server
@@ -244,35 +221,86 @@ impl Playground {
         if let Some(controller) =
             self.cluster.controllers.iter().chain(brokers).find(|node| node.is_controller())
         {
-            let timeout = controller.config(Mechanisms::default()).ok()?.0.broker_session_timeout;
+            let timeout = controller.config(controller.mechanisms()).ok()?.0.broker_session_timeout;
             let step = if self.cluster.controllers.iter().any(|node| node.host == broker.host) {
-                build::pause(name)
+                build::pause(Selector::node(name))
             } else {
-                build::cut(name, "controllers")
+                build::cut(Selector::node(name), Selector::Controllers)
             };
             // A combined node may have to be replaced as the active controller first.
-            return Some(step.lasting((timeout + Duration::from_secs(6)).to_string()));
+            return Some(step.lasting(timeout + Duration::from_secs(6)));
         }
-        let timeout = broker.config(Mechanisms::default()).ok()?.0.zookeeper_session_timeout;
+        let timeout = broker.config(broker.mechanisms()).ok()?.0.zookeeper_session_timeout;
         let configs =
             zookeepers.iter().flat_map(|it| it.config(it.release, it.release.mechanisms()));
         let two_ticks = configs.map(|(config, _)| config.tick_time).max()?.saturating_mul(2);
         let step = if zookeepers.iter().any(|server| server.host == broker.host) {
-            build::pause(name)
+            build::pause(Selector::node(name))
         } else {
-            build::cut(name, "zk.servers")
+            build::cut(Selector::node(name), Selector::Servers)
         };
         // A session lasts at least two ticks, and the leader looks for expired ones once per tick.
-        Some(step.lasting((timeout.max(two_ticks) + two_ticks).to_string()))
+        Some(step.lasting(timeout.max(two_ticks) + two_ticks))
     }
 }
 
-/// Scenarios come here from links and lessons, which must not be able to execute a command.
-fn parse_without_application(source: &str, path: &str) -> Result<ScenarioFile, ScenarioError> {
-    let script = scenario::parse(source, path)?;
-    if script.application.is_some() {
-        let help = "if you trust its command, use `rehearsal run FILE --html report.html`";
-        return Err(ScenarioError::new(path, "a page does not run an [application]", help));
+/// Keeps steps such as `end - 5s` at their times when the run gets longer.
+fn pin_steps(scenario: &mut Scenario) {
+    let end = scenario.duration.as_micros();
+    let pin = |point: &mut TimePoint| {
+        if point.anchor == Anchor::End {
+            *point = TimePoint::after_start(Duration::from_micros(point.at(end)));
+        }
+    };
+    for step in &mut scenario.steps {
+        match &mut step.when {
+            StepTime::At(window) => {
+                pin(&mut window.value.from);
+                pin(&mut window.value.to);
+            }
+            StepTime::Every { first, .. } => pin(first),
+            StepTime::Condition { .. } | StepTime::Mark { .. } | StepTime::Request { .. } => {}
+        }
     }
-    Ok(script)
+}
+
+/// The author's expectations are about another run. Only the allowed losses still apply.
+fn without_expectations(mut scenario: Scenario) -> Result<Scenario, ScenarioError> {
+    for step in &mut scenario.steps {
+        if let ActionKind::Admin(admin) = &mut step.action.kind
+            && (admin.expect_exit.is_some() || !admin.expected_output.is_empty())
+        {
+            admin.expect_exit = None;
+            admin.expected_output.clear();
+            step.is_best_effort = true;
+        }
+    }
+    let Expectations { allowed_losses, allows_metadata_loss, .. } =
+        std::mem::take(&mut scenario.expect);
+    if allowed_losses.is_empty() && !allows_metadata_loss {
+        return Ok(scenario);
+    }
+    scenario.expect = Expectations {
+        are_given: true,
+        allowed_losses,
+        allows_metadata_loss,
+        ..Expectations::default()
+    };
+    // With an `[expect]` table, every outage must be expected.
+    let mut works = SortedSet::new();
+    for client in &scenario.clients {
+        works.insert(client.work.keyword());
+        works.extend(client.work.topic().is_none().then_some("session"));
+    }
+    let any_time = |work| build::outage(ClientOperation::new(work, "*")).may_begin(START..=END);
+    works.into_iter().map(any_time).fold(Builder::from(scenario), Builder::expect).try_into()
+}
+
+/// Scenarios come here from links and lessons, which must not be able to execute a command.
+fn reject_application(script: &Scenario) -> Result<(), ScenarioError> {
+    if script.application.is_none() {
+        return Ok(());
+    }
+    let help = "if you trust its command, use `rehearsal run FILE --html report.html`";
+    Err(ScenarioError::new(&script.source.file, "a page does not run an [application]", help))
 }

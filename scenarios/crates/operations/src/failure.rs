@@ -6,7 +6,11 @@ use explore::runbook::{
     self, COPY, DUAL_WRITE, Operation, Runbook, START_CONTROLLERS, Safeguard, Stage, TO_KRAFT,
     TO_MIGRATION,
 };
-use scenario::build::{self, Step};
+use machine::Duration;
+use scenario::build::{self, MetadataMode, Step, time_of};
+use scenario::cluster_query::MigrationPhase;
+use scenario::condition::{Condition, NumericExpr};
+use scenario::selector::{NodeState, Role, Selector};
 
 /// The ids of the first and the last step of a failure.
 pub const FAILURE: &str = "failure";
@@ -57,36 +61,42 @@ impl Failure {
         let stage = stages.last_mut().expect("a failure has its stage");
         let (restarted, victim) = weakest_pair(runbook, stage);
         let name = &victim.name;
+        let secs = Duration::from_secs;
+        let later = |seconds| time_of(FAILURE) + secs(seconds);
+        let is_done = Condition::done(&stage.id);
+        let has_begun = NumericExpr::Size(Selector::victims(&stage.id)).exceeds(0);
         let moment = if stage.id == COPY {
-            "migration is copying".to_owned()
+            Condition::Migration(MigrationPhase::Copying)
         } else if let Some(first) = stage.rolled.first() {
             let down = if stage.rolled.contains(&restarted.name) { &restarted.name } else { first };
-            format!("victims({}).size > 0 and {down} is down", stage.id)
+            has_begun.clone().and(Selector::node(down).is(NodeState::Down))
         } else {
-            format!("done({})", stage.id)
+            is_done.clone()
         };
-        let at_worst = |step: Step| step.id(FAILURE).when(&*moment);
+        let at_worst = |step: Step| step.id(FAILURE).when(moment.clone());
         let majority =
-            |count: usize, group| build::kill(&format!("any {} of {group}", count.div_ceil(2)));
-        let zookeepers = majority(cluster.zookeepers.len(), "zk.servers");
-        let mut healed = build::restart(&format!("victims({FAILURE})"));
-        let (mut steps, seconds, story) = match self {
+            |count: usize, group: Selector| build::kill(group.any(count.div_ceil(2) as u64));
+        let zookeepers = majority(cluster.zookeepers.len(), Selector::Servers);
+        let mut healed = build::restart(Selector::victims(FAILURE));
+        let (mut steps, seconds, description) = match self {
             Self::None => (vec![at_worst(build::nothing())], 0, "nothing fails".to_owned()),
-            Self::Broker => {
-                (vec![at_worst(build::kill(name))], 60, format!("{name} is dead for a minute"))
-            }
+            Self::Broker => (
+                vec![at_worst(build::kill(Selector::node(name)))],
+                60,
+                format!("{name} is dead for a minute"),
+            ),
             // The records are on their way to the followers then.
             Self::Controller if stage.id == COPY => {
-                let kill = build::kill("controller.leader")
+                let kill = build::kill(Selector::role(Role::KRaftLeader))
                     .id(FAILURE)
                     .on("migration-copy-ends")
-                    .after("26ms");
+                    .after(Duration::from_millis(26));
                 (vec![kill], 60, "the active controller dies at the end of the copy".to_owned())
             }
             Self::Controller => {
-                let kill = build::kill("controller")
-                    .id(FAILURE)
-                    .when(format!("{moment} and controller is up"));
+                let controller = Selector::role(Role::Controller);
+                let is_up = controller.clone().is(NodeState::Up);
+                let kill = build::kill(controller).id(FAILURE).when(moment.and(is_up));
                 (vec![kill], 60, "the active controller is dead for a minute".to_owned())
             }
             Self::ZooKeeperQuorum => (
@@ -95,7 +105,7 @@ impl Failure {
                 "ZooKeeper has no quorum for five minutes".to_owned(),
             ),
             Self::ControllerQuorum => {
-                let kill = majority(cluster.all_controllers().count(), "controllers");
+                let kill = majority(cluster.all_controllers().count(), Selector::Controllers);
                 (
                     vec![at_worst(kill)],
                     300,
@@ -103,17 +113,17 @@ impl Failure {
                 )
             }
             Self::Disk => (
-                vec![at_worst(build::wipe(name))],
+                vec![at_worst(build::wipe(Selector::node(name)))],
                 60,
                 format!("{name} returns after a minute with an empty disk"),
             ),
             Self::BrokerWithoutZooKeeper => {
-                let cut = build::cut("controllers", "zk.servers")
+                let cut = build::cut(Selector::Controllers, Selector::Servers)
                     .id(FAILURE)
-                    .when(format!("done({}) and migration is dual-write", stage.id));
-                let kill = build::kill(name).at(format!("{FAILURE} + 1s")).lasting("25s");
+                    .when(is_done.and(Condition::Migration(MigrationPhase::DualWrite)));
+                let kill = build::kill(Selector::node(name)).at(later(1)).lasting(secs(25));
                 (
-                    vec![cut.lasting("35s"), kill],
+                    vec![cut.lasting(secs(35)), kill],
                     15,
                     format!("the controllers do not reach ZooKeeper, and {name} dies"),
                 )
@@ -121,11 +131,10 @@ impl Failure {
             Self::WrongFile | Self::ForgottenBroker
                 if self == Self::ForgottenBroker || matches!(&*stage.id, TO_MIGRATION) =>
             {
-                let last = stage.rolled.last().expect("it is a roll");
-                stage.step =
-                    stage.step.clone().nodes(format!("({}) - {last}", stage.rolled.join(", ")));
+                let last = stage.rolled.last().expect("it is a roll").clone();
+                stage.leave_out(&last);
                 (
-                    vec![build::nothing().id(FAILURE).when(format!("done({})", stage.id))],
+                    vec![build::nothing().id(FAILURE).when(is_done)],
                     0,
                     format!("{last} keeps its old file"),
                 )
@@ -134,15 +143,18 @@ impl Failure {
                 if matches!(&*stage.id, START_CONTROLLERS | COPY | TO_KRAFT | DUAL_WRITE) =>
             {
                 let name = &cluster.controllers[0].name;
-                let mode =
-                    if runbook.has(Safeguard::ControllerFlag) { "migration" } else { "kraft" };
+                let mode = if runbook.has(Safeguard::ControllerFlag) {
+                    MetadataMode::Migration
+                } else {
+                    MetadataMode::KRaft
+                };
                 let mut steps = vec![
-                    at_worst(build::kill(name)),
-                    build::restart(name).at(format!("{FAILURE} + 1s")).mode(mode),
+                    at_worst(build::kill(Selector::node(name))),
+                    build::restart(Selector::node(name)).at(later(1)).mode(mode).general(),
                 ];
-                let elsewhere =
-                    build::stop(&format!("controller.leader - {name}")).every("12s").times(8);
-                steps.push(elsewhere.starting(format!("{FAILURE} + 12s")).lasting("4s"));
+                let other_leader = Selector::role(Role::KRaftLeader).without(Selector::node(name));
+                let elsewhere = build::stop(other_leader).every(secs(12)).times(8);
+                steps.push(elsewhere.starting(later(12)).lasting(secs(4)));
                 (steps, 110, format!("{name} starts without the flag, and later wins an election"))
             }
             Self::WrongFile | Self::ForgottenBroker => {
@@ -150,18 +162,14 @@ impl Failure {
                     .kafka_nodes()
                     .find(|it| stage.rolled.first() == Some(&it.name))
                     .unwrap_or(victim);
-                let begun = if stage.rolled.is_empty() {
-                    moment.clone()
-                } else {
-                    format!("victims({}).size > 0", stage.id)
-                };
+                let begun = if stage.rolled.is_empty() { moment } else { has_begun };
                 healed = runbook::restore(healed, node, [MISTYPED_KEY].into_iter());
-                let edit = build::restart(&node.name)
+                let edit = build::restart(Selector::node(&node.name))
                     .id(FAILURE)
                     .when(begun)
                     .kafka_config(MISTYPED_KEY, 0);
                 (
-                    vec![edit],
+                    vec![edit.general()],
                     180,
                     format!(
                         "for three minutes, {} has a file with which it does not start",
@@ -170,18 +178,16 @@ impl Failure {
                 )
             }
         };
-        if seconds == 0 {
-            healed = build::nothing();
-        }
-        steps.push(healed.at(format!("{FAILURE} + {seconds}s")));
+        let healed = if seconds == 0 { build::nothing() } else { healed.general() };
+        steps.push(healed.at(later(seconds)));
         // Some processes exit when they start without their quorum.
         let stays = cluster
             .kafka_nodes()
             .filter(|it| *runbook.operation != Operation::Remove(it.name.clone()));
-        let stays: Vec<_> = stays.map(|node| &*node.name).collect();
-        let last = if seconds < 300 { build::nothing() } else { build::restart(&stays.join(", ")) };
-        steps.push(last.id(HEALED).at(format!("{FAILURE} + {}s", seconds + seconds / 12)));
-        (steps.into_iter().map(|step| step.best_effort(true)).collect(), story)
+        let stays = Selector::nodes(stays.map(|node| &node.name));
+        let last = if seconds < 300 { build::nothing() } else { build::restart(stays).general() };
+        steps.push(last.id(HEALED).at(later(seconds + seconds / 12)));
+        (steps.into_iter().map(|step| step.best_effort(true)).collect(), description)
     }
 }
 

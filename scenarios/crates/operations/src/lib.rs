@@ -15,12 +15,13 @@ mod trial;
 
 use std::path::Path;
 
-use cluster::{Broker, Cluster};
+use cluster::{Broker, Cluster, Topic};
 use explore::parallel::in_parallel;
 use machine::Duration;
 use runner::RunObserver;
-use scenario::build::{self, Builder, Table};
-use scenario::expect::ALL_KNOWN;
+use scenario::build::{self, Builder, ClientOperation, END, START};
+use scenario::cluster_section::ControllerLayout;
+use scenario::expect::{ALL_KNOWN, LossCause};
 use scenario::platform::Platform;
 use scenario::roll::TOOLS;
 use scenario::{ScenarioError, TargetCluster};
@@ -133,14 +134,13 @@ fn prepare<'a>(
     operation: &'a Operation,
     options: &PlanOptions<'_>,
 ) -> Result<(Trials<'a>, Cluster), ScenarioError> {
-    let mut base = Builder::new("plan").duration("1s");
-    base.cluster = source.section(options.folder);
-    if let Some(platform) = options.platform {
-        base.cluster.set("platform", platform.to_string());
-    }
+    let mut base = source.scenario("plan", options.folder);
+    base.duration = Duration::from_secs(1).into();
+    // Trials fail single nodes, whichever machine they share.
+    base.hosts.clear();
+    base.cluster_section.platform = options.platform.or(base.cluster_section.platform);
     let target = source.imported.clone().map_or(TargetCluster::FromScenario, TargetCluster::from);
-    let mut trials = Trials { operation, base, cluster: Cluster::default(), target };
-    let mut whole = trials.parse(&trials.base.to_toml())?.1;
+    let mut whole = target.resolve(&base)?;
     if whole.topics.is_empty() {
         whole.topics.clone_from(&source.cluster.topics);
     }
@@ -150,40 +150,34 @@ fn prepare<'a>(
     check_fits(operation, &whole)
         .map_err(|(message, help)| ScenarioError::new("", message, &help))?;
 
-    let mut base = trials
-        .base
-        .clone()
-        .expect(build::known(ALL_KNOWN))
-        .expect(build::outage("produce(*)").may_begin("0s..end"));
+    let section = &mut base.cluster_section;
     if *operation == Operation::Migrate && !whole.is_migrating() {
-        let mut quorum = Table::default();
-        quorum.set("controllers", options.controllers);
-        base.cluster.set("migrate-to", quorum);
+        section.migrate_to = Some((options.controllers, ControllerLayout::default()).into());
     }
-    base.cluster.remove("topics");
-    base.cluster.set("only-these-topics", true);
-    for (number, topic) in (1..).zip(preflight::reduced_topics(&whole)) {
-        let entry = build::topic(&topic.name)
-            .with("replicas", Vec::from_iter(topic.assignment.values().cloned()));
-        base.cluster.push(
-            "topics",
-            topic
-                .config
-                .iter()
-                .fold(entry, |entry, (key, value)| entry.config(key, &**value))
-                .table,
-        );
-        let rate = format!("{}/s", topic.assignment.len().div_ceil(8));
-        base = base.client(
-            build::client(&format!("producer-{number}"))
-                .does(build::produce(&topic.name).rate(rate).acks("all")),
-        );
-        for rule in ["E1", "E2", "E5"] {
-            base = base.expect(build::allowed_loss(&format!("acked({})", topic.name), rule));
+    section.retain_topics(|_| false);
+    section.has_only_own_topics = true;
+    let topics = preflight::reduced_topics(&whole);
+    for topic in &topics {
+        let entry = build::topic(&topic.name).replicas(topic.assignment.values().cloned());
+        let entry =
+            topic.config.iter().fold(entry, |entry, (key, value)| entry.config(key, &**value));
+        section.topics.push(Topic::from(entry).into());
+    }
+    let mut scenario = Builder::from(base)
+        .expect(build::known(ALL_KNOWN))
+        .expect(build::outage(ClientOperation::new("produce", "*")).may_begin(START..=END));
+    for (number, topic) in (1..).zip(&topics) {
+        let load = build::produce(&topic.name).rate(topic.assignment.len().div_ceil(8) as u64);
+        scenario = scenario.client(build::client(&format!("producer-{number}")).does(load));
+        for cause in
+            [LossCause::UncleanElection, LossCause::LostDiskData, LossCause::ExternalDamage]
+        {
+            scenario = scenario.expect(build::allowed_loss(&topic.name, cause));
         }
     }
-    trials.cluster = trials.parse(&base.to_toml())?.1;
-    Ok((Trials { base, ..trials }, whole))
+    let base = scenario.try_into()?;
+    let cluster = target.resolve(&base)?;
+    Ok((Trials { operation, base, cluster, target }, whole))
 }
 
 /// The error is a message and a hint.
@@ -382,8 +376,8 @@ impl Planner<'_> {
         trial: &Trial<'_>,
         stages: &[Stage],
     ) -> Result<Vec<RunbookStep>, ScenarioError> {
-        let Some((scenario, _)) = self.trials.scenario(trial) else { return Ok(Vec::new()) };
-        let (script, first) = self.trials.parse(&scenario.to_toml())?;
+        let Some((script, _)) = self.trials.scenario(trial) else { return Ok(Vec::new()) };
+        let first = self.trials.target.resolve(&script)?;
         let mut nodes: Vec<Broker> = first.kafka_nodes().cloned().collect();
         let mut described = Vec::new();
         for step in scenario::plan::make_plan(&script, &first, 1).steps {
@@ -439,13 +433,13 @@ pub fn pages<'r>(
     let target = source.imported.clone().map_or(TargetCluster::FromScenario, TargetCluster::from);
     in_parallel(&Vec::from_iter(report.runs()), options.on_progress, |outcome| {
         let file = options.folder.join(format!("{}.toml", outcome.name)).display().to_string();
-        let script = scenario::parse(&outcome.scenario, &file).expect("it has been run");
-        let cluster = target.resolve(&script).expect("it has been run");
+        let script = &outcome.scenario;
+        let cluster = target.resolve(script).expect("it has been run");
         let reproduce_command = format!("rehearsal run {file}");
         let mut observer =
             RunObserver { records_story: true, reproduce_command, ..RunObserver::default() };
         let run = runner::run(
-            &scenario::plan::make_plan(&script, &cluster, outcome.seed),
+            &scenario::plan::make_plan(script, &cluster, outcome.seed),
             &cluster,
             &mut observer,
         );

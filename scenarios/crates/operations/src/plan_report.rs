@@ -3,7 +3,9 @@
 use render::table::table;
 use report::known::KnownBehaviourInfo;
 use report::run::Verdict;
-use report::style::{Paint, Style, format_length, group_digits, seconds};
+use report::style::{Paint, Style, format_length, group_digits};
+use report::time::seconds;
+use scenario::Scenario;
 use serde::Serialize;
 
 /// Moving a leader takes less than this, in µs.
@@ -42,7 +44,7 @@ pub struct Outcome {
     /// The first one that no known behaviour explains.
     pub violation: Option<String>,
     #[serde(skip)]
-    pub scenario: String,
+    pub scenario: Scenario,
 }
 
 impl Outcome {

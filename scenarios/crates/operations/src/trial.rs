@@ -6,18 +6,22 @@ use history::kafka::StateChange;
 use history::{History, NodeEvent};
 use machine::Duration;
 use report::known::ViolationKind;
-use report::run::{Run, StepEffect};
+use report::run::{Outage, Run, StepEffect};
+use report::time::Micros;
 use runner::RunObserver;
-use scenario::build::{self, Builder, Table};
+use scenario::build::{self, Builder, time_of};
 use scenario::cluster_query::MigrationPhase;
+use scenario::condition::{ClientMetric, Condition, NumericExpr};
 use scenario::plan::make_plan;
-use scenario::{ScenarioError, ScenarioFile, TargetCluster};
+use scenario::selector::Selector;
+use scenario::{Scenario, TargetCluster};
 
 use super::failure::{FAILURE, Failure, HEALED, weakest_pair};
 use crate::plan_report::{Harm, Outcome};
 
 /// The ids of the steps before the operation, and after a rollback.
 const BEGIN: &str = "begin";
+const GIVEN_UP: &str = "given-up";
 const LEADER_LOST: &str = "leader-lost";
 /// For the restart of one node, besides its start and its catching up.
 const NODE_TIME: Duration = Duration::from_secs(40);
@@ -51,7 +55,7 @@ pub struct Trial<'a> {
 pub struct Trials<'a> {
     pub operation: &'a Operation,
     /// A scenario without steps, and its cluster.
-    pub base: Builder,
+    pub base: Scenario,
     pub cluster: Cluster,
     pub target: TargetCluster,
 }
@@ -67,25 +71,27 @@ impl Trials<'_> {
     }
 
     /// The scenario, and its failure in words. `None` if there is no way back to try.
-    pub fn scenario(&self, trial: &Trial<'_>) -> Option<(Builder, String)> {
+    pub fn scenario(&self, trial: &Trial<'_>) -> Option<(Scenario, String)> {
         let runbook = self.runbook(trial);
         let mut stages = runbook.stages();
-        let (failure, story) = trial.failure.inject(&runbook, &mut stages[..=trial.stage]);
+        let (failure, description) = trial.failure.inject(&runbook, &mut stages[..=trial.stage]);
         let stage = stages[trial.stage].clone();
-        let time_of = |stages: &[Stage]| {
+        let length_of = |stages: &[Stage]| {
             let nodes: usize = stages.iter().map(|stage| stage.rolled.len().max(1)).sum();
             (NODE_TIME + trial.catch_up_time).saturating_mul(nodes as u64)
         };
-        let healed = format!("done({HEALED})");
-        let finished = Stage::new(FINISHED, "", build::nothing()).once(&healed);
-        let mut steps = vec![build::nothing().id(BEGIN).when("acked(*) > 0").after("3s")];
-        let mut survivors = "brokers".to_owned();
+        let healed = || Condition::done(HEALED);
+        let finished = Stage::new(FINISHED, "", build::nothing()).once(healed());
+        let is_running = NumericExpr::total(ClientMetric::Acked, ["*"]).exceeds(0);
+        let mut steps =
+            vec![build::nothing().id(BEGIN).when(is_running).after(Duration::from_secs(3))];
+        let mut survivors = Selector::Brokers;
         let mut back = Vec::new();
         if trial.direction == Direction::Forward {
             if stage.id == DUAL_WRITE {
                 stages.insert(
                     trial.stage + 1,
-                    Stage::new("waited", "", build::nothing()).once(&healed),
+                    Stage::new("waited", "", build::nothing()).once(healed()),
                 );
             }
             stages.push(finished);
@@ -96,67 +102,53 @@ impl Trials<'_> {
             stages.truncate(trial.stage + 1);
             if trial.direction == Direction::BackAndAgain {
                 let again = runbook.stages().into_iter();
-                back.extend(
-                    again.map(|stage| Stage { id: format!("{}-again", stage.id), ..stage }),
-                );
+                back.extend(again.map(|mut stage| {
+                    stage.id += "-again";
+                    stage
+                }));
             } else if let Some(topic) =
                 self.cluster.topics.last().filter(|it| it.replication_factor > 1)
             {
-                let kill = build::kill(&format!("leader({}-0)", topic.name));
+                let kill = build::kill(Selector::leader(&topic.name, 0));
                 back.push(Stage::new(LEADER_LOST, "", kill));
-                survivors = format!("brokers - victims({LEADER_LOST})");
+                survivors = Selector::Brokers.without(Selector::victims(LEADER_LOST));
             }
             back.push(finished);
             // The operator turns back when the stage has ended, or does not end.
-            let patience = time_of(&stages[trial.stage..]).max(RECOVERY_TIME);
+            let patience = length_of(&stages[trial.stage..]).max(RECOVERY_TIME);
             steps.push(
-                build::nothing()
-                    .id("given-up")
-                    .at(format!("{HEALED} + {patience}"))
-                    .best_effort(true),
+                build::nothing().id(GIVEN_UP).at(time_of(HEALED) + patience).best_effort(true),
             );
         }
         if let Operation::Remove(name) = self.operation {
-            survivors = format!("brokers - {name}");
+            survivors = Selector::Brokers.without(Selector::node(name));
         }
-        steps.extend(runbook.chain(&format!("done({BEGIN})"), &stages));
+        steps.extend(runbook.chain(Condition::done(BEGIN), &stages));
         steps.extend(failure);
-        steps.extend(
-            runbook.chain(&format!("{healed} and (done({}) or done(given-up))", stage.id), &back),
-        );
+        let turns_back = healed().and(Condition::done(&stage.id).or(Condition::done(GIVEN_UP)));
+        steps.extend(runbook.chain(turns_back, &back));
         steps.extend(runbook.standing_steps());
 
         let recovery_time = RECOVERY_TIME + trial.catch_up_time;
-        let duration = time_of(&stages) + time_of(&back) + FAILURE_TIME + recovery_time;
-        let mut scenario = self
-            .base
-            .clone()
-            .duration(duration.to_string())
-            .with("seed", trial.seed)
-            .about(&format!("{}: {story}.", stage.title));
-        scenario.cluster.set("catch-up-time", trial.catch_up_time.to_string());
+        let duration = length_of(&stages) + length_of(&back) + FAILURE_TIME + recovery_time;
+        let mut base = Scenario { seed: Some(trial.seed), ..self.base.clone() };
+        base.cluster_section.catch_up_time = Some(trial.catch_up_time);
         if trial.has_fresh_names {
-            scenario.cluster.set("dns-cache", "0s");
+            base.cluster_section.dns_cache = Some(Duration::ZERO);
         }
-        let mut recovers = Table::default();
-        recovers.set("within", format!("{recovery_time} after {FINISHED}"));
-        recovers.set("nodes", format!("(zk.servers - brokers), ({survivors})"));
-        recovers.set("ends-run", true);
-        scenario.expect.set("recovers", recovers);
-        Some((steps.into_iter().fold(scenario, Builder::step), story))
-    }
-
-    pub fn parse(&self, scenario: &str) -> Result<(ScenarioFile, Cluster), ScenarioError> {
-        let script = scenario::parse(scenario, "plan.toml")?;
-        let cluster = self.target.resolve(&script)?;
-        Ok((script, cluster))
+        let nodes = Selector::union([Selector::Servers.without(Selector::Brokers), survivors]);
+        let scenario = Builder::from(base)
+            .about(&format!("{}: {description}.", stage.title))
+            .duration(duration)
+            .steps(steps)
+            .expect(build::recovers(recovery_time, time_of(FINISHED)).nodes(nodes).ends_run(true));
+        Some((scenario.try_into().expect("each step has one time"), description))
     }
 
     pub fn run(&self, trial: &Trial<'_>) -> Option<Outcome> {
-        let (scenario, story) = self.scenario(trial)?;
-        let scenario = scenario.to_toml();
-        let (script, cluster) =
-            self.parse(&scenario).unwrap_or_else(|error| panic!("a trial is valid: {error}"));
+        let (script, description) = self.scenario(trial)?;
+        let cluster = self.target.resolve(&script);
+        let cluster = cluster.expect("the operation was checked when its runbook was written");
         let mut worst = (Harm::None, String::new());
         let on_event =
             &mut |_: &str, _: &NodeEvent, history: &History| note_harm(history, &mut worst);
@@ -202,7 +194,7 @@ impl Trials<'_> {
         Some(Outcome {
             name: String::new(),
             seed: trial.seed,
-            failure: story,
+            failure: description,
             harm: worst.0,
             partition: worst.1,
             longest_interruption: longest_interruption(&run, end),
@@ -211,7 +203,7 @@ impl Trials<'_> {
             stops,
             violation: run.violations.first().map(|it| format!("{}: {}", it.check, it.message)),
             known,
-            scenario,
+            scenario: script,
         })
     }
 }
@@ -219,11 +211,12 @@ impl Trials<'_> {
 /// An outage also spans short waits that follow each other. Unless a producer has given up, its
 /// longest wait tells more.
 fn longest_interruption(run: &Run, end: u64) -> u64 {
-    let outage = run.outages.iter().map(|it| it.to.unwrap_or(end) - it.from).max().unwrap_or(0);
+    let length = |outage: &Outage| outage.to.map_or(end, Micros::micros) - outage.from.micros();
+    let outage = run.outages.iter().map(length).max().unwrap_or(0);
     if run.clients.iter().any(|client| client.refused + client.given_up > 0) {
         return outage;
     }
-    outage.min(run.clients.iter().map(|client| client.longest_wait).max().unwrap_or(0))
+    outage.min(run.clients.iter().map(|client| client.longest_wait.micros()).max().unwrap_or(0))
 }
 
 /// A shell may fail, if it has nothing to delete.

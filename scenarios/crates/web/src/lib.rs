@@ -14,6 +14,7 @@ use lessons::playground::{Fork, Playground};
 use lessons::{Lesson, LessonSource};
 use machine::Instant;
 use render::html::{self, PageData};
+use report::recording;
 use report::run::Run;
 use runner::{RunObserver, TrafficWindow};
 use scenario::platform::Platform;
@@ -159,7 +160,7 @@ impl Backend {
             Request::Scenes { lesson, variant } => {
                 let lesson = Lesson::parse(&lesson)?;
                 let (run, scenes) = lesson.scenes(variant.as_ref(), default_seed)?;
-                let scenario = lesson.variant(&variant)?.script.source;
+                let scenario = lesson.variant(&variant)?.script.to_toml();
                 Ok(json!({ "report": page_data(&run)?, "scenes": scenes, "scenario": scenario }))
             }
             Request::Mark { lesson, options, fork } => {
@@ -169,7 +170,7 @@ impl Backend {
             Request::Mask(files) => match &files[..] {
                 [Source { name, text }] if name.ends_with(".toml") => {
                     let Playground { script, cluster, .. } = Playground::of_scenario(text, name)?;
-                    let text = record::without_secrets(&script, &cluster);
+                    let text = record::without_secrets(&script, &cluster).to_toml();
                     Ok(json!([Source { name: name.clone(), text }]))
                 }
                 _ => essentials(&files).map(|files| json!(files)).ok_or_else(too_large),
@@ -268,7 +269,7 @@ fn what_if_page(files: &[Source], progress: Progress<'_>) -> Result<String, Scen
 }
 
 fn page_data(run: &Run) -> Result<PageData<'_>, ScenarioError> {
-    let story = run.story.as_deref().expect("it was recorded");
+    let story = recording::story(run).expect("it was recorded");
     if story.servers.len() + story.brokers.len() + story.clients.len() > NODES_MAX {
         return Err(too_large());
     }

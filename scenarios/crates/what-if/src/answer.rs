@@ -7,6 +7,7 @@ use machine::{SortedMap, SortedSet};
 use report::diagnosis::{DecidingSetting, Remedy};
 use report::not_simulated::NotSimulated;
 use report::run::{Verdict, Violation};
+use scenario::Scenario;
 use scenario::client::Acks;
 use scenario::expect::LossCause;
 use serde::Serialize;
@@ -69,6 +70,9 @@ pub struct Answer {
     pub verdict: Verdict,
     /// The generated scenario file.
     pub scenario: String,
+    /// The same as a value.
+    #[serde(skip)]
+    pub(super) script: Scenario,
 }
 
 /// What a loss does to all consumer groups, or to all transactions.
@@ -118,7 +122,7 @@ pub struct NodeLoss {
     pub nodes: Vec<String>,
     /// All different matches: `kafka-1`, `kafka-3`.
     #[serde(skip)]
-    pub(super) matches: Vec<String>,
+    pub(super) matches: Vec<Vec<String>>,
     /// When the nodes are lost, in seconds after the first loss.
     pub after_seconds: u64,
 }
@@ -218,6 +222,7 @@ impl Answer {
             observed_seconds: experiment.observed_for.as_micros() / 1_000_000,
             verdict: Verdict::Pass,
             scenario: String::new(),
+            script: Scenario::default(),
         }
     }
 }
@@ -259,20 +264,21 @@ fn node_losses(
 ) -> Vec<NodeLoss> {
     let first = &experiment.losses[0];
     if experiment.is_restart() {
-        let nodes: Vec<_> = experiment.losses.iter().map(|loss| loss.selector.clone()).collect();
+        let nodes: Vec<_> =
+            experiment.losses.iter().flat_map(|loss| loss.nodes.names()).cloned().collect();
         let step = first.id.clone();
         let selector = question.lose.join(", ");
-        let matches = vec![nodes.join(", ")];
+        let matches = vec![nodes.clone()];
         return vec![NodeLoss { step, selector, nodes, matches, after_seconds: 0 }];
     }
     let loss = |loss: &PlannedLoss| {
         let nodes = |run: &Measurement| {
             run.steps.get(&loss.id).map(|(_, nodes)| nodes.clone()).unwrap_or_default()
         };
-        let matches: SortedSet<_> = runs.iter().map(|run| nodes(run).join(", ")).collect();
+        let matches: SortedSet<_> = runs.iter().map(nodes).collect();
         NodeLoss {
             step: loss.id.clone(),
-            selector: loss.selector.clone(),
+            selector: loss.nodes.to_string(),
             nodes: nodes(&runs[0]),
             matches: matches.into_iter().collect(),
             after_seconds: loss.after.as_micros() / 1_000_000,
@@ -304,13 +310,13 @@ fn settings_that_lose(
             Acks::None => ("acks=0", "the producer does not learn that records have not arrived"),
             _ => ("acks=1", "records that followers had not fetched are lost with the leader"),
         };
-        settings.push(DecidingSetting { origin, ..rules::fact(setting, effect) });
+        settings.push(rules::fact(setting, effect).with_origin(origin));
     }
     let timeout = cluster.clients.producer.get("delivery.timeout.ms");
     if let (Some(line), 1..) = (timeout, records.given_up) {
         let effect = "the producer gives up a record after this time, with a TimeoutException";
         let setting = rules::fact(format!("{}={}", line.key, line.value), effect);
-        settings.push(DecidingSetting { origin: Some(line.origin.clone()), ..setting });
+        settings.push(setting.with_origin(Some(line.origin.clone())));
     }
     let mut topics = experiment.topics.iter();
     if records.lost.contains_key(LossCause::UncleanElection.keyword())
@@ -410,8 +416,8 @@ fn find_warnings(
         && experiment.is_restart()
     {
         let losses = &experiment.losses;
-        let before = &losses[missed - 1].selector;
-        let next = &losses[missed].selector;
+        let before = &losses[missed - 1].nodes;
+        let next = &losses[missed].nodes;
         warnings.push(format!("{before} did not come back in sync, so {next} was not restarted"));
     } else if let Some(run) = runs.iter().find(|run| !run.inconclusive_reasons.is_empty()) {
         warnings.extend(run.inconclusive_reasons.iter().cloned());
@@ -471,12 +477,8 @@ pub(super) fn describe_cluster(cluster: &Cluster) -> String {
         combined => format!("{controllers} ({combined} in combined mode)"),
     };
     let Some(broker) = cluster.brokers.first() else { return servers };
-    let version = if broker.release.is_released() {
-        format!(" of Kafka {}", broker.release)
-    } else {
-        String::new()
-    };
-    format!("{servers}, {}{version}", count(cluster.brokers.len(), "broker"))
+    let brokers = count(cluster.brokers.len(), "broker");
+    format!("{servers}, {brokers} of Kafka {}", broker.release)
 }
 
 /// Describes the topics. Those with the same settings are named together.

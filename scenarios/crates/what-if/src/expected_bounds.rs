@@ -1,15 +1,18 @@
 //! Derives the expectations of the generated scenario from the measurements of several runs. The
 //! bounds are wide enough for other seeds, but no wider.
 
-use machine::{SortedMap, SortedSet};
-use scenario::build::{ExpectEntry, finally, outage};
+use machine::{Duration, SortedMap, SortedSet};
+use report::time::Micros;
+use scenario::build::{ClientOperation, END, Expectation, allowed_loss, finally, outage, time_of};
 use scenario::client::Acks;
+use scenario::condition::{ClientMetric, ComparisonOperator, Condition, NumericExpr};
 use scenario::expect::LossCause;
+use scenario::selector::QuorumName;
 
 use super::experiment::Experiment;
+use super::generator::{BEHIND_STEP, Expected};
 use super::measurement::Measurement;
 use super::question::Question;
-use super::scenario_text::{BEHIND_STEP, Expected, allowed_loss};
 
 /// How long clients may be interrupted in ways that no run has shown: the lost server may be the
 /// one that holds the session, or a record may have been committed at the last moment.
@@ -30,7 +33,7 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
     for tested in &experiment.topics {
         let name = &tested.topic.name;
         if acks_all && !has_lost(name) {
-            entries.push(finally(&format!("lost({name}) = 0")));
+            entries.push(finally(NumericExpr::Lost(name.clone()).equals(0)));
         }
         let losses = LossCause::ALL.into_iter().filter(|(word, cause)| {
             let may_lose = !acks_all && question.followers_behind.is_some();
@@ -46,20 +49,38 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
     if !experiment.topics.is_empty() {
         if runs.iter().all(|run| run.given_up == 0) {
             let producers = experiment.topics.iter().map(|tested| tested.producer.as_str());
-            let producers = producers.collect::<Vec<_>>().join(", ");
-            entries.push(finally(&format!("failed({producers}) = 0")));
+            entries.push(finally(NumericExpr::total(ClientMetric::Failed, producers).equals(0)));
         }
         if let Some(offline) = common(runs, |run| run.final_state.offline_partitions) {
-            entries.push(finally(&format!("offline-partitions = {offline}")));
+            // Depending on the seed, the only replica of an admin step's topic is on a lost broker.
+            let lacks_broker = runs.iter().any(|run| run.final_state.lacks_broker);
+            let uncertain = if lacks_broker { experiment.admin_steps.len() } else { 0 };
+            entries.extend(offline_partitions_between(offline, offline + uncertain));
         }
     }
-    let quorum = if experiment.is_kraft() { "controller.quorum" } else { "zk.quorum" };
+    let quorum = Condition::Quorum(if experiment.is_kraft() {
+        QuorumName::Controller
+    } else {
+        QuorumName::Zk
+    });
     match common(runs, |run| run.final_state.quorum) {
         Some(true) => entries.push(finally(quorum)),
-        Some(false) => entries.push(finally(&format!("not {quorum}"))),
+        Some(false) => entries.push(finally(quorum.negated())),
         None => {}
     }
     Expected { about: String::new(), entries, exits }
+}
+
+fn offline_partitions_between(min: usize, max: usize) -> Vec<Expectation> {
+    let bound =
+        |operator, count| finally(NumericExpr::OfflinePartitions.compared(operator, count as u64));
+    if min == max {
+        vec![bound(ComparisonOperator::Equal, min)]
+    } else if min == 0 {
+        vec![bound(ComparisonOperator::AtMost, max)]
+    } else {
+        vec![bound(ComparisonOperator::AtLeast, min), bound(ComparisonOperator::AtMost, max)]
+    }
 }
 
 /// The value of `of` if it is the same in all runs.
@@ -74,14 +95,14 @@ fn expected_outages(
     question: &Question,
     experiment: &Experiment,
     runs: &[Measurement],
-) -> Vec<ExpectEntry> {
+) -> Vec<Expectation> {
     let mut operations = Vec::new();
     if let Some(session) = &experiment.session {
-        operations.extend([format!("session({session})"), format!("write({session})")]);
+        operations.extend([("session", session), ("write", session)]);
     }
     for tested in &experiment.topics {
-        operations.push(format!("produce({})", tested.producer));
-        operations.push(format!("consume({})", tested.consumer));
+        operations.push(("produce", &tested.producer));
+        operations.push(("consume", &tested.consumer));
     }
     let mut open: SortedMap<&str, SortedSet<u64>> = SortedMap::new();
     let mut longest: SortedMap<&str, u64> = SortedMap::new();
@@ -93,7 +114,7 @@ fn expected_outages(
                 }
                 Some(to) => {
                     let known = longest.entry(&outage.operation).or_default();
-                    *known = (*known).max((to - outage.from).div_ceil(1_000_000));
+                    *known = (*known).max((to - outage.from).micros().div_ceil(1_000_000));
                 }
             }
         }
@@ -103,20 +124,22 @@ fn expected_outages(
         Some(_) => BEHIND_STEP,
         None => &experiment.losses[0].id,
     };
-    let window = format!("{first}..end");
+    let window = || time_of(first)..=END;
     let mut entries = Vec::new();
-    for operation in &operations {
-        let always = open.get(operation.as_str()).is_some_and(|seeds| seeds.len() == runs.len());
-        if open.contains_key(operation.as_str()) {
-            let entry = outage(operation);
-            let entry = if always { entry.begins(&*window) } else { entry.may_begin(&*window) };
-            entries.push(entry.ends("never"));
+    for (work, client) in operations {
+        // As runs name it.
+        let name = format!("{work}({client})");
+        let outage = || outage(ClientOperation::new(work, client));
+        let always = open.get(name.as_str()).is_some_and(|seeds| seeds.len() == runs.len());
+        if open.contains_key(name.as_str()) {
+            let entry =
+                if always { outage().begins(window()) } else { outage().may_begin(window()) };
+            entries.push(entry.never_ends().into());
         }
         if !always {
-            let seconds = longest.get(operation.as_str()).copied().unwrap_or_default();
-            let limit = (seconds + seconds / 4 + 2).max(OTHER_SEEDS_SECONDS);
-            let entry = outage(operation).may_begin(&*window).ends("<= end");
-            entries.push(entry.lasts(format!("<= {limit}s")));
+            let seconds = longest.get(name.as_str()).copied().unwrap_or_default();
+            let limit = Duration::from_secs((seconds + seconds / 4 + 2).max(OTHER_SEEDS_SECONDS));
+            entries.push(outage().may_begin(window()).ends_by(END).lasts_at_most(limit).into());
         }
     }
     entries

@@ -1,13 +1,16 @@
 //! Plans the runs that answer a question: the topics and their clients, when nodes are lost, and
 //! how long the cluster is observed.
 
+use std::fmt;
+
 use broker::config::KafkaConfig;
 use broker::mechanism::Mechanisms;
 use cluster::{Broker, Cluster, Topic};
 use explore::diagnosis::rules::MIN_IN_SYNC;
 use kafka_wire::topic_names::partition_for;
 use machine::{Duration, SortedMap, SortedSet};
-use scenario::ScenarioError;
+use scenario::selector::Selector;
+use scenario::{ParsedSelector, ScenarioError};
 
 use super::question::{FailureMode, Question};
 
@@ -106,16 +109,58 @@ impl TestTopic {
 }
 
 #[derive(Clone, Debug)]
+pub enum LostNodes {
+    /// The text of an option, and its meaning.
+    Written(String, ParsedSelector),
+    /// May be empty.
+    Named(Vec<String>),
+}
+
+impl LostNodes {
+    /// `option` names the origin of `text` in errors.
+    fn parse(text: &str, option: &str) -> Result<Self, ScenarioError> {
+        Ok(match text.trim() {
+            "" => Self::Named(Vec::new()),
+            text => Self::Written(text.to_owned(), ParsedSelector::parse(text, option)?),
+        })
+    }
+
+    /// `None` if nothing is lost.
+    pub fn selector(&self) -> Option<Selector> {
+        match self {
+            Self::Written(_, parsed) => Some(parsed.selector.clone()),
+            Self::Named(names) => (!names.is_empty()).then(|| Selector::nodes(names)),
+        }
+    }
+
+    /// Empty for a selector of the user, which only a run resolves.
+    pub fn names(&self) -> &[String] {
+        match self {
+            Self::Written(..) => &[],
+            Self::Named(names) => names,
+        }
+    }
+}
+
+impl fmt::Display for LostNodes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Written(text, _) => f.write_str(text),
+            Self::Named(names) => f.write_str(&names.join(", ")),
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
 pub struct PlannedLoss {
     /// The id of the step.
     pub id: String,
-    /// Empty if nothing is lost.
-    pub selector: String,
+    pub nodes: LostNodes,
     pub after: Duration,
     /// In a rolling restart, the id of the step that starts the node again. The next node follows
     /// when this one is back.
     pub restart_step: Option<String>,
-    /// Whether the selector is the name of a broker. Only used in a rolling restart.
+    /// Whether the node is a broker. Only used in a rolling restart.
     pub is_broker: bool,
 }
 
@@ -163,23 +208,25 @@ impl Experiment {
             let help = format!("give --for at least {OBSERVATION_MIN}");
             return Err(ScenarioError::new("", "the time to observe is too short", &help));
         }
-        let loss = |(number, selector): (u64, &String)| PlannedLoss {
-            id: free("lost", number),
-            selector: selector.trim().to_owned(),
-            after: gap.saturating_mul(number - 1),
-            restart_step: None,
-            is_broker: false,
+        let loss = |(number, text): (u64, &String)| {
+            Ok::<_, ScenarioError>(PlannedLoss {
+                id: free("lost", number),
+                nodes: LostNodes::parse(text, if number == 1 { "--lose" } else { "--then" })?,
+                after: gap.saturating_mul(number - 1),
+                restart_step: None,
+                is_broker: false,
+            })
         };
         let restart = |(number, node): (u64, &String)| PlannedLoss {
             id: free("stopped", number),
-            selector: node.clone(),
+            nodes: LostNodes::Named(vec![node.clone()]),
             after: RESTART_TIME.saturating_mul(number - 1),
             restart_step: Some(free("started", number)),
             is_broker: cluster.brokers.iter().any(|broker| broker.name == *node),
         };
         let losses: Vec<PlannedLoss> = match question.how {
             FailureMode::Restart => (1..).zip(restarted).map(restart).collect(),
-            _ => (1..).zip(&question.lose).map(loss).collect(),
+            _ => (1..).zip(&question.lose).map(loss).collect::<Result<_, _>>()?,
         };
         let last = losses.last().map_or(Duration::ZERO, |loss| loss.after);
         let returns_after = question.returns_after();

@@ -24,11 +24,12 @@ mod answer;
 
 mod expected_bounds;
 mod experiment;
+mod generator;
 mod interruptions;
 pub mod matrix;
 mod measurement;
 mod question;
-mod scenario_text;
+
 mod source;
 mod survey;
 #[cfg(test)]
@@ -48,7 +49,7 @@ use report::run::{Run, Verdict};
 use runner::check_list::PANIC;
 use runner::{RunObserver, add_cluster_errors};
 use scenario::selector::Selector;
-use scenario::{ScenarioError, ScenarioFile, ScenarioNames, plan};
+use scenario::{Scenario, ScenarioError, ScenarioNames, plan};
 
 pub use answer::{Answer, CoordinatorEffect, NodeLoss, RecordCounts};
 pub use interruptions::{AffectedPartitions, ClientWork, Interruption};
@@ -57,9 +58,9 @@ pub use report::diagnosis::DecidingSetting;
 pub use source::{SourceCluster, read_source, source_of_files, source_of_toml};
 pub use survey::{Progress, SurveyOptions, Surveyor, needs_survey};
 
-use experiment::{Experiment, PlannedLoss, TestTopic};
+use experiment::{Experiment, LostNodes, TestTopic};
+use generator::Expected;
 use measurement::Measurement;
-use scenario_text::{Expected, ScenarioText};
 
 /// The seeds of a table of losses, unless others are asked for.
 pub const SURVEY_SEEDS: std::ops::RangeInclusive<u64> = 1..=2;
@@ -89,19 +90,21 @@ pub fn answer(
         answer.records.lost_if_behind = Some(measurement.lost.values().sum());
     }
     runner.add_coordinators(question, &mut answer)?;
-    runner.add_restart_of_pods(question, &mut answer)?;
+    runner.add_restart_of_pods(question, &experiment, &mut answer)?;
     let mut expected = expected_bounds::expected(question, &experiment, &runs);
     expected.about = answer.question_text();
-    let text = runner.scenario(question, &experiment, &expected);
+    let (script, cluster) = runner.scenario(question, &experiment, &expected)?;
+    answer.script = script.clone();
     let partitions: i32 = experiment.topics.iter().map(|tested| tested.topic.partitions).sum();
     if partitions > survey::FULL_PARTITIONS_MAX {
         // It takes too long to run such a scenario again, and once more for each remedy.
         let has_failed = runs.iter().any(|run| !run.violations.is_empty());
         answer.verdict = if has_failed { Verdict::Fail } else { Verdict::Pass };
-        answer.scenario = format!("{}{}", answer.as_comment(&question.command_line), text.text);
+        answer.scenario =
+            format!("{}{}", answer.as_comment(&question.command_line), script.to_toml());
         return Ok(answer);
     }
-    let (script, cluster) = runner.parse(&text)?;
+
     let plan = plan::make_plan(&script, &cluster, first);
     let mut run = diagnosis::run(&plan, &cluster, &mut RunObserver::default());
     add_cluster_errors(&mut run, &cluster);
@@ -114,7 +117,7 @@ pub fn answer(
         answer.remedies.clone_from(remedies);
         answer.remedied_topic.clone_from(&run.outages[*index].topic);
     }
-    answer.scenario = format!("{}{}", answer.as_comment(&question.command_line), text.text);
+    answer.scenario = format!("{}{}", answer.as_comment(&question.command_line), script.to_toml());
     Ok(answer)
 }
 
@@ -155,15 +158,8 @@ impl QuestionRunner<'_> {
         question: &Question,
         answer: &mut Answer,
     ) -> Result<(), ScenarioError> {
-        let mut choices = vec![
-            answer
-                .losses
-                .iter()
-                .flat_map(|loss| &loss.nodes)
-                .cloned()
-                .collect::<Vec<_>>()
-                .join(", "),
-        ];
+        let all_lost = answer.losses.iter().flat_map(|loss| &loss.nodes);
+        let mut choices = vec![all_lost.cloned().collect::<Vec<_>>()];
         if let [only] = &answer.losses[..] {
             choices.clone_from(&only.matches);
         }
@@ -173,10 +169,11 @@ impl QuestionRunner<'_> {
             return Ok(());
         }
         let topics = vec![CONSUMER_OFFSETS.to_owned(), TRANSACTION_STATE.to_owned()];
-        let options = SurveyOptions { losses: choices, topics, ..SurveyOptions::default() };
+        let options = SurveyOptions { topics, ..SurveyOptions::default() };
         let first = *question.seeds.start();
         let question = Question { seeds: first..=first, ..question.clone() };
-        let survey = Surveyor::new(&question, &options, &|_, _| {}).survey(self.source)?;
+        let survey =
+            Surveyor::new(&question, &options, &|_, _| {}).survey_nodes(self.source, &choices)?;
         answer.coordinators =
             survey.rows.iter().map(|row| CoordinatorEffect::of(row, &survey)).collect();
         Ok(())
@@ -186,6 +183,7 @@ impl QuestionRunner<'_> {
     fn add_restart_of_pods(
         &self,
         question: &Question,
+        experiment: &Experiment,
         answer: &mut Answer,
     ) -> Result<(), ScenarioError> {
         let cluster = &self.source.cluster;
@@ -193,7 +191,7 @@ impl QuestionRunner<'_> {
         let pods: Option<Vec<_>> =
             loss.nodes.iter().map(|node| cluster.container_of(node)?.pod).collect();
         let is_of_processes = question.how == FailureMode::Kill
-            && !["zone(", "host("].iter().any(|word| loss.selector.contains(word));
+            && !experiment.losses[0].nodes.selector().is_some_and(|nodes| nodes.names_hosts());
         let Some(pods) =
             pods.filter(|pods| !pods.is_empty() && is_of_processes && !question.nodes_return())
         else {
@@ -246,30 +244,33 @@ impl QuestionRunner<'_> {
     ) -> Result<(ScenarioNames, Vec<Selector>), ScenarioError> {
         let question = Question { how: FailureMode::Stop, return_after: None, ..question.clone() };
         let experiment = Experiment::new(&question, &self.source.cluster, &[], false)?;
-        let text = self.scenario(&question, &experiment, &Expected::default());
-        let (script, cluster) = self.parse(&text)?;
-        let step = |loss: &PlannedLoss| script.step(&loss.id).expect("it was just written");
-        let targets = experiment.losses.iter().map(|loss| step(loss).action.targets.clone());
-        Ok((ScenarioNames::new(&script, &cluster), targets.collect()))
+        let (script, cluster) = self.scenario(&question, &experiment, &Expected::default())?;
+        let selectors = experiment.losses.iter().map(|loss| loss.nodes.selector());
+        let selectors = selectors.map(|nodes| nodes.unwrap_or(Selector::NOBODY));
+        Ok((ScenarioNames::new(&script, &cluster), selectors.collect()))
     }
 
+    /// The checked scenario and its cluster. Errors in selectors refer to their options.
     fn scenario(
         &self,
         question: &Question,
         experiment: &Experiment,
         expected: &Expected,
-    ) -> ScenarioText {
-        ScenarioText::new(self.name, self.folder, question, self.source, experiment, expected)
-    }
-
-    /// Parses the generated scenario. Errors refer to the command-line options that caused them.
-    fn parse(&self, text: &ScenarioText) -> Result<(ScenarioFile, Cluster), ScenarioError> {
-        let script =
-            scenario::parse(&text.text, "the scenario").map_err(|all| text.relocate(all))?;
-        let cluster = script.build_cluster(self.source.imported.clone());
+    ) -> Result<(Scenario, Cluster), ScenarioError> {
+        let Self { name, folder, source } = *self;
+        let script = generator::generate(name, folder, question, source, experiment, expected)?;
+        let cluster = script.build_cluster(source.imported.clone());
         let cluster = cluster.expect("a cluster without files is written in the scenario itself");
         let problems = script.check(&cluster);
-        if problems.is_empty() { Ok((script, cluster)) } else { Err(text.relocate(problems)) }
+        if problems.is_empty() {
+            return Ok((script, cluster));
+        }
+        for loss in &experiment.losses {
+            if let LostNodes::Written(_, selector) = &loss.nodes {
+                selector.check(&script, &cluster)?;
+            }
+        }
+        Err(problems.into())
     }
 
     /// Runs the scenario without expectations and measures it.
@@ -279,8 +280,8 @@ impl QuestionRunner<'_> {
         experiment: &Experiment,
         seed: u64,
     ) -> Result<Measurement, ScenarioError> {
-        let text = self.scenario(question, experiment, &Expected::every_loss(experiment));
-        let (script, cluster) = self.parse(&text)?;
+        let (script, cluster) =
+            self.scenario(question, experiment, &Expected::every_loss(experiment))?;
         let plan = plan::make_plan(&script, &cluster, seed);
         let mut commits: SortedMap<String, Vec<Instant>> = SortedMap::new();
         let mut on_event = |client: &str, event: &NodeEvent, history: &History| {
@@ -298,19 +299,15 @@ impl QuestionRunner<'_> {
 }
 
 /// Repeats a run behind an answer, for a report about it.
-///
-/// # Errors
-/// The scenario of the answer does not fit the cluster.
 pub fn run_answer(
     answer: &Answer,
     source: &SourceCluster,
     seed: u64,
     observer: &mut RunObserver<'_>,
-) -> Result<Run, ScenarioError> {
-    let script = scenario::parse(&answer.scenario, "the scenario")?;
-    let cluster = script.build_cluster(source.imported.clone());
+) -> Run {
+    let cluster = answer.script.build_cluster(source.imported.clone());
     let cluster = cluster.expect("a cluster without files is written in the scenario itself");
-    Ok(diagnosis::run(&plan::make_plan(&script, &cluster, seed), &cluster, observer))
+    diagnosis::run(&plan::make_plan(&answer.script, &cluster, seed), &cluster, observer)
 }
 
 /// The default name of the scenario for a question: `lose-zk-2-zk-3`.

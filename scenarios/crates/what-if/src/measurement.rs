@@ -8,6 +8,7 @@ use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use report::not_simulated::NotSimulated;
 use report::run::{Outage, Run, Symptom, Violation};
+use report::time::Micros;
 use runner::SimWorldQuery;
 use runner::check_list::EXPECT;
 use runner::deploy::Deployment;
@@ -96,8 +97,11 @@ pub struct FinalState {
     pub leaders: SortedMap<TopicPartition, Option<String>>,
     pub isr: SortedMap<TopicPartition, Vec<String>>,
 
-    /// The number of partitions, of all topics, whose leader is not registered.
+    /// The number of partitions whose leader is not registered, except those that admin steps
+    /// create.
     pub offline_partitions: usize,
+    /// Whether a broker is not registered.
+    pub lacks_broker: bool,
 }
 
 impl Measurement {
@@ -109,17 +113,15 @@ impl Measurement {
     ) -> Self {
         let history = &deployment.history;
         let kafka = &history.kafka;
-        let steps = run
-            .steps
-            .iter()
-            .map(|step| (step.id.clone(), (Instant::from_micros(step.at), step.nodes.clone())));
+        let steps = run.steps.iter().map(|step| {
+            (step.id.clone(), (Instant::from_micros(step.at.micros()), step.nodes.clone()))
+        });
         let steps: SortedMap<_, _> = steps.collect();
         let first_loss = steps.get(&experiment.losses[0].id);
         let first_loss_at = first_loss.map_or(history.now, |(at, _)| *at);
         let failed =
             run.violations.iter().filter(|it| !it.is_about_outages() && it.check != EXPECT.name);
         let producers = || run.clients.iter().filter(|client| client.counts_records);
-        let is_tested = |name: &str| experiment.topics.iter().any(|it| it.topic.name == name);
         let mut measurement = Self {
             seed: run.seed,
             violations: failed.cloned().collect(),
@@ -136,9 +138,13 @@ impl Measurement {
                 .map(|client| client.operation.clone())
                 .collect(),
             outages: run.outages.clone(),
-            inconclusive_reasons: run.inconclusive_reasons.clone(),
+            inconclusive_reasons: run
+                .inconclusive_reasons
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             not_simulated: run.not_simulated.clone(),
-            final_state: FinalState::of(deployment, is_tested),
+            final_state: FinalState::of(deployment, experiment),
             ..Self::default()
         };
         measurement
@@ -278,10 +284,7 @@ impl WaitReader<'_> {
 }
 
 impl FinalState {
-    fn of(
-        Deployment { history, world, .. }: &Deployment,
-        is_tested: impl Fn(&str) -> bool,
-    ) -> Self {
+    fn of(Deployment { history, world, .. }: &Deployment, experiment: &Experiment) -> Self {
         let kafka = &history.kafka;
         let name = |node: NodeId| world.name_of(node).to_owned();
         let is_up = |node: &NodeId| world.is_up(*node);
@@ -307,14 +310,20 @@ impl FinalState {
             servers_up: servers.into_iter().filter(is_up).map(name).collect(),
             ensembles: history.ensembles.len(),
             brokers_up: serving.map(|broker| broker.name.clone()).collect(),
+            lacks_broker: kafka.brokers.iter().any(|broker| !kafka.is_id_registered(broker.id)),
             ..Self::default()
         };
         for described in kafka.describe_topics() {
+            if experiment.admin_steps.iter().any(|admin| admin.topic == described.name) {
+                continue;
+            }
+            let is_tested =
+                experiment.topics.iter().any(|tested| tested.topic.name == described.name);
             for partition in &described.partitions {
                 let node = kafka.node_of(partition.leader);
                 let is_registered = kafka.is_id_registered(partition.leader);
                 state.offline_partitions += usize::from(node.is_none() || !is_registered);
-                if !is_tested(&described.name) {
+                if !is_tested {
                     continue;
                 }
                 let leader = node.filter(is_up).map(name);

@@ -3,7 +3,9 @@
 use std::ops::RangeInclusive;
 
 use machine::Duration;
+use scenario::build::{self, Step};
 use scenario::client::Acks;
+use scenario::selector::Selector;
 use scenario::time;
 use serde::Serialize;
 
@@ -127,17 +129,16 @@ impl FailureMode {
         Self::Wipe,
     ];
 
-    /// The name on the command line, the verb in the scenario language, the verb that undoes it,
-    /// and the participle for messages.
-    const fn words(self) -> [&'static str; 4] {
+    /// The name on the command line, and the participle for messages.
+    const fn words(self) -> [&'static str; 2] {
         match self {
-            Self::Kill => ["kill", "kill", "restart", "killed"],
-            Self::Stop => ["stop", "stop", "restart", "stopped"],
-            Self::Restart => ["restart", "stop", "restart", "restarted one after another"],
-            Self::PowerLoss => ["power-loss", "power-loss", "power-on", "without power"],
-            Self::Pause => ["pause", "pause", "resume", "paused"],
-            Self::Isolate => ["isolate", "isolate", "rejoin", "disconnected from all others"],
-            Self::Wipe => ["wipe", "wipe", "restart", "left with an empty disk"],
+            Self::Kill => ["kill", "killed"],
+            Self::Stop => ["stop", "stopped"],
+            Self::Restart => ["restart", "restarted one after another"],
+            Self::PowerLoss => ["power-loss", "without power"],
+            Self::Pause => ["pause", "paused"],
+            Self::Isolate => ["isolate", "disconnected from all others"],
+            Self::Wipe => ["wipe", "left with an empty disk"],
         }
     }
 
@@ -146,16 +147,29 @@ impl FailureMode {
         self.words()[0]
     }
 
-    pub(super) const fn verb(self) -> &'static str {
-        self.words()[1]
+    /// The step that makes these nodes fail.
+    pub(super) fn fail(self, nodes: Selector) -> Step {
+        match self {
+            Self::Kill => build::kill(nodes),
+            Self::Stop | Self::Restart => build::stop(nodes),
+            Self::PowerLoss => build::power_loss(nodes),
+            Self::Pause => build::pause(nodes),
+            Self::Isolate => build::isolate(nodes),
+            Self::Wipe => build::wipe(nodes),
+        }
     }
 
-    pub(super) const fn undo_verb(self) -> &'static str {
-        self.words()[2]
+    /// The step that brings these nodes back.
+    pub(super) fn undo(self, nodes: Selector) -> Step {
+        match self {
+            Self::Pause => build::resume(nodes),
+            Self::Isolate => build::rejoin(nodes),
+            _ => build::restart(nodes).general(),
+        }
     }
 
     pub(super) const fn participle(self) -> &'static str {
-        self.words()[3]
+        self.words()[1]
     }
 }
 

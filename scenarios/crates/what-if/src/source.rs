@@ -7,16 +7,13 @@ use cluster::diagnostic::Diagnostic;
 use cluster::secrets::mask_value;
 use cluster::{Cluster, did_you_mean};
 use import::{ImportOptions, Source, import_files_with, import_sources_with};
-use scenario::build::{Table, Value};
+
 use scenario::client::Acks;
-use scenario::cluster_section::{nodes_matching, share_zone};
+use scenario::cluster_section::{ClusterSection, nodes_matching, share_zone};
 use scenario::target_cluster::{cluster_files, import_options, no_files};
-use scenario::{ScenarioError, ScenarioNames};
+use scenario::{Located, Scenario, ScenarioError, ScenarioNames};
 
 use super::question::parse_acks;
-
-/// These keys come first in their table, the others in alphabetical order.
-const FIRST_KEYS: [&str; 5] = ["name", "zookeeper", "controllers", "brokers", "kafka-version"];
 
 /// A cluster, and the tables that describe it in a scenario.
 #[derive(Clone, Debug)]
@@ -27,10 +24,8 @@ pub struct SourceCluster {
     pub imported: Option<Cluster>,
     /// The files from which the cluster was imported.
     files: Vec<PathBuf>,
-    /// The `[cluster]` table without the file names.
-    section: Table,
-    /// The `[hosts]` table.
-    pub(crate) hosts: Table,
+    /// Only has `[cluster]` and `[hosts]`.
+    base: Scenario,
 }
 
 /// Reads the files of a question: a TOML file with a `[cluster]` table, or files that are imported
@@ -46,7 +41,7 @@ pub fn read_source(
     let is_toml = |file: &&PathBuf| file.extension().is_some_and(|extension| extension == "toml");
     let names = files.iter().map(|file| file.display().to_string());
     let Some(toml) = files.iter().find(is_toml) else {
-        return source_with(&section_of(names.collect(), options), "", options, &import_files_with);
+        return source_with(importing(names, options), options, &import_files_with);
     };
     let name = toml.display().to_string();
     if files.len() > 1 {
@@ -55,7 +50,7 @@ pub fn read_source(
     }
     let text = std::fs::read_to_string(toml)
         .map_err(|error| ScenarioError::new(&name, format!("cannot read `{name}`: {error}"), ""))?;
-    source_with(&text, &name, options, &import_files_with)
+    source_with(scenario::read_cluster(&text, &name)?, options, &import_files_with)
 }
 
 /// Like [`read_source`], for files in memory.
@@ -68,15 +63,18 @@ pub fn source_of_files(files: &[Source]) -> Result<SourceCluster, ScenarioError>
         files.iter().cloned().partition(|file| file.name.ends_with(".toml"));
     let import = |_: &[PathBuf], options: &ImportOptions| import_sources_with(&imported, options);
     if let Some(Source { name, text }) = own.first() {
-        return source_with(text, name, &options, &import);
+        return source_with(scenario::read_cluster(text, name)?, &options, &import);
     }
     let names = imported.iter().map(|file| file.name.clone());
-    source_with(&section_of(names.collect(), &options), "", &options, &import)
+    source_with(importing(names, &options), &options, &import)
 }
 
-fn section_of(files: Vec<String>, options: &ImportOptions) -> String {
-    let only = options.only.iter().map(|node| format!("only = {}\n", Value::from(&**node)));
-    format!("[cluster]\nfrom = {}\n{}", Value::from(files), only.collect::<String>())
+/// A scenario that only imports its cluster from these files.
+fn importing(files: impl Iterator<Item = String>, options: &ImportOptions) -> Scenario {
+    let mut base = Scenario::default();
+    base.cluster_section.import_from(files);
+    base.cluster_section.only = options.only.clone().map(Located::from);
+    base
 }
 
 /// Reads the `[cluster]` and `[hosts]` tables of a TOML file and ignores the rest. File names in it
@@ -85,20 +83,20 @@ fn section_of(files: Vec<String>, options: &ImportOptions) -> String {
 /// # Errors
 /// The TOML file, or a file that it names, is invalid. Errors include their locations.
 pub fn source_of_toml(text: &str, file: &str) -> Result<SourceCluster, ScenarioError> {
-    source_with(text, file, &ImportOptions::default(), &import_files_with)
+    source_with(scenario::read_cluster(text, file)?, &ImportOptions::default(), &import_files_with)
 }
 
 type Importer<'a> = dyn Fn(&[PathBuf], &ImportOptions) -> Result<Cluster, Vec<Diagnostic>> + 'a;
 
 fn source_with(
-    text: &str,
-    file: &str,
+    mut base: Scenario,
     options: &ImportOptions,
     import: &Importer<'_>,
 ) -> Result<SourceCluster, ScenarioError> {
-    let section = scenario::read_cluster(text, file)?;
-    let files = cluster_files(&section, file);
-    let options = import_options(&section, options);
+    let section = &base.cluster_section;
+    let file = &base.source.file;
+    let files = cluster_files(section, file);
+    let options = import_options(section, options);
     let imported = match files.as_slice() {
         [] => None,
         files => Some(import(files, &options)?),
@@ -109,16 +107,8 @@ fn source_with(
         return Err(ScenarioError::new(file, message, &help));
     }
     let cluster = section.build_cluster(imported.clone()).ok_or_else(|| no_files(file))?;
-    let document: toml::Table =
-        toml::from_str(text).map_err(|error| ScenarioError::new(file, error.message(), ""))?;
-    let table = |key| match document.get(key) {
-        Some(toml::Value::Table(table)) => table_of(table),
-        _ => Table::default(),
-    };
-    let mut section = table("cluster");
-    let hosts = table("hosts");
-    section.0.retain(|(key, _)| key != "from");
-    let mut source = SourceCluster { cluster, imported, files, section, hosts };
+    mask_secrets(&mut base.cluster_section);
+    let mut source = SourceCluster { cluster, imported, files, base };
     source.share_zones();
     Ok(source)
 }
@@ -131,13 +121,11 @@ impl SourceCluster {
 
     /// The machines of the `[hosts]` table, each with its nodes.
     pub(super) fn declared_hosts(&self) -> Vec<(String, Vec<String>)> {
-        let pattern = |value: Value| value.to_string().trim_matches('"').to_owned();
-        let host = |(name, nodes): &(String, Value)| {
-            let patterns: Vec<String> =
-                nodes.clone().into_list().into_iter().map(pattern).collect();
-            (name.clone(), nodes_matching(&self.cluster, patterns.iter().map(String::as_str)))
+        let host = |(name, patterns): (&String, &Vec<Located<String>>)| {
+            let patterns = patterns.iter().map(|pattern| pattern.as_str());
+            (name.clone(), nodes_matching(&self.cluster, patterns))
         };
-        self.hosts.0.iter().map(host).collect()
+        self.base.hosts.iter().map(host).collect()
     }
 
     /// Tells that nodes share a machine. `nodes` are names or patterns, with commas.
@@ -146,7 +134,7 @@ impl SourceCluster {
     /// The cluster has no such node.
     pub fn add_host(&mut self, name: &str, nodes: &str) -> Result<(), ScenarioError> {
         let nodes = self.named_nodes("--host", nodes)?;
-        self.hosts.set(name, nodes);
+        self.base.hosts.insert(name.to_owned(), nodes.into_iter().map(Located::from).collect());
         self.share_zones();
         Ok(())
     }
@@ -158,7 +146,8 @@ impl SourceCluster {
     pub fn add_zone(&mut self, zone: &str, nodes: &str) -> Result<(), ScenarioError> {
         let nodes = self.named_nodes("--zone", nodes)?;
         self.cluster.zones.extend(nodes.iter().map(|node| (node.clone(), zone.to_owned())));
-        nodes.into_iter().for_each(|node| self.section.table("zones").push(zone, node));
+        let in_zone = self.base.cluster_section.zones.entry(zone.to_owned()).or_default();
+        in_zone.extend(nodes.into_iter().map(Located::from));
         self.share_zones();
         Ok(())
     }
@@ -191,47 +180,42 @@ impl SourceCluster {
 
     /// Another cluster that runs with the mechanisms and on the hardware of this one.
     pub(super) fn with_cluster(&self, cluster: Cluster) -> Self {
-        let mut section = self.section.clone();
+        let own = &self.base.cluster_section;
         // The other keys have done their work once a cluster is built.
-        section.0.retain(|(key, _)| key.ends_with("-mechanisms") || key.ends_with("-time"));
+        let cluster_section = ClusterSection {
+            zookeeper_mechanisms: own.zookeeper_mechanisms.clone(),
+            kraft_mechanisms: own.kraft_mechanisms.clone(),
+            kafka_mechanisms: own.kafka_mechanisms.clone(),
+            zookeeper_start_time: own.zookeeper_start_time,
+            broker_start_time: own.broker_start_time,
+            controller_start_time: own.controller_start_time,
+            work_time: own.work_time,
+            catch_up_time: own.catch_up_time,
+            ..ClusterSection::default()
+        };
+        let base = Scenario { cluster_section, ..Scenario::default() };
         let imported = Some(cluster.clone());
-        let files = vec![PathBuf::from("a part of the cluster")];
-        Self { cluster, imported, files, section, hosts: Table::default() }
+        Self { cluster, imported, files: vec![PathBuf::from("a part of the cluster")], base }
     }
 
-    /// The `[cluster]` table of a scenario in `folder` that runs on this cluster.
-    pub fn section(&self, folder: &Path) -> Table {
-        let files = self.files.iter().map(|file| relative_path(folder, file));
-        let files: Vec<String> = files.collect();
-        let mut section = Table::default();
-        if !files.is_empty() {
-            section.set("from", files);
+    /// A scenario in `folder` that has this cluster and its hosts, and nothing else yet.
+    pub fn scenario(&self, name: &str, folder: &Path) -> Scenario {
+        let mut scenario = Scenario { name: name.to_owned().into(), ..self.base.clone() };
+        if !self.files.is_empty() {
+            let files = self.files.iter().map(|file| relative_path(folder, file));
+            scenario.cluster_section.import_from(files);
         }
-        section.0.extend(self.section.0.iter().cloned());
-        section
+        scenario
     }
 }
 
-fn table_of(table: &toml::Table) -> Table {
-    let mut entries: Vec<_> =
-        table.iter().map(|(key, value)| (key.clone(), value_of(key, value))).collect();
-    let rank = |key: &String| FIRST_KEYS.iter().position(|first| first == key);
-    entries.sort_by_key(|(key, _)| rank(key).unwrap_or(FIRST_KEYS.len()));
-    Table(entries)
-}
-
-/// Secrets are masked, because the scenario may be saved.
-fn value_of(key: &str, value: &toml::Value) -> Value {
-    match value {
-        toml::Value::Table(table) => table_of(table).into(),
-        toml::Value::Array(items) => {
-            Value::List(items.iter().map(|item| value_of(key, item)).collect())
-        }
-        toml::Value::String(text) => mask_value(key, text).as_str().into(),
-        toml::Value::Integer(number) => (*number).into(),
-        toml::Value::Boolean(flag) => (*flag).into(),
-        toml::Value::Float(number) => Value::Scalar(number.to_string()),
-        toml::Value::Datetime(date) => Value::Scalar(date.to_string()),
+/// The scenario may be saved.
+fn mask_secrets(section: &mut ClusterSection) {
+    for (key, line) in section.settings_mut().into_iter().flatten() {
+        line.value = mask_value(key, &line.value);
+    }
+    for (key, value) in section.topics.iter_mut().flat_map(|topic| &mut topic.value.config) {
+        *value = mask_value(key, value);
     }
 }
 

@@ -99,7 +99,9 @@ impl Answer {
             }
             matches => matches.concat(),
         };
-        let who = |loss: &NodeLoss| match any(&loss.matches) {
+        let who = |loss: &NodeLoss| match any(&Vec::from_iter(
+            loss.matches.iter().map(|nodes| nodes.join(", ")),
+        )) {
             nodes if nodes == loss.selector || nodes.is_empty() => loss.selector.clone(),
             nodes => format!("{} ({nodes})", loss.selector),
         };

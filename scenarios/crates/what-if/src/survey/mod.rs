@@ -100,13 +100,24 @@ fn loss_sets(
     question: &Question,
     source: &SourceCluster,
 ) -> Result<Option<Vec<LossSet>>, ScenarioError> {
-    let units = Units::new(source, question);
-    if let Some(sets) = units.parse(text)? {
+    if let Some(sets) = Units::new(source, question).parse(text)? {
         return Ok(Some(sets));
     }
     let runner = QuestionRunner { source, folder: Path::new(""), name: "choice" };
     let (names, selectors) =
         runner.selectors(&Question { lose: vec![text.to_owned()], ..question.clone() })?;
+    sets_of_selector(text, &selectors[0], &names, question, source)
+}
+
+/// As [`loss_sets`], for a selector. `text` names it in the result.
+fn sets_of_selector(
+    text: &str,
+    selector: &Selector,
+    names: &ScenarioNames,
+    question: &Question,
+    source: &SourceCluster,
+) -> Result<Option<Vec<LossSet>>, ScenarioError> {
+    let units = Units::new(source, question);
     let each =
         |nodes: Vec<String>| nodes.iter().map(|node| units.loss(node, &[node])).collect::<Vec<_>>();
     let choose = |count: u64, noun, units: &[Loss]| {
@@ -118,18 +129,19 @@ fn loss_sets(
             if text.starts_with("any") { text.to_owned() } else { format!("any 1 of {text}") };
         Ok(Some(vec![set]))
     };
-    match &selectors[0] {
-        Selector::Any { count, selector, .. } => match nodes_now(selector, &names, &source.cluster)
-        {
-            Some(nodes) => choose(*count, "node", &each(nodes)),
-            None => Ok(None),
-        },
+    match selector {
+        Selector::Any { count, selector, .. } => {
+            match nodes_now(selector, names, &source.cluster) {
+                Some(nodes) => choose(*count, "node", &each(nodes)),
+                None => Ok(None),
+            }
+        }
         Selector::AnyHosts { count, pattern } => {
             let host =
                 |name: &String| units.loss(name, &names.on_hosts(std::slice::from_ref(name)));
             choose(*count, "machine", &names.hosts(pattern).iter().map(host).collect::<Vec<_>>())
         }
-        selector => match nodes_now(selector, &names, &source.cluster) {
+        selector => match nodes_now(selector, names, &source.cluster) {
             Some(nodes) if question.how == FailureMode::Restart && nodes.len() > 1 => {
                 choose(1, "node", &each(nodes))
             }
@@ -185,6 +197,23 @@ impl<'a> Surveyor<'a> {
     /// The question is invalid for this cluster.
     pub fn survey(&mut self, source: &SourceCluster) -> Result<Survey, ScenarioError> {
         let sets = self.losses(source)?;
+        self.survey_of(source, sets)
+    }
+
+    /// Tries the loss of each of these sets of nodes.
+    pub(crate) fn survey_nodes(
+        &mut self,
+        source: &SourceCluster,
+        choices: &[Vec<String>],
+    ) -> Result<Survey, ScenarioError> {
+        let names = ScenarioNames::of_cluster(&source.cluster);
+        let mut sets = Vec::new();
+        for nodes in choices {
+            let selector = Selector::nodes(nodes);
+            let found =
+                sets_of_selector(&nodes.join(", "), &selector, &names, self.question, source)?;
+            sets.extend(found.expect("names do not depend on the course of a run"));
+        }
         self.survey_of(source, sets)
     }
 

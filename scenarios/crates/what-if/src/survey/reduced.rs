@@ -13,19 +13,19 @@ use machine::{Duration, Instant, SortedMap};
 use report::run::Run;
 use runner::{RunObserver, SimWorldQuery};
 use scenario::ScenarioError;
-use scenario::build::outage;
+use scenario::build::{ClientOperation, END, START, outage};
 use scenario::client::Acks;
 use scenario::plan::make_plan;
 use zookeeper::quorum::majority_of;
 
 use super::kinds::{LossKind, NodeKinds, PartitionKind, Replica};
 use crate::QuestionRunner;
-use crate::experiment::{CoordinatedClient, Experiment, LOSS_WINDOW, free_name};
+use crate::experiment::{CoordinatedClient, Experiment, LOSS_WINDOW, LostNodes, free_name};
+use crate::generator::{COMMIT_INTERVAL, Expected};
 use crate::interruptions::waits_of_admin_commands;
 use crate::matrix::{Reason, SubjectKind};
 use crate::measurement::{Measurement, Wait};
 use crate::question::{FailureMode, Question};
-use crate::scenario_text::{COMMIT_INTERVAL, Expected};
 use crate::source::SourceCluster;
 
 /// The topic that groups read and transactions write. Its only replica is not lost, if possible.
@@ -196,7 +196,7 @@ impl ReducedRun<'_> {
         let mut doubts: Vec<String> =
             failed.map(|one| format!("{}: {}", one.check, one.message)).collect();
         if self.loss.nodes.iter().any(|counts| counts.lost > 0) {
-            doubts.extend(run.inconclusive_reasons.iter().cloned());
+            doubts.extend(run.inconclusive_reasons.iter().map(ToString::to_string));
         }
         let mut outcomes = Outcomes {
             partitions: self.kinds.iter().zip(&setup.partitions).map(outcome).collect(),
@@ -206,8 +206,8 @@ impl ReducedRun<'_> {
         };
         // A majority of empty voters forgets all topics. That checks fail then is the answer.
         let voters = setup.source.cluster.voters();
-        let lost = setup.experiment.losses[0].selector.split(", ");
-        let wiped = lost.filter(|node| voters.contains(node)).count();
+        let lost = setup.experiment.losses[0].nodes.names().iter();
+        let wiped = lost.filter(|node| voters.contains(&node.as_str())).count();
         if self.loss.how == FailureMode::Wipe && wiped >= majority_of(voters.len()) {
             outcomes.doubts.clear();
             outcomes.metadata.loses_records = true;
@@ -229,12 +229,12 @@ impl ReducedRun<'_> {
             (false, true) => &["produce", "consume"],
             (false, false) => &["produce", "consume", "session", "write"],
         };
-        expected.entries.extend(
-            operations.iter().map(|work| outage(&format!("{work}(*)")).may_begin("0s..end")),
-        );
+        for work in operations {
+            let any_time = outage(ClientOperation::new(work, "*")).may_begin(START..=END);
+            expected.entries.push(any_time.into());
+        }
         let runner = setup.runner();
-        let (script, cluster) =
-            runner.parse(&runner.scenario(&setup.question, &setup.experiment, &expected))?;
+        let (script, cluster) = runner.scenario(&setup.question, &setup.experiment, &expected)?;
         let reproduce_command = self.question.command_line.clone();
         let mut observer =
             RunObserver { records_story: true, reproduce_command, ..RunObserver::default() };
@@ -248,11 +248,8 @@ impl ReducedRun<'_> {
         setup.experiment.topics.clear();
         setup.experiment.coordinated.clear();
         let runner = setup.runner();
-        let (script, cluster) = runner.parse(&runner.scenario(
-            &setup.question,
-            &setup.experiment,
-            &Expected::default(),
-        ))?;
+        let (script, cluster) =
+            runner.scenario(&setup.question, &setup.experiment, &Expected::default())?;
         let mut plan = make_plan(&script, &cluster, seed);
         plan.topics.clear();
         plan.duration = setup.experiment.first_loss_at.saturating_sub(Duration::from_secs(1));
@@ -302,8 +299,7 @@ impl ReducedRun<'_> {
             let count = Property::new(key, &count_of(topic).max(1).to_string(), origin());
             cluster.brokers.iter_mut().for_each(|broker| broker.set(count.clone()));
         }
-        let lost: Vec<&str> =
-            chosen.lost.iter().flatten().map(|node| &*self.nodes.names[*node]).collect();
+        let lost = chosen.lost.iter().flatten().map(|node| self.nodes.names[*node].clone());
         let question = Question {
             lose: vec!["brokers".to_owned()],
             how: self.loss.how,
@@ -313,7 +309,7 @@ impl ReducedRun<'_> {
         };
         let mut experiment =
             Experiment::new(&question, &cluster, &[], cluster.simulated_errors().next().is_some())?;
-        experiment.losses[0].selector = lost.join(", ");
+        experiment.losses[0].nodes = LostNodes::Named(lost.collect());
         experiment.rate = RATE;
         experiment.topics.retain(|tested| {
             tested.topic.name != OTHER_TOPIC || self.kinds.is_empty() || self.topic_name.is_some()
@@ -509,9 +505,9 @@ fn outcome_of(
     let waits_for_copy = is_wiped && reason == Reason::TooFewInSync;
     // Up to Kafka 2.6, handlers wait with a leader that cannot write its ISR to ZooKeeper. Whether
     // any is left for this partition depends on the load of the others.
-    let mut victims = setup.experiment.losses[0].selector.split(", ");
+    let mut victims = setup.experiment.losses[0].nodes.names().iter();
     let blocks_handlers = !run.final_state.quorum
-        && victims.any(|node| cluster.brokers.iter().any(|broker| broker.name == node))
+        && victims.any(|node| cluster.brokers.iter().any(|broker| broker.name == *node))
         && cluster.brokers.iter().any(|it| it.mechanisms().isr_write != IsrWrite::AlterPartition);
     let Some(tested) = setup.experiment.topics.iter().find(|one| one.topic.name == topic.name)
     else {

@@ -1,0 +1,235 @@
+//! Generates the scenario that answers a question.
+
+use std::path::Path;
+
+use cluster::{ClientSettings, Property, Topic};
+use explore::diagnosis::rules::MIN_IN_SYNC;
+use machine::{Duration, SortedMap};
+use scenario::build::{
+    self, Builder, Consumer, Expectation, Producer, Window, allowed_loss, client, create_topic,
+    cut, heal_all, produce, stop, time_of, write,
+};
+use scenario::client::{ConsumerWorkload, ProducerWorkload};
+use scenario::condition::NumericExpr;
+use scenario::expect::LossCause;
+use scenario::selector::{NodeState, Selector};
+use scenario::time::DurationRange;
+use scenario::{ClientProperties, Scenario, ScenarioError};
+
+use super::experiment::{ADMIN_DELAY, Experiment, LOSS_WINDOW, PlannedLoss, TestTopic};
+use super::question::{FailureMode, Question};
+use super::source::SourceCluster;
+
+/// The step after which followers fall behind.
+pub const BEHIND_STEP: &str = "behind";
+
+/// How long processes take to start on ordinary machines.
+const ZOOKEEPER_START_TIME: DurationRange = seconds(2, 3);
+const BROKER_START_TIME: DurationRange = seconds(2, 18);
+
+const fn seconds(min: u64, max: u64) -> DurationRange {
+    DurationRange { min: Some(Duration::from_secs(min)), max: Some(Duration::from_secs(max)) }
+}
+
+/// The expectations of a scenario.
+#[derive(Clone, Debug, Default)]
+pub struct Expected {
+    /// The description of the scenario.
+    pub about: String,
+    pub entries: Vec<Expectation>,
+    /// The exit code of each admin command; `None` if it differs between runs.
+    pub exits: Vec<Option<i32>>,
+}
+
+impl Expected {
+    /// Allows every loss that Kafka's rules permit, so that losses are counted but not reported as
+    /// violations.
+    pub fn every_loss(experiment: &Experiment) -> Self {
+        let topics = experiment.topics.iter();
+        let losses = topics.flat_map(|TestTopic { topic, .. }| {
+            LossCause::ALL.map(|(_, cause)| allowed_loss(&topic.name, cause))
+        });
+        Self { entries: losses.collect(), ..Self::default() }
+    }
+}
+
+/// Generates the scenario for a question. It will be stored in `folder`.
+///
+/// # Errors
+/// The settings of the clients in the cluster's files are invalid.
+pub fn generate(
+    name: &str,
+    folder: &Path,
+    question: &Question,
+    source: &SourceCluster,
+    experiment: &Experiment,
+    expected: &Expected,
+) -> Result<Scenario, ScenarioError> {
+    let mut base = source.scenario(name, folder);
+    let section = &mut base.cluster_section;
+    let added = experiment.topics.iter().filter(|tested| tested.is_added);
+    section.topics.extend(added.map(|tested| added_topic(&tested.topic).into()));
+    if question.nodes_return() {
+        // Controllers have the default of the language.
+        if !experiment.is_kraft() {
+            section.zookeeper_start_time.get_or_insert(ZOOKEEPER_START_TIME);
+        }
+        section.broker_start_time.get_or_insert(BROKER_START_TIME);
+    }
+    let scenario = Builder::from(base).about(&expected.about).duration(experiment.duration);
+    let scenario = add_clients(scenario, question, experiment, &source.cluster.clients)?;
+    let scenario = add_steps(scenario, question, experiment, expected);
+    expected.entries.iter().cloned().fold(scenario, Builder::expect).try_into()
+}
+
+fn added_topic(topic: &Topic) -> Topic {
+    let mut added = build::topic(&topic.name)
+        .partitions(topic.partitions)
+        .replication_factor(topic.replication_factor);
+    if let Some(min) = topic.config.get(MIN_IN_SYNC).and_then(|min| min.parse().ok()) {
+        added = added.min_insync_replicas(min);
+    }
+    added.into()
+}
+
+/// The settings of clients that decide what they notice of a failure.
+const PRODUCER_KEYS: [&str; 8] = [
+    "delivery.timeout.ms",
+    "enable.idempotence",
+    "linger.ms",
+    "max.in.flight.requests.per.connection",
+    "metadata.max.age.ms",
+    "request.timeout.ms",
+    "retries",
+    "retry.backoff.ms",
+];
+const CONSUMER_KEYS: [&str; 4] =
+    ["client.rack", "isolation.level", "metadata.max.age.ms", "request.timeout.ms"];
+const MEMBER_KEYS: [&str; 3] = ["group.protocol", "heartbeat.interval.ms", "session.timeout.ms"];
+
+/// With more topics, records are small. Their size decides nothing, and they stay in memory.
+const MANY_TOPICS: usize = 100;
+
+/// How often a member of a group commits, if the question is whether it can.
+pub const COMMIT_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The settings that have one of these keys.
+fn select(keys: &[&str], settings: &SortedMap<String, Property>) -> ClientProperties {
+    let line = |key: &&str| Some(((*key).to_owned(), settings.get(*key)?.value.clone()));
+    keys.iter().filter_map(line).collect()
+}
+
+fn add_clients(
+    mut scenario: Builder,
+    question: &Question,
+    experiment: &Experiment,
+    settings: &ClientSettings,
+) -> Result<Builder, ScenarioError> {
+    let rate = experiment.rate as u64;
+    let consumer_with = |topic: &str, mut lines: ClientProperties, group: Option<&String>| {
+        if let Some(group) = group {
+            lines.extend(select(&MEMBER_KEYS, &settings.consumer));
+            lines.insert("group.id".to_owned(), group.clone());
+        }
+        ConsumerWorkload::with_properties(topic, &lines).map(Consumer::from)
+    };
+    for (index, TestTopic { topic, producer, consumer, .. }) in experiment.topics.iter().enumerate()
+    {
+        let lines = select(&PRODUCER_KEYS, &settings.producer);
+        let writes = Producer::from(ProducerWorkload::with_properties(&topic.name, &lines)?);
+        let writes = writes.rate(rate).acks(question.acks);
+        let writes = if experiment.topics.len() > MANY_TOPICS { writes.bytes(10) } else { writes };
+        // A simulated group reads one topic.
+        let group = settings.consumer.get("group.id").filter(|_| index == 0).map(|id| &id.value);
+        let reads = consumer_with(&topic.name, select(&CONSUMER_KEYS, &settings.consumer), group)?;
+        scenario = scenario
+            .client(client(producer).start(experiment.clients_start_at).does(writes))
+            .client(client(consumer).start(experiment.clients_start_at).does(reads));
+    }
+    for coordinated in &experiment.coordinated {
+        let topic = &coordinated.topic;
+        let entry = client(&coordinated.name).start(coordinated.starts_at);
+        scenario = scenario.client(if coordinated.is_transactional {
+            entry.does(produce(topic).rate(rate).transactional())
+        } else {
+            let member = consumer_with(topic, ClientProperties::new(), Some(&coordinated.name))?;
+            entry.does(member.commit_interval(COMMIT_INTERVAL))
+        });
+    }
+    let Some(session) = &experiment.session else { return Ok(scenario) };
+    Ok(scenario.client(client(session).does(write("/rehearsal").every(Duration::from_millis(200)))))
+}
+
+fn add_steps(
+    mut scenario: Builder,
+    question: &Question,
+    experiment: &Experiment,
+    expected: &Expected,
+) -> Builder {
+    let how = question.how;
+    let since = |after: Duration| time_of(&experiment.losses[0].id) + after;
+    if let Some((nodes, at)) = &experiment.down {
+        scenario = scenario.step(stop(Selector::nodes(nodes)).id("already-down").at(*at));
+    }
+    // Each seed chooses its moment.
+    let around = |at: Duration| Window::from(at..=at + LOSS_WINDOW);
+    let mut first_at = around(experiment.first_loss_at);
+    if let Some(behind) = question.followers_behind {
+        let at = around(experiment.first_loss_at.saturating_sub(behind));
+        // A single broker has no followers.
+        let cut = cut(Selector::Brokers, Selector::Brokers).id(BEHIND_STEP).best_effort(true);
+        scenario = scenario.step(cut.at(at).lasting(behind + Duration::from_secs(1)));
+        first_at = (time_of(BEHIND_STEP) + behind).into();
+    }
+    let mut previous: Option<&PlannedLoss> = None;
+    for loss in &experiment.losses {
+        // Without nodes, the step changes nothing, and times can be relative to it.
+        let step = loss.nodes.selector().map(|nodes| how.fail(nodes));
+        let step = step.unwrap_or_else(|| heal_all().best_effort(true)).id(&loss.id);
+        scenario = scenario.step(match previous {
+            None => step.at(first_at.clone()),
+            Some(PlannedLoss { restart_step: None, .. }) => step.at(since(loss.after)),
+            Some(PlannedLoss { restart_step: Some(started), is_broker, .. }) => {
+                let is = |state| Selector::victims(started).is(state);
+                let is_back = if *is_broker {
+                    is(NodeState::Registered).and(NumericExpr::UnderReplicatedPartitions.equals(0))
+                } else if experiment.is_kraft() {
+                    is(NodeState::Following).or(is(NodeState::Leading))
+                } else {
+                    is(NodeState::Serving)
+                };
+                step.when(is_back).after(Duration::from_secs(2))
+            }
+        });
+        if let Some((id, nodes)) = loss.restart_step.as_ref().zip(loss.nodes.selector()) {
+            let is_down = Selector::victims(&loss.id).is(NodeState::Down);
+            let start = how.undo(nodes).id(id).when(is_down).after(Duration::from_secs(1));
+            scenario = scenario.step(start);
+        }
+        previous = Some(loss);
+    }
+    if let Some(back) = experiment.returns_after {
+        let nodes = if how == FailureMode::PowerLoss {
+            // Powering a host on restarts all nodes on it.
+            let quorum =
+                if experiment.is_kraft() { Selector::Controllers } else { Selector::Servers };
+            Selector::union([quorum, Selector::Brokers])
+        } else {
+            Selector::union(experiment.losses.iter().map(|loss| Selector::victims(&loss.id)))
+        };
+        scenario = scenario.step(how.undo(nodes).id(&experiment.return_step).at(since(back)));
+    }
+    for (number, admin) in experiment.admin_steps.iter().enumerate() {
+        let at = match experiment.losses.get(number).filter(|loss| loss.restart_step.is_some()) {
+            Some(loss) => time_of(&loss.id) + ADMIN_DELAY,
+            None => since(admin.after),
+        };
+        let step = create_topic(build::topic(&admin.topic)).id(&admin.id).timeout(admin.timeout);
+        let exit = expected.exits.get(number).copied().flatten();
+        scenario = scenario.step(match exit.and_then(|code| u8::try_from(code).ok()) {
+            Some(code) => step.at(at).expect_exit(code),
+            None => step.at(at).best_effort(true),
+        });
+    }
+    scenario
+}
