@@ -94,7 +94,7 @@ fn shrunk(loaded: &LoadedScenario, origin: &ClusterOrigin, seed: u64) -> Option<
     }
     let shrunk =
         shrink::shrink_on(&loaded.script, &loaded.cluster, origin, seed, &mut |_| {}).ok()?;
-    let script = scenario::parse(&shrunk.text, &loaded.script.file).ok()?;
+    let script = shrunk.scenario;
     let cluster = scenario::TargetCluster::FromScenario.resolve(&script).ok()?;
     let (before, after) = shrunk.steps;
     terminal::print_to_stderr(&format!(

@@ -12,6 +12,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use bytes::Bytes;
+use explore::parallel::STACK_SIZE;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::header::{self, HeaderMap};
@@ -23,8 +24,6 @@ use tokio::runtime::Runtime;
 
 /// Longer requests are refused.
 const BODY_BYTES_MAX: usize = 1 << 20;
-/// Handlers may run simulations, also in an unoptimised build.
-const STACK_SIZE: usize = 16 << 20;
 /// The pause after a connection could not be accepted, for example without a free file handle.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 

@@ -13,7 +13,7 @@ use import::{ImportOptions, import_files_with};
 use machine::SortedSet;
 use report::style::Paint;
 use scenario::platform::Platform;
-use scenario::{ScenarioError, ScenarioFile, TargetCluster, move_to_platform, record};
+use scenario::{Scenario, ScenarioError, TargetCluster, move_to_platform, record};
 
 use crate::{library, terminal};
 
@@ -23,7 +23,7 @@ pub const ARGUMENT_ORDER: &str = "put scenarios before --cluster, which takes al
 pub struct LoadedScenario {
     /// The name or path given on the command line; empty for random faults on a default cluster.
     pub path: String,
-    pub script: ScenarioFile,
+    pub script: Scenario,
     pub cluster: Cluster,
     /// Set if each seed draws a timeline of its own.
     pub chaos: Option<ChaosSource>,
@@ -58,7 +58,7 @@ impl LoadedScenario {
     }
 
     /// The scenario and the cluster for a seed.
-    pub fn at_seed(&self, seed: u64) -> (Cow<'_, ScenarioFile>, Cow<'_, Cluster>) {
+    pub fn at_seed(&self, seed: u64) -> (Cow<'_, Scenario>, Cow<'_, Cluster>) {
         let (mut script, cluster) = match &self.chaos {
             None => (Cow::Borrowed(&self.script), Cow::Borrowed(&self.cluster)),
             Some(chaos) => {
@@ -70,14 +70,14 @@ impl LoadedScenario {
             }
         };
         if self.denies_known {
-            script = Cow::Owned(record::denying_known(&script));
+            script.to_mut().expect.known.clear();
         }
         (script, cluster)
     }
 }
 
 /// The files of a scenario's cluster, and every path that its application's command may name.
-pub fn indirect_inputs(script: &ScenarioFile, cluster: &Cluster) -> Vec<PathBuf> {
+pub fn indirect_inputs(script: &Scenario, cluster: &Cluster) -> Vec<PathBuf> {
     let mut files: Vec<_> = cluster.source_files.iter().cloned().collect();
     let Some(application) = &script.application else { return files };
     for word in application.command.iter().chain(&application.reset) {

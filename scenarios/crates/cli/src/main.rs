@@ -18,7 +18,6 @@ mod load;
 mod manual;
 mod output;
 mod plan;
-mod redact;
 mod run;
 mod schema;
 mod shrink;

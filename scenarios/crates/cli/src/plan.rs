@@ -170,7 +170,7 @@ fn rehearse(
         let mut files = vec![(runbook, report.to_markdown())];
         for (run, page) in pages {
             let path = |extension| options.folder.join(format!("{}.{extension}", run.name));
-            files.push((outputs.file(&path("toml"), Kind::Scenario)?, run.scenario.clone()));
+            files.push((outputs.file(&path("toml"), Kind::Scenario)?, run.scenario.to_toml()));
             files.push((outputs.file(&path("html"), Kind::Html)?, page));
         }
         files.iter().try_for_each(|(destination, text)| destination.write(text))?;

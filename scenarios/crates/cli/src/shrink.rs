@@ -13,7 +13,6 @@ use serde_json::json;
 use crate::diagnostics::exit_of;
 use crate::library;
 use crate::output::{Kind, OutputArgs, Outputs};
-use crate::redact::without_secrets;
 use crate::single_run::RunSelection;
 use crate::terminal::{self, Exit};
 
@@ -64,7 +63,7 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
         let shrunk = shrink::shrink_on(script, &loaded.cluster, &origin, seed, &mut on_progress);
         progress.finish_and_clear();
         let shrunk = shrunk?;
-        let text = without_secrets(shrunk.text, script);
+        let text = record::saved_text(&shrunk.scenario);
         let text = if args.rust { record::rust_test(&loaded.script.name, &text) } else { text };
         if args.json {
             terminal::print_json(&json!({

@@ -9,16 +9,17 @@ use explore::search::{self, SearchOptions};
 use indicatif::{ProgressBar, ProgressStyle};
 use render::search::{PointOutcome, Search};
 use render::sweep::{SweepSummary, SweptRun};
+use report::recording;
 use report::run::Verdict;
+use scenario::application::{Application, ApplicationOverrides, IdLocation, RESTART_POLICIES};
 use scenario::application_secrets::Secrets;
 use scenario::platform::Platform;
-use scenario::{ScenarioError, ScenarioFile, TargetCluster, build, move_to_platform};
+use scenario::{Scenario, ScenarioError, TargetCluster, move_to_platform};
 
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
 use crate::load::{self, ImportArgs, quote};
 use crate::output::{Destination, Kind, OutputArgs, Outputs};
-use crate::redact::without_secrets;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
@@ -99,7 +100,7 @@ struct ApplicationArgs {
     dead_letters: Option<String>,
     /// Where a result names its input: key, value, header:NAME or json:FIELD [default: key]
     #[arg(long = "match", value_name = "WHERE")]
-    id_location: Option<String>,
+    id_location: Option<IdLocation>,
     /// What it promises [default: at-least-once]
     #[arg(long, value_name = "WORD", value_parser = ["at-least-once", "exactly-once"])]
     promise: Option<String>,
@@ -126,7 +127,7 @@ struct ApplicationArgs {
     sends: Option<u64>,
     /// Processes side by side [default: 1]
     #[arg(long, value_name = "N")]
-    copies: Option<u64>,
+    copies: Option<u32>,
     /// Its clock. `real` runs any program, but unconfined: it can reach real clusters and
     /// databases [default: simulated]
     #[arg(long, value_name = "WORD", value_parser = ["simulated", "real"])]
@@ -135,11 +136,11 @@ struct ApplicationArgs {
     #[arg(long, value_name = "WHEN", value_parser = ["on-failure", "always", "never"])]
     restart: Option<String>,
     /// For how long it may make no progress after the faults [default: 120s]
-    #[arg(long, value_name = "TIME")]
-    recovers_within: Option<String>,
+    #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
+    recovers_within: Option<machine::Duration>,
     /// Replace its session.timeout.ms, to save time on the real clock: 6s
-    #[arg(long, value_name = "TIME")]
-    session_timeout: Option<String>,
+    #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
+    session_timeout: Option<machine::Duration>,
     /// A shell command before each run, to empty its database; runs then take turns
     #[arg(long, value_name = "COMMAND")]
     reset: Option<String>,
@@ -152,39 +153,38 @@ struct ApplicationArgs {
 }
 
 impl ApplicationArgs {
-    fn to_builder(&self, command: &[String]) -> Result<build::Application, ScenarioError> {
-        let text = |text: &Option<String>| text.clone().map(build::Value::from);
-        let flag = |is_set: bool| is_set.then(|| true.into());
-        let keys = [
-            ("command", (!command.is_empty()).then(|| command.to_vec().into())),
-            ("input", text(&self.input)),
-            ("output", text(&self.output)),
-            ("dead-letters", text(&self.dead_letters)),
-            ("match", text(&self.id_location)),
-            ("promise", text(&self.promise)),
-            ("in-order", flag(self.in_order)),
-            ("allow-at-risk", flag(self.allow_at_risk)),
-            ("samples", self.samples.as_deref().map(read_samples).transpose()?.map(Into::into)),
-            ("records", self.records.map(Into::into)),
-            ("rate", self.rate.map(Into::into)),
-            ("transactional-input", flag(self.transactional_input)),
-            ("sends", self.sends.map(Into::into)),
-            ("copies", self.copies.map(Into::into)),
-            ("clock", text(&self.clock)),
-            ("restart", text(&self.restart)),
-            ("recovers-within", text(&self.recovers_within)),
-            ("session-timeout", text(&self.session_timeout)),
-            ("reset", text(&self.reset)),
-            ("bootstrap-variable", text(&self.bootstrap_variable)),
-        ];
-        let mut application =
-            build::application(&self.name.clone().unwrap_or_else(|| name_of(command)));
-        for (key, value) in keys {
-            if let Some(value) = value {
-                application = application.with(key, value);
+    /// Replaces the settings for which there is an option.
+    fn apply(&self, command: &[String], samples: Option<&Vec<String>>, own: &mut Application) {
+        fn replace<T: Clone, U: From<T>>(setting: &mut U, option: &Option<T>) {
+            if let Some(value) = option {
+                *setting = value.clone().into();
             }
         }
-        Ok(application)
+        replace(&mut own.command, &(!command.is_empty()).then(|| command.to_vec()));
+        replace(&mut own.input, &self.input);
+        replace(&mut own.output, &self.output);
+        replace(&mut own.dead_letters, &self.dead_letters);
+        replace(&mut own.id_location, &self.id_location);
+        replace(
+            &mut own.is_exactly_once,
+            &self.promise.as_ref().map(|word| word == "exactly-once"),
+        );
+        own.is_in_order |= self.in_order;
+        own.allows_at_risk |= self.allow_at_risk;
+        replace(&mut own.samples, &samples.cloned());
+        replace(&mut own.records, &self.records);
+        replace(&mut own.records_per_second, &self.rate);
+        own.has_transactional_input |= self.transactional_input;
+        replace(&mut own.sends, &self.sends);
+        replace(&mut own.copies, &self.copies);
+        replace(&mut own.has_real_clock, &self.clock.as_ref().map(|word| word == "real"));
+        let restart =
+            RESTART_POLICIES.iter().find(|(word, _)| self.restart.as_deref() == Some(word));
+        replace(&mut own.restart, &restart.map(|(_, policy)| *policy));
+        replace(&mut own.recovers_within, &self.recovers_within);
+        replace(&mut own.session_timeout, &self.session_timeout);
+        replace(&mut own.reset, &self.reset);
+        replace(&mut own.bootstrap_variable, &self.bootstrap_variable);
     }
 }
 
@@ -220,8 +220,11 @@ pub fn test(args: &TestArgs) -> Exit {
     exit_of(search_and_report(args))
 }
 
-fn load(args: &TestArgs) -> Result<(ScenarioFile, TargetCluster), ScenarioError> {
-    let application = args.application.to_builder(&args.command)?;
+fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
+    let samples = args.application.samples.as_deref().map(read_samples).transpose()?;
+    let apply =
+        &|own: &mut Application| args.application.apply(&args.command, samples.as_ref(), own);
+    let default_name = &args.application.name.clone().unwrap_or_else(|| name_of(&args.command));
     let mut target = TargetCluster::FromScenario;
     let script = match &args.files[..] {
         [file]
@@ -230,8 +233,8 @@ fn load(args: &TestArgs) -> Result<(ScenarioFile, TargetCluster), ScenarioError>
         {
             let name = file.to_string_lossy();
             let source = load::read_text(&name)?;
-            scenario::read_cluster(&source, &name)?;
-            scenario::parse(&search::with_application(&source, application), &name)?
+            let overrides = ApplicationOverrides { default_name, apply };
+            scenario::parse_with_application(&source, &name, overrides)?
         }
         _ if args.command.is_empty()
             || args.application.input.is_none() && args.application.output.is_none() =>
@@ -242,9 +245,11 @@ fn load(args: &TestArgs) -> Result<(ScenarioFile, TargetCluster), ScenarioError>
         }
         files => {
             let imported = load::load_cluster(files, &args.import.options())?;
-            let source = search::default_scenario(application, files, imported.as_ref());
+            let mut application = Application::new(default_name);
+            apply(&mut application);
+            let script = search::default_scenario(application, files, imported.as_ref())?;
             target = imported.map_or(target, TargetCluster::from);
-            scenario::parse(&source, "the options")?
+            script
         }
     };
     let Some(platform) = args.platform else { return Ok((script, target)) };
@@ -306,12 +311,11 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
     let found = search::search(&script, &target, &options);
     progress.finish_and_clear();
     let mut found = found?;
-    found.scenario = without_secrets(found.scenario, &script);
+
     if args.json {
-        terminal::print_json(&Search {
-            run: report::run::Run { story: None, ..found.run.clone() },
-            ..found.clone()
-        });
+        let mut printed = found.clone();
+        *recording::story_mut(&mut printed.run) = None;
+        terminal::print_json(&printed);
     } else {
         terminal::print(&found.render(args.verbose, &terminal::stdout_style()));
     }
@@ -325,7 +329,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
 
 fn write_files(
     args: &TestArgs,
-    script: &ScenarioFile,
+    script: &Scenario,
     mut files: TestFiles,
     found: &mut Search,
 ) -> Result<(), ScenarioError> {

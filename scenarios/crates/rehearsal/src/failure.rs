@@ -14,8 +14,20 @@ use crate::seeds::{SEED_VARIABLE, SEEDS_VARIABLE};
 /// events before it, and the commands that reproduce the run.
 #[derive(Clone)]
 pub struct ScenarioFailure {
-    run: Option<Box<Run>>,
+    kind: FailureKind,
     text: String,
+}
+
+/// What kept a scenario from passing.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum FailureKind {
+    /// This run failed or was inconclusive.
+    Run(Box<Run>),
+    /// All runs passed, but none reached this coverage mark, which `sometimes` expects.
+    MarkNotReached(String),
+    /// Nothing was run: the scenario, its cluster or its seeds are invalid.
+    Invalid(ScenarioError),
 }
 
 impl ScenarioFailure {
@@ -37,7 +49,7 @@ impl ScenarioFailure {
                 Err(error) => format!("\nThe report {path} could not be written: {error}\n"),
             });
         }
-        Self { run: Some(Box::new(run)), text }
+        Self { kind: FailureKind::Run(Box::new(run)), text }
     }
 
     pub(crate) fn mark_not_reached(mark: &str, runs: usize) -> Self {
@@ -46,12 +58,20 @@ impl ScenarioFailure {
              The scenario expects that some run does: try more seeds ({SEEDS_VARIABLE}=1..500), or \
              correct the scenario.\n"
         );
-        Self { run: None, text }
+        Self { kind: FailureKind::MarkNotReached(mark.to_owned()), text }
+    }
+
+    /// What kept the scenario from passing.
+    pub fn kind(&self) -> &FailureKind {
+        &self.kind
     }
 
     /// The failed run, if there is one.
     pub fn run(&self) -> Option<&Run> {
-        self.run.as_deref()
+        match &self.kind {
+            FailureKind::Run(run) => Some(run),
+            FailureKind::MarkNotReached(_) | FailureKind::Invalid(_) => None,
+        }
     }
 
     /// The seed of the failed run, if there is one.
@@ -68,7 +88,7 @@ impl ScenarioFailure {
 
 impl From<ScenarioError> for ScenarioFailure {
     fn from(error: ScenarioError) -> Self {
-        Self { run: None, text: error.to_string() }
+        Self { text: error.to_string(), kind: FailureKind::Invalid(error) }
     }
 }
 

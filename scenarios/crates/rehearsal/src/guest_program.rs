@@ -51,26 +51,33 @@ impl Net {
 /// The return type of a guest program: `()` if it may run until the end, or a `Result`. If the run
 /// ends before the result is available, it is inconclusive.
 pub trait GuestOutcome: Send + 'static {
+    /// The error with which the program can fail.
+    type Error: std::fmt::Display;
+
     /// Whether the program must finish before the scenario ends.
     const IS_AWAITED: bool;
 
     /// `Ok` if the program succeeded, otherwise the reason for its failure.
-    fn outcome(self) -> Result<(), String>;
+    fn outcome(self) -> Result<(), Self::Error>;
 }
 
 impl GuestOutcome for () {
+    type Error = std::convert::Infallible;
+
     const IS_AWAITED: bool = false;
 
-    fn outcome(self) -> Result<(), String> {
+    fn outcome(self) -> Result<(), Self::Error> {
         Ok(())
     }
 }
 
 impl<E: std::fmt::Display + Send + 'static> GuestOutcome for Result<(), E> {
+    type Error = E;
+
     const IS_AWAITED: bool = true;
 
-    fn outcome(self) -> Result<(), String> {
-        self.map_err(|error| error.to_string())
+    fn outcome(self) -> Result<(), Self::Error> {
+        self
     }
 }
 
@@ -96,7 +103,8 @@ impl GuestSpec {
     {
         let program = Arc::new(move |net: Net| {
             let running = program(net);
-            Box::pin(async move { running.await.outcome() }) as GuestFuture
+            let outcome = async move { running.await.outcome().map_err(|error| error.to_string()) };
+            Box::pin(outcome) as GuestFuture
         });
         Self { name: name.to_owned(), program, is_awaited: L::Output::IS_AWAITED }
     }

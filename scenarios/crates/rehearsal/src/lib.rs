@@ -8,10 +8,10 @@
 //!
 //! let orders = topic("orders").replication_factor(3).min_insync_replicas(2);
 //! let scenario = Scenario::builder("orders-survive-a-broker")
-//!     .duration("30s")
+//!     .duration(secs(30))
 //!     .cluster(cluster().controllers(3).brokers(3).topic(orders))
-//!     .client(client("shop").does(produce("orders").rate("20/s").acks("all")))
-//!     .step(kill("leader(orders-0)").at("5s"))
+//!     .client(client("shop").does(produce("orders").rate(20).acks(Acks::All)))
+//!     .step(kill("leader(orders-0)").at(secs(5)))
 //!     .build()?;
 //! scenario.seeds(1..=2).assert_holds();
 //! # Ok(())
@@ -46,6 +46,8 @@ mod runnable_scenario;
 mod seeds;
 mod sim;
 
+#[doc(inline)]
+pub use cluster::diagnostic::{Diagnostic, Severity};
 pub use rehearsal_macros::tests;
 #[doc(inline)]
 pub use report::run::{Run, Verdict};
@@ -53,7 +55,7 @@ pub use report::run::{Run, Verdict};
 pub use scenario::{ScenarioError, TargetCluster};
 
 pub use cluster_state::ClusterState;
-pub use failure::ScenarioFailure;
+pub use failure::{FailureKind, ScenarioFailure};
 pub use runnable_scenario::{PassedRuns, Scenario};
 pub use sim::{Sim, TimedOut};
 
@@ -70,15 +72,22 @@ pub mod results {
     #[doc(inline)]
     pub use report::application::{ApplicationReport, ClientProfile, OutputLine};
     #[doc(inline)]
-    pub use report::diagnosis::Diagnosis;
+    pub use report::diagnosis::{
+        Cause, CausingStep, DecidingSetting, Diagnosis, Outcome, Reason, Remedy, Subject,
+    };
+    #[doc(inline)]
+    pub use report::failure_id::{FailureId, FailureReason};
     #[doc(inline)]
     pub use report::known::{KnownBehaviourInfo, ViolationKind};
     #[doc(inline)]
     pub use report::not_simulated::NotSimulated;
     #[doc(inline)]
+    pub use report::origin::{Location, Origin};
+    #[doc(inline)]
     pub use report::run::{
-        AllowedLoss, ClientSummary, ExecutedStep, Outage, ReaderSummary, Statistics, Suspension,
-        Symptom, Violation,
+        AllowedLoss, AllowedMetadataLoss, ClientSummary, ExecutedStep, Expectation,
+        InconclusiveKind, InconclusiveReason, Outage, ReaderSummary, Statistics, StepEffect,
+        Suspension, Symptom, Table, Violation, Work,
     };
 }
 

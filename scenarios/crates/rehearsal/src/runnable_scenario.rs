@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use cluster::Cluster;
 use render::search::Search;
+use report::recording;
 use report::run::{Run, Verdict};
-use scenario::ScenarioFile;
 use scenario::plan::{self, Plan};
 
 use crate::build::Builder;
@@ -18,6 +18,7 @@ use crate::sim::Sim;
 use crate::{ScenarioError, TargetCluster};
 use explore::chaos::ChaosSource;
 use explore::diagnosis;
+use explore::parallel::STACK_SIZE;
 use explore::search::{self, SearchOptions};
 use runner::RunObserver;
 use runner::add_cluster_errors;
@@ -43,7 +44,7 @@ use scenario::move_to_platform;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    script: ScenarioFile,
+    script: scenario::Scenario,
     /// The path of the file, if the scenario was opened from one.
     path: Option<PathBuf>,
     target: TargetCluster,
@@ -85,11 +86,11 @@ impl Scenario {
     /// use rehearsal::build::*;
     ///
     /// let scenario = Scenario::builder("orders-survive-a-broker")
-    ///     .duration("30s")
+    ///     .duration(secs(30))
     ///     .cluster(cluster().zookeepers(3).brokers(3).kafka_version("2.5").topic(topic("orders").partitions(1)))
-    ///     .client(client("shop").does(produce("orders").rate("5/s")))
-    ///     .step(kill("kafka-*").id("down").at("12s"))
-    ///     .expect(outage("produce(shop)").begins("down..down + 1s").ends("never"))
+    ///     .client(client("shop").does(produce("orders").rate(5)))
+    ///     .step(kill("kafka-*").id("down").at(secs(12)))
+    ///     .expect(outage("produce(shop)").begins(time_of("down")..=time_of("down") + secs(1)).never_ends())
     ///     .build()?;
     /// # drop(scenario);
     /// # Ok(())
@@ -100,8 +101,11 @@ impl Scenario {
     }
 
     fn parse_named(text: &str, name: &str) -> Result<Self, ScenarioError> {
-        let script = scenario::parse(text, name)?;
-        Ok(Self {
+        Ok(Self::new(scenario::parse(text, name)?))
+    }
+
+    fn new(script: scenario::Scenario) -> Self {
+        Self {
             path: None,
             target: TargetCluster::FromScenario,
             seeds: script.seed.map_or(1..=1, |seed| seed..=seed),
@@ -109,7 +113,13 @@ impl Scenario {
             script,
             #[cfg(feature = "guests")]
             guests: Vec::new(),
-        })
+        }
+    }
+
+    /// The text of an equivalent scenario file, for the `rehearsal` command. It has no comments, and
+    /// not the cluster, seeds or guests that other methods have set.
+    pub fn to_toml(&self) -> String {
+        self.script.to_toml()
     }
 
     /// Runs the scenario on this cluster instead of its own. Accepts the paths of one or more
@@ -175,9 +185,7 @@ impl Scenario {
         self.guests.retain(|guest| guest.name != name);
         self.guests.push(GuestSpec::new(name, program));
         if !self.script.guests.iter().any(|guest| guest.value == name) {
-            let value = name.to_owned();
-            let span = self.script.name.span.clone();
-            self.script.guests.push(scenario::Located { value, span });
+            self.script.guests.push(name.to_owned().into());
         }
         self
     }
@@ -282,7 +290,7 @@ impl Scenario {
         let mut run = with_large_stack(|| {
             let run = self.interactive(cluster, seed, command.clone()).finish();
             // The page says why. That takes further runs, which must not repeat a test's guests.
-            let has_page = run.verdict == Verdict::Fail && run.story.is_some();
+            let has_page = run.verdict == Verdict::Fail && recording::story(&run).is_some();
             if has_page && run.application.is_none() && !self.has_guests() {
                 return diagnosis::run(&self.plan(cluster, seed), cluster, &mut observer(command));
             }
@@ -348,7 +356,7 @@ fn observer(reproduce_command: String) -> RunObserver<'static> {
 /// have a smaller one. Propagates panics.
 fn with_large_stack<R: Send>(run: impl FnOnce() -> R + Send) -> R {
     std::thread::scope(|scope| {
-        let thread = std::thread::Builder::new().stack_size(16 << 20).spawn_scoped(scope, run);
+        let thread = std::thread::Builder::new().stack_size(STACK_SIZE).spawn_scoped(scope, run);
         let result = thread.expect("the system has room for one more thread").join();
         result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
@@ -359,13 +367,15 @@ pub trait Build {
     /// Finishes the scenario.
     ///
     /// # Errors
-    /// The scenario is invalid. Locations refer to the output of [`Builder::to_toml`].
+    /// The scenario is invalid. Each error names the step, client or topic that has it.
     fn build(&self) -> Result<Scenario, ScenarioError>;
 }
 
 impl Build for Builder {
     fn build(&self) -> Result<Scenario, ScenarioError> {
-        Scenario::parse_named(&self.to_toml(), "built scenario")
+        let script = scenario::Scenario::try_from(self.clone())?;
+        script.validate()?;
+        Ok(Scenario::new(script))
     }
 }
 

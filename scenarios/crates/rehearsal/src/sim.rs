@@ -9,10 +9,12 @@ use report::run::Run;
 use runner::add_cluster_errors;
 use runner::cluster_view::ClusterView;
 use runner::interactive::InteractiveRun;
-use scenario::{ScenarioFile, plan};
+use scenario::action::ActionKind;
+use scenario::step::StepEntry;
+use scenario::{Scenario, plan};
 
 use crate::ScenarioError;
-use crate::build::{self, Step};
+use crate::build::{self, Builder, Step};
 use crate::cluster_state::ClusterState;
 
 /// How long a test waits for a condition by default.
@@ -26,9 +28,9 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 /// use rehearsal::{Scenario, Verdict, build::*};
 ///
 /// let scenario = Scenario::builder("step-by-step")
-///     .duration("40s")
+///     .duration(secs(40))
 ///     .cluster(cluster().controllers(1).brokers(3).topic(topic("orders").replication_factor(3)))
-///     .client(client("shop").does(produce("orders").rate("5/s")))
+///     .client(client("shop").does(produce("orders").rate(5)))
 ///     .build()?;
 /// let mut sim = scenario.start(1)?;
 /// sim.run_until("acked(shop) > 10")?;
@@ -42,7 +44,7 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 /// ```
 pub struct Sim {
     run: InteractiveRun,
-    script: ScenarioFile,
+    script: Scenario,
     cluster: Cluster,
     seed: u64,
     timeout: Duration,
@@ -50,15 +52,16 @@ pub struct Sim {
 
 /// A condition did not become true in time. The message includes the state of the cluster.
 #[derive(Clone, PartialEq, Eq)]
-pub struct TimedOut(String);
+pub struct TimedOut {
+    /// The condition as the message names it.
+    condition: String,
+    waited: Duration,
+    has_scenario_ended: bool,
+    cluster_state: String,
+}
 
 impl Sim {
-    pub(crate) fn new(
-        run: InteractiveRun,
-        script: ScenarioFile,
-        cluster: Cluster,
-        seed: u64,
-    ) -> Self {
+    pub(crate) fn new(run: InteractiveRun, script: Scenario, cluster: Cluster, seed: u64) -> Self {
         Self { run, script, cluster, seed, timeout: DEFAULT_TIMEOUT }
     }
 
@@ -115,9 +118,14 @@ impl Sim {
     ///
     /// # Errors
     /// The step is invalid.
-    pub fn perform(&mut self, step: Step) -> Result<Vec<String>, ScenarioError> {
-        let step = step.immediately(&format!("step-{}", self.script.steps.len() + 1));
-        let script = self.script.with_step(&build::Value::from(step).to_string(), &self.cluster)?;
+    pub fn perform<Kind>(&mut self, step: Step<Kind>) -> Result<Vec<String>, ScenarioError> {
+        let script = Builder::from(self.script.clone()).step(step.immediately());
+        let script = Scenario::try_from(script)?;
+        check_can_be_added(script.steps.last().expect("it was just added"))?;
+        let problems = script.check(&self.cluster);
+        if !problems.is_empty() {
+            return Err(problems.into());
+        }
         let mut plan = plan::make_plan(&script, &self.cluster, self.seed);
         self.script = script;
         let step = plan.steps.pop().expect("the step that was added comes last");
@@ -147,12 +155,23 @@ impl Sim {
         if self.run.run_until(self.after(self.timeout), is_true) {
             return Ok(());
         }
-        let is_over = self.run.now() >= self.run.end_time();
-        let over = if is_over { ", and the scenario is over" } else { "" };
-        let waited = (self.now() - started_at).as_secs_f64();
-        let state = self.inspect(|state| state.to_string());
-        Err(TimedOut(format!("{what} did not come true in {waited:.3} s{over}\n{state}")))
+        Err(TimedOut {
+            condition: what.to_owned(),
+            waited: self.now() - started_at,
+            has_scenario_ended: self.run.now() >= self.run.end_time(),
+            cluster_state: self.inspect(|state| state.to_string()),
+        })
     }
+}
+
+/// Rejects the steps that have to be planned before the run.
+fn check_can_be_added(step: &StepEntry) -> Result<(), ScenarioError> {
+    let message = match step.action.kind {
+        ActionKind::AddMembers { .. } => "a run cannot get new clients",
+        ActionKind::Request { .. } => "this step waits for a request",
+        _ => return Ok(()),
+    };
+    Err(ScenarioError::new("", message, "put the step into the timeline of the scenario"))
 }
 
 macro_rules! actions {
@@ -194,9 +213,29 @@ actions! {
     heal(from, to);
 }
 
+impl TimedOut {
+    /// How long the test waited, in simulated time.
+    pub fn waited(&self) -> Duration {
+        self.waited
+    }
+
+    /// Whether the scenario has reached its end, so that a longer timeout would not help.
+    pub fn has_scenario_ended(&self) -> bool {
+        self.has_scenario_ended
+    }
+
+    /// The [`ClusterState`] when the wait ended, as text.
+    pub fn cluster_state(&self) -> &str {
+        &self.cluster_state
+    }
+}
+
 impl fmt::Display for TimedOut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        let Self { condition, waited, has_scenario_ended, cluster_state } = self;
+        let waited = waited.as_secs_f64();
+        let over = if *has_scenario_ended { ", and the scenario is over" } else { "" };
+        write!(f, "{condition} did not come true in {waited:.3} s{over}\n{cluster_state}")
     }
 }
 

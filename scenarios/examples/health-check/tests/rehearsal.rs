@@ -23,9 +23,9 @@ async fn monitor(net: Net) -> io::Result<()> {
 #[test]
 fn a_paused_broker_is_not_healthy() -> Result<(), ScenarioError> {
     let scenario = Scenario::builder("paused-broker")
-        .duration("80s")
+        .duration(secs(80))
         .cluster(cluster().controllers(1).brokers(1))
-        .step(pause("kafka-1").at("15s..18s").lasting("20s"))
+        .step(pause("kafka-1").at(secs(15)..=secs(18)).lasting(secs(20)))
         .build()?;
     scenario.guest("monitor", monitor).seeds(1..=3).assert_holds();
     Ok(())

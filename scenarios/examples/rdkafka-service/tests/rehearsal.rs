@@ -12,14 +12,14 @@ fn scenario(command: &[&str]) -> Builder {
     let invoices = topic("invoices").partitions(3).replication_factor(3);
     let billing = application("billing").command(command.to_vec());
     Scenario::builder("billing")
-        .duration("12s")
+        .duration(secs(12))
         .cluster(cluster().controllers(1).brokers(3).topic(orders).topic(invoices))
         .application(billing.input("orders").output("invoices"))
 }
 
 #[test]
 fn a_lost_response_loses_no_invoice() -> Result<(), Box<dyn Error>> {
-    let fault = drop_response(request("Produce").from("billing").nth(3));
+    let fault = drop_response(request(Api::Produce).from("billing").nth(3));
     scenario(&[BILLING]).step(fault).build()?.assert_holds();
     Ok(())
 }

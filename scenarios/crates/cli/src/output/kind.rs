@@ -58,7 +58,7 @@ impl Kind {
 
     /// The stamp that follows `body`. Its length depends only on the kind.
     fn stamp(self, body: &[u8]) -> String {
-        let checksum = xxhash_rust::xxh3::xxh3_64(body);
+        let checksum = twox_hash::XxHash3_64::oneshot(body);
         let text = format!("{} written by rehearsal, checksum {checksum:016x}", self.name());
         match self {
             Self::Scenario | Self::Snapshot | Self::Script | Self::ReadyFile => {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
+use explore::parallel::cores;
 use scenario::parse_seeds;
 
 use crate::ci_reports::CiReportArgs;
@@ -121,7 +122,6 @@ impl RunArgs {
 
     /// The number of runs that are executed in parallel.
     pub fn worker_count(&self) -> usize {
-        let cores = || std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         let wanted = self.jobs.map_or_else(cores, NonZeroUsize::get).min(JOBS_MAX);
         usize::try_from(self.total_runs()).unwrap_or(JOBS_MAX).min(wanted)
     }

@@ -161,7 +161,7 @@ fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
     let args = &jobs.args;
     let (queue, numbers) = channel();
     let (sender, events) = channel();
-    worker::start(jobs, numbers, &sender);
+    worker::start(Arc::clone(jobs), numbers, sender.clone());
     on_interrupt(move || sender.send(WorkerEvent::Interrupted).is_ok());
     let mut output = RunOutput::new(jobs);
     let (printed, end) = print_runs(args, &queue, &events, &mut output);

@@ -268,7 +268,7 @@ fn empty_table(jobs: &Jobs, name: &str) -> PlatformTable {
         let mut loaded = jobs.scenarios.iter().filter(|one| one.platform == Some(platform));
         let ignored = loaded.find(|one| *one.script.name == name).and_then(|one| {
             let keys = one.script.cluster_section.ignored_keys(&one.cluster);
-            let keys = keys.iter().filter(|key| key.value != "kafka-version");
+            let keys = keys.iter().filter(|key| **key != "kafka-version");
             let keys: Vec<_> = keys.map(|key| format!("`{key}`")).collect();
             (!keys.is_empty()).then(|| format!("without {}", keys.join(", ")))
         });

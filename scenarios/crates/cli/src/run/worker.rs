@@ -2,12 +2,12 @@
 
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
-use explore::diagnosis;
+use explore::{diagnosis, parallel};
 use machine::Instant;
 use report::run::{Expectation, Run, Statistics};
 use runner::{RunObserver, add_cluster_errors};
@@ -18,10 +18,6 @@ use super::reproduce;
 use crate::ci_reports::CiReports;
 use crate::load::LoadedScenario;
 use crate::output::Destination;
-use crate::redact::without_secrets;
-
-/// Enough for the deepest call stack of an unoptimised build.
-const STACK_SIZE: usize = 16 << 20;
 
 /// State shared by all workers.
 pub struct Jobs {
@@ -71,26 +67,16 @@ pub enum WorkerEvent {
     Interrupted,
 }
 
-/// Starts the workers. Each takes run numbers from the queue until it is closed.
-pub fn start(jobs: &Arc<Jobs>, queue: Receiver<u64>, events: &Sender<WorkerEvent>) {
-    let queue = Arc::new(Mutex::new(queue));
-    for _ in 0..jobs.args.worker_count() {
-        let jobs = Arc::clone(jobs);
-        let queue = Arc::clone(&queue);
-        let events = events.clone();
-        let work = move || {
-            loop {
-                let next = queue.lock().unwrap_or_else(PoisonError::into_inner).recv();
-                let Ok(number) = next else { return };
-                let run = catch_unwind(AssertUnwindSafe(|| Box::new(execute(&jobs, number))));
-                if events.send(WorkerEvent::RunFinished(number, run.ok())).is_err() {
-                    return;
-                }
-            }
-        };
-        let worker = thread::Builder::new().name("worker".to_owned()).stack_size(STACK_SIZE);
-        worker.spawn(work).expect("the system has room for one more thread");
-    }
+/// Starts the workers, which take run numbers from the queue until it is closed. Nothing waits for
+/// them, so that Ctrl-C does not wait for the runs in progress.
+pub fn start(jobs: Arc<Jobs>, queue: Receiver<u64>, events: Sender<WorkerEvent>) {
+    thread::spawn(move || {
+        parallel::for_each(jobs.args.worker_count(), queue.into_iter(), |number| {
+            let run = catch_unwind(AssertUnwindSafe(|| Box::new(execute(&jobs, number))));
+            // Fails only while the process is exiting.
+            let _ = events.send(WorkerEvent::RunFinished(number, run.ok()));
+        });
+    });
 }
 
 fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
@@ -162,14 +148,14 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
             };
             let condition = format!("sometimes {mark}");
             let explanation = explanation.to_owned();
-            Expectation { condition, held: is_reached.then_some(true), after: None, explanation }
+            Expectation::new(condition, is_reached.then_some(true), explanation)
         };
         let expectations: Vec<_> = sometimes_marks.iter().map(expectation).collect();
         run.expectations.extend(expectations);
     }
     let record =
         args.save.is_some().then(|| record::record(script, cluster, &run, args.target.files()));
-    let record = record.map(|text| without_secrets(text, script));
+    let record = record.as_ref().map(record::saved_text);
     FinishedRun { run, sometimes_marks, second_fingerprint, saved_fingerprint, record, trace }
 }
 

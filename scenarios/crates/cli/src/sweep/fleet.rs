@@ -17,6 +17,7 @@ use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, PullConsumer, pu
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::stream::{Config, RetentionPolicy, Stream};
 use async_nats::jetstream::{self, AckKind, Context};
+use explore::parallel::STACK_SIZE;
 use futures_util::StreamExt;
 use indicatif::ProgressBar;
 use render::sweep::SweptRun;
@@ -24,7 +25,6 @@ use scenario::ScenarioError;
 use tokio::task::JoinSet;
 
 use super::jobs::Sweep;
-use super::workers::STACK_SIZE;
 
 /// How many seeds a worker takes at a time.
 const SEEDS_PER_JOB: usize = 20;

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use explore::parallel::cores;
 use render::compare;
 use render::sweep::SweptRun;
 use report::run::Run;
@@ -37,7 +38,6 @@ impl Sweep {
         let (target, scenarios) = load_scenarios(args)?;
         let limit = args.time_limit.map(|limit| Duration::from_micros(limit.as_micros()));
         let last = if limit.is_some() { u64::MAX } else { RUNS_DEFAULT };
-        let cores = || std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         Ok(Self {
             scenarios,
             worker_count: args.jobs.map_or_else(cores, NonZeroUsize::get).min(256),
@@ -94,11 +94,11 @@ impl Sweep {
 
 /// Changes with everything that decides the runs of a scenario, apart from this program.
 pub fn digest(loaded: &LoadedScenario) -> String {
-    hash(&format!("{}\n{:?} {}", loaded.script.source, loaded.cluster, loaded.denies_known))
+    hash(&format!("{}\n{:?} {}", loaded.script.to_toml(), loaded.cluster, loaded.denies_known))
 }
 
 fn hash(text: &str) -> String {
-    format!("{:016x}", xxhash_rust::xxh3::xxh3_64(text.as_bytes()))
+    format!("{:016x}", twox_hash::XxHash3_64::oneshot(text.as_bytes()))
 }
 
 fn describe_difference(run: &Run, again: &Run) -> Option<String> {

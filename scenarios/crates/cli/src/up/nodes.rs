@@ -333,9 +333,8 @@ fn zookeeper_config(
     }
     let settings: Vec<_> = settings.into_iter().collect();
     let myid = is_ensemble.then(|| (index + 1).to_string());
-    let release = zookeeper::release::ZooKeeperRelease::FIXED;
-    let mechanisms = Default::default();
-    QuorumPeerConfig::from_properties(&settings, myid.as_deref(), release, mechanisms)
+    let release = zookeeper::release::ZooKeeperRelease::DEFAULT;
+    QuorumPeerConfig::from_properties(&settings, myid.as_deref(), release, release.mechanisms())
         .map(|(config, _)| QuorumPeerConfig {
             read_only_mode_enabled: true,
             // Tests should not wait for a minute.

@@ -19,7 +19,7 @@ use crate::{diagnostics, load};
 #[derive(Args, Debug)]
 pub struct SettingsArgs {
     /// The release and its quorum: kafka-3.9-zookeeper, kafka-4.1-kraft, … [default: the newest
-    /// with KRaft; kafka-fixed-zookeeper with --zookeepers]
+    /// with KRaft; kafka-3.9-zookeeper with --zookeepers]
     #[arg(long, value_name = "NAME")]
     platform: Option<Platform>,
     /// Number of KRaft controllers [default: 3]
@@ -222,7 +222,7 @@ impl SettingsArgs {
         let is_zookeeper_alone = !self.cluster.is_empty();
         match self.platform.or(of_files) {
             None if self.zookeepers.is_some() || is_zookeeper_alone => {
-                Ok(Platform { version: KafkaRelease::FIXED, is_kraft: false })
+                Ok(Platform { version: KafkaRelease::LAST_WITH_ZOOKEEPER, is_kraft: false })
             }
             None => Ok(Platform::KRAFT),
             Some(platform) if platform.is_kraft && self.zookeepers.is_some() => {

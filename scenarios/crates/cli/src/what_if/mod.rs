@@ -245,7 +245,7 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
             records_story: true,
             ..RunObserver::default()
         };
-        let run = what_if::run_answer(&answer, &source, first_seed, &mut observer)?;
+        let run = what_if::run_answer(&answer, &source, first_seed, &mut observer);
         let page = html::page(&run).expect("its story was recorded");
         html.write(page)?;
     }

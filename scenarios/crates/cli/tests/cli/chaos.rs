@@ -27,8 +27,10 @@ faults = ["kill", "pause"]
 lasts = "10s"
 "#;
 
+/// Without the defect, and without the bug by which a kill can lose a DIFF before ZooKeeper 3.9.3.
 fn healthy() -> String {
-    STALE_READS.replace(r#""serves-stale-reads""#, "")
+    let defect = r#"injected-defects = ["serves-stale-reads"]"#;
+    STALE_READS.replace(defect, r#"synchronisation = "diff-sync""#)
 }
 
 #[test]

@@ -28,15 +28,15 @@ fn a_page_says_what_broke_and_what_would_have_helped() {
     simulated with seed 1
     For 66 s, from 25 s on, clients could not write to or read from orders. No acknowledged record was lost.
     What caused it
-    Kill kafka-3 at 25 s (step `down`): without it this does not happen.
+    Kill kafka-1 at 25 s (step `down`): without it this does not happen.
     What else it took
-    Kill zk-3, zk-2 at 15 s (step `zk-down`): without it the wait is 16 s.
+    Kill zk-3, zk-2 at 15 s (step `zk-down`): without it the wait is 14 s.
     Why it lasted
     For 45 s, server.1 to server.3 (zookeeper = N of the scenario): 2 of 3 ZooKeepers are a quorum, only zk-1 is left: nothing is decided or changed.
     For 1.5 s, tickTime=2000 (zookeeper = N of the scenario): the ensemble elects a new leader, and clients reconnect.
     For 19 s, zookeeper.session.timeout.ms=18000 (default of Kafka 2.5): a dead broker counts as alive this long.
     What would have helped
-    Keeping zk-2 out of step `zk-down`: 16 s instead of 66 s in the same run.
+    Keeping zk-2 out of step `zk-down`: 18 s instead of 66 s in the same run.
     An orderly stop instead of the kill in step `down`: no interruption instead of 66 s in the same run.
     ");
     assert_has(&page, &["<b>quorum</b>: more than half"]);

@@ -129,6 +129,29 @@ fn wrong_usage_exits_3() {
 }
 
 #[test]
+fn accept_adds_the_observed_outages_and_keeps_the_rest_of_the_file() {
+    let kill = r#"[timeline]
+steps = [{ at = "5s", do = "kill", nodes = "zk-*" }] # for good
+
+[expect]
+"#;
+    let source = format!("{}{kill}", STEADY.split("[expect]").next().expect("a first part"));
+    let (_folder, file) = scenario(&source);
+    assert_eq!(rehearsal(&["run", &file]).code, Some(1));
+    let output = rehearsal(&["accept", &file, "--seeds", "1..2", "--json"]);
+    assert_eq!(output.code, Some(0), "{}", output.err);
+    let result: Value = serde_json::from_str(&output.out).expect("it is JSON");
+    let added = ["session", "write"].map(|kind| {
+        let times = r#"begins = "step-1..step-1 + 3s", ends = "never""#;
+        format!(r#"{{ operation = "{kind}(w1)", {times} }}"#)
+    });
+    assert_eq!(result["added"], serde_json::json!(added));
+    let edited = std::fs::read_to_string(&file).expect("the scenario exists");
+    assert_eq!(edited, format!("{source}outage = [\n  {},\n]\n", added.join(",\n  ")));
+    assert_eq!(rehearsal(&["run", &file]).code, Some(0));
+}
+
+#[test]
 fn errors_in_files_are_shown_with_their_places() {
     let (_folder, file) = scenario(&STEADY.replace("duration =", "duratoin ="));
     let output = rehearsal(&["run", &file]);

@@ -2,11 +2,11 @@
 
 use rehearsal::Scenario;
 use rehearsal::build::*;
-use scenario::ScenarioFile;
+use scenario::Scenario;
 use scenario::plan;
 
 /// The plan of a scenario on its own cluster, for comparison.
-fn plan_of(script: &ScenarioFile, seed: u64) -> plan::Plan {
+fn plan_of(script: &Scenario, seed: u64) -> plan::Plan {
     let cluster = script.build_cluster(None).expect("it has its own cluster");
     plan::make_plan(script, &cluster, seed)
 }
@@ -15,7 +15,8 @@ fn assert_same(built: &Builder, file: &str) {
     let path = format!("../../library/{file}.toml");
     let text = std::fs::read_to_string(&path).expect("a file of the library");
     let written = scenario::parse(&text, &path).expect("the library is valid");
-    let built = scenario::parse(&built.to_toml(), "built").expect("it is a scenario");
+    let built = Scenario::try_from(built.clone()).expect("it is a scenario");
+    assert_eq!(built.validate(), Ok(()));
     assert_eq!(
         built.build_cluster(None),
         written.build_cluster(None),
@@ -33,35 +34,43 @@ fn a_leader_broker_is_lost_as_in_the_library() {
     let orders = topic("orders").partitions(1).replication_factor(3).min_insync_replicas(2);
     let built = Scenario::builder("lose-the-leader-broker")
         .about("The broker that leads the partition dies.")
-        .duration("90s")
+        .duration(secs(90))
         .cluster(cluster().zookeepers(3).brokers(3).kafka_version("2.5").topic(orders))
-        .client(client("p1").does(produce("orders").rate("20/s").acks("all")))
-        .client(client("c1").does(consume("orders").from("beginning")))
-        .step(kill("leader(orders-0)").id("down").at("15s..18s"))
-        .step(restart("victims(down)").id("back").at("down + 30s"))
-        .step(describe_topic().id("describe").at("85s").topic("orders"))
-        .expect(outage("produce(p1)").begins("down..down + 1s").ends("down + 12s..down + 22s"))
-        .expect(outage("consume(c1)").may_begin("down..down + 22s").ends("<= down + 22s"))
+        .client(client("p1").does(produce("orders").rate(20).acks(Acks::All)))
+        .client(client("c1").does(consume("orders")))
+        .step(kill("leader(orders-0)").id("down").at(secs(15)..=secs(18)))
+        .step(restart("victims(down)").id("back").at(time_of("down") + secs(30)))
+        .step(describe_topic("orders").id("describe").at(secs(85)))
+        .expect(
+            outage("produce(p1)")
+                .begins(time_of("down")..=time_of("down") + secs(1))
+                .ends(time_of("down") + secs(12)..=time_of("down") + secs(22)),
+        )
+        .expect(
+            outage("consume(c1)")
+                .may_begin(time_of("down")..=time_of("down") + secs(22))
+                .ends_by(time_of("down") + secs(22)),
+        )
         .expect(
             always("offline-partitions = 0 and under-replicated-partitions = 0")
-                .during("10s..down"),
+                .during(START + secs(10)..=time_of("down")),
         )
         .expect(
             always("leader-epoch(orders-0) = 0 and victims(down) is registered")
-                .during("down..down + 12s"),
+                .during(time_of("down")..=time_of("down") + secs(12)),
         )
         .expect(
             always("leader-epoch(orders-0) >= 1 and leader-epoch(orders-0) <= 2")
-                .during("down + 22s..end"),
+                .during(time_of("down") + secs(22)..=END),
         )
         .expect(
             eventually("victims(down) is not registered and offline-partitions = 0")
-                .within("22s after down"),
+                .within(secs(22), time_of("down")),
         )
-        .expect(eventually("isr(orders-0).size = 2").within("22s after down"))
+        .expect(eventually("isr(orders-0).size = 2").within(secs(22), time_of("down")))
         .expect(
             eventually("isr(orders-0).size = 3 and leader(orders-0) is not victims(down)")
-                .within("10s after back"),
+                .within(secs(10), time_of("back")),
         )
         .expect(sometimes("leader-elected"))
         .expect(finally("failed(p1) = 0"))
@@ -74,7 +83,7 @@ fn a_leader_broker_is_lost_as_in_the_library() {
 #[test]
 fn lists_windows_and_losses_are_built_as_in_the_library() {
     let built = Scenario::builder("leader-returns-after-its-follower-has-lost-power")
-        .duration(std::time::Duration::from_secs(90))
+        .duration(secs(90))
         .cluster(
             cluster()
                 .zookeepers(3)
@@ -82,18 +91,26 @@ fn lists_windows_and_losses_are_built_as_in_the_library() {
                 .kafka_version("2.3")
                 .topic(topic("orders").replicas([[1, 2]])),
         )
-        .client(client("p1").does(produce("orders").every("7s").records(20).acks("all")))
-        .client(client("c1").does(consume("orders").from("beginning")))
-        .step(kill("kafka-1").id("dead").at("29s"))
-        .step(power_loss("kafka-2").id("dark").at("dead + 2500ms"))
-        .step(power_on("kafka-2").id("first").at("dark + 15s"))
-        .step(restart("kafka-1").id("second").at("first + 20s"))
-        .expect(allowed_loss("acked(orders)", "E2"))
-        .expect(outage("produce(p1)").may_begin("dead - 1s..dead + 8s").ends("first..dark + 34s"))
-        .expect(outage("consume(c1)").may_begin("dead - 1s..second").ends("<= second + 10s"))
-        .expect(eventually("leader(orders-0) is kafka-2").within("8s after first"))
-        .expect(eventually("isr(orders-0).size = 2").within("10s after second"))
-        .expect(never("leader(orders-0) is kafka-1").during("first..end"))
+        .client(client("p1").does(produce("orders").every(secs(7)).records(20).acks(Acks::All)))
+        .client(client("c1").does(consume("orders")))
+        .step(kill("kafka-1").id("dead").at(secs(29)))
+        .step(power_loss("kafka-2").id("dark").at(time_of("dead") + millis(2500)))
+        .step(restart("kafka-2").id("first").at(time_of("dark") + secs(15)))
+        .step(restart("kafka-1").id("second").at(time_of("first") + secs(20)))
+        .expect(allowed_loss("orders", LossCause::LostDiskData))
+        .expect(
+            outage("produce(p1)")
+                .may_begin(time_of("dead") - secs(1)..=time_of("dead") + secs(8))
+                .ends(time_of("first")..=time_of("dark") + secs(34)),
+        )
+        .expect(
+            outage("consume(c1)")
+                .may_begin(time_of("dead") - secs(1)..=time_of("second"))
+                .ends_by(time_of("second") + secs(10)),
+        )
+        .expect(eventually("leader(orders-0) is kafka-2").within(secs(8), time_of("first")))
+        .expect(eventually("isr(orders-0).size = 2").within(secs(10), time_of("second")))
+        .expect(never("leader(orders-0) is kafka-1").during(time_of("first")..=END))
         .expect(sometimes("replica-truncated"))
         .expect(finally("kafka-* is registered"))
         .expect(finally("failed(p1) = 0"));
@@ -101,46 +118,31 @@ fn lists_windows_and_losses_are_built_as_in_the_library() {
 }
 
 #[test]
-fn every_verb_of_the_language_has_its_function() {
-    let mut built: Vec<_> = VERBS.to_vec();
-    let mut written = scenario::VERBS.to_vec();
-    built.sort_unstable();
-    built.dedup();
-    written.sort_unstable();
-    assert_eq!(built, written);
-}
-
-#[test]
-fn errors_are_shown_in_the_file_that_was_built() {
-    let result = Scenario::builder("odd-ones")
-        .about("With \"quotes\", a \\ and\nlines.")
-        .duration("20s")
-        .cluster(
-            cluster()
-                .zookeepers(3)
-                .brokers(2)
-                .zookeeper_version("3.4.14")
-                .server_entries("correct")
-                .zookeeper_config("tickTime", 1000)
-                .zookeeper_config("autopurge.snapRetainCount", 3)
-                .kafka_version("2.5")
-                .kafka_config("zookeeper.session.timeout.ms", 6000)
-                .zookeeper_mechanism("truncation", "when-offered")
-                .topic(topic("orders").partitions(2).config("retention.ms", 60000)),
-        )
-        .host("h1", ["zk-1", "kafka-1"])
-        .client(
-            client("w1")
-                .does(write("/app").every("50ms").bytes(64).checked(true))
-                .start("2s")
-                .session_timeout("8s")
-                .servers("zk-1, zk-2"),
-        )
-        .step(step("power-loss").hosts("h1").every("8s").starting("5s").times(1))
-        .step(loss("zk-1", "zk-2").percent(5).when("zk.quorum").after("1s").lasting("2s"))
-        .build();
-    let error = result.map(drop).expect_err("one word is not in the language").to_string();
-    for part in ["`truncation` cannot be `when-offered`", "{ truncation = \"when-offered\" }"] {
-        assert!(error.contains(part), "{error}");
+fn errors_name_the_part_that_has_them() {
+    let orders = || topic("orders").replication_factor(3);
+    let nodes = || cluster().zookeepers(3).brokers(3);
+    let valid = || Scenario::builder("errors").duration(secs(20)).cluster(nodes().topic(orders()));
+    let shop = |producer: Producer| valid().client(client("shop").does(producer));
+    valid().build().expect("it is valid without a mistake");
+    for (builder, expected) in [
+        (valid().step(kill("kafka-9").id("down").at(secs(1))), "step `down`: no node `kafka-9`"),
+        (valid().step(kill("leader(").at(secs(1))), "expected a partition"),
+        (valid().step(kill("kafka-1")), "step `step-1`: a step needs a time"),
+        (valid().step(kill("kafka-1").at(secs(30))), "step `step-1` comes after the end"),
+        (valid().step(wipe("kafka-1").at(secs(1)).lasting(secs(1))), "cannot be undone"),
+        (valid().expect(finally("acked(nobody-else) > 0")), "no client `nobody-else`"),
+        (valid().expect(known("no-such-issue")), "no known behaviour `no-such-issue`"),
+        (valid().cluster(nodes().topic(orders().partitions(0))), "topic `orders`: `partitions`"),
+        (valid().cluster(nodes().combined(true)), "has `combined` but no `controllers`"),
+        (valid().cluster(nodes().kafka_version("1.0")), "`kafka-version` cannot be `1.0`"),
+        (
+            valid().cluster(nodes().zookeeper_mechanism("truncation", "when-offered")),
+            "`truncation` cannot be `when-offered`",
+        ),
+        (shop(produce("order")), "client `shop`: no topic `order`"),
+        (shop(produce("orders").transactional().acks(Acks::Leader)), "an idempotent producer"),
+    ] {
+        let error = builder.build().map(drop).expect_err(expected).to_string();
+        assert!(error.contains(expected), "{error}");
     }
 }

@@ -6,11 +6,15 @@ use rehearsal::{Scenario, ScenarioError, build::*};
 fn orders_survive_a_broker() -> Result<(), ScenarioError> {
     let orders = topic("orders").replication_factor(3).min_insync_replicas(2);
     let scenario = Scenario::builder("orders-survive-a-broker")
-        .duration("30s")
+        .duration(secs(30))
         .cluster(cluster().controllers(3).brokers(3).topic(orders))
-        .client(client("shop").does(produce("orders").rate("20/s").acks("all")))
-        .step(kill("leader(orders-0)").id("down").at("5s"))
-        .expect(outage("produce(shop)").begins("down..down + 1s").ends("<= down + 15s"))
+        .client(client("shop").does(produce("orders").rate(20).acks(Acks::All)))
+        .step(kill("leader(orders-0)").id("down").at(secs(5)))
+        .expect(
+            outage("produce(shop)")
+                .begins(time_of("down")..=time_of("down") + secs(1))
+                .ends_by(time_of("down") + secs(15)),
+        )
         .expect(finally("lost(orders) = 0"))
         .build()?;
     scenario.seeds(1..=5).assert_holds();
@@ -20,9 +24,9 @@ fn orders_survive_a_broker() -> Result<(), ScenarioError> {
 #[test]
 fn a_new_leader_is_elected() -> Result<(), Box<dyn std::error::Error>> {
     let scenario = Scenario::builder("step-by-step")
-        .duration("60s")
+        .duration(secs(60))
         .cluster(cluster().controllers(3).brokers(3).topic(topic("orders").replication_factor(3)))
-        .client(client("shop").does(produce("orders").rate("20/s")))
+        .client(client("shop").does(produce("orders").rate(20)))
         .build()?;
     let mut sim = scenario.start(1)?; // seed 1
     sim.run_until("acked(shop) > 100")?;

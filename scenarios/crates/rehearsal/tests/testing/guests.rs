@@ -40,11 +40,11 @@ async fn watch(net: Net) {
 /// A scenario in which a broker is restarted and a network link is cut.
 fn comes_and_goes() -> Builder {
     Scenario::builder("comes-and-goes")
-        .duration("60s")
-        .with("guests", ["watcher"])
+        .duration(secs(60))
+        .guest("watcher")
         .cluster(cluster().zookeepers(1).brokers(1))
-        .step(kill("kafka-1").at("10s..12s").lasting("20s"))
-        .step(cut("watcher", "kafka-1").at("40s").lasting("5s"))
+        .step(kill("kafka-1").at(secs(10)..=secs(12)).lasting(secs(20)))
+        .step(cut("watcher", "kafka-1").at(secs(40)).lasting(secs(5)))
 }
 
 /// The log lines of the guests, with their times.
@@ -62,11 +62,11 @@ fn a_guest_sees_what_clients_see() -> Result<(), rehearsal::ScenarioError> {
     let scenario = comes_and_goes().build()?.guest("watcher", watch);
     let runs = scenario.clone().seeds(1..=2).assert_holds();
     insta::assert_snapshot!(log_of(&runs[0]), @"
-    3.084 s watcher kafka-1 answers
-    11.100 s watcher kafka-1 does not answer
-    35.308 s watcher kafka-1 answers
-    43.316 s watcher kafka-1 does not answer
-    45.318 s watcher kafka-1 answers
+    2.085 s watcher kafka-1 answers
+    11.103 s watcher kafka-1 does not answer
+    35.301 s watcher kafka-1 answers
+    43.310 s watcher kafka-1 does not answer
+    45.312 s watcher kafka-1 answers
     ");
     let again = scenario.seeds(1..=2).assert_holds();
     let prints = |runs: &[Run]| runs.iter().map(|run| run.fingerprint.clone()).collect::<Vec<_>>();
@@ -94,11 +94,11 @@ fn shop(
 fn a_guest_follows_its_node() -> Result<(), rehearsal::ScenarioError> {
     let lives = Arc::new(AtomicU32::new(0));
     let built = Scenario::builder("kill-a-guest")
-        .duration("12s")
-        .with("guests", ["shop"])
+        .duration(secs(12))
+        .guest("shop")
         .cluster(cluster().zookeepers(1))
-        .step(kill("shop").at("2500ms").lasting("2s"))
-        .step(pause("shop").at("6200ms").lasting("3s"));
+        .step(kill("shop").at(millis(2500)).lasting(secs(2)))
+        .step(pause("shop").at(millis(6200)).lasting(secs(3)));
     let scenario = built.build()?.guest("shop", shop(Arc::clone(&lives)));
     let run = &scenario.seed(1).run()?[0];
     insta::assert_snapshot!(log_of(run), @"
@@ -117,7 +117,7 @@ fn a_guest_follows_its_node() -> Result<(), rehearsal::ScenarioError> {
 
 #[test]
 fn a_guest_that_fails_or_panics_breaks_the_run() -> Result<(), rehearsal::ScenarioError> {
-    let built = Scenario::builder("guests-fail").duration("5s").cluster(cluster().zookeepers(1));
+    let built = Scenario::builder("guests-fail").duration(secs(5)).cluster(cluster().zookeepers(1));
     let fails = |_: Net| async {
         time::sleep(Duration::from_secs(1)).await;
         Err::<(), _>("an order has no invoice")
@@ -140,7 +140,7 @@ fn a_guest_that_fails_or_panics_breaks_the_run() -> Result<(), rehearsal::Scenar
 
 #[test]
 fn a_missing_result_is_inconclusive() -> Result<(), rehearsal::ScenarioError> {
-    let built = Scenario::builder("too-late").duration("5s").cluster(cluster().zookeepers(1));
+    let built = Scenario::builder("too-late").duration(secs(5)).cluster(cluster().zookeepers(1));
     let late = |_: Net| async {
         time::sleep(Duration::from_secs(6)).await;
         Ok::<(), io::Error>(())
@@ -149,7 +149,11 @@ fn a_missing_result_is_inconclusive() -> Result<(), rehearsal::ScenarioError> {
     assert!(!failure.is_broken());
     let run = failure.run().expect("it has run");
     assert_eq!(run.verdict, Verdict::Inconclusive);
-    assert!(run.inconclusive_reasons[0].contains("`auditor`"), "{:?}", run.inconclusive_reasons);
+    assert!(
+        run.inconclusive_reasons[0].message.contains("`auditor`"),
+        "{:?}",
+        run.inconclusive_reasons
+    );
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! Opening and running scenarios, and the errors reported when a scenario fails.
 
-use rehearsal::{Scenario, ScenarioError, Verdict};
+use rehearsal::{Diagnostic, FailureKind, Scenario, ScenarioError, Verdict};
 
 const LIBRARY: &str = "../../library/lose-the-leader.toml";
 
@@ -25,7 +25,7 @@ fn a_file_of_the_library_holds_and_can_be_repeated() -> Result<(), ScenarioError
     assert_eq!(runs.iter().map(|run| run.seed).collect::<Vec<_>>(), [1, 2]);
     let again = Scenario::open(LIBRARY)?.seed(2).run()?;
     assert_eq!(runs[1].fingerprint, again[0].fingerprint);
-    assert_has(&runs[0].timeline(), &["   0.001 s   zk-2", " ! "]);
+    assert_has(&runs[0].timeline(), &["   0.000 s   zk-2", " ! "]);
     Ok(())
 }
 
@@ -76,6 +76,8 @@ fn errors_are_shown_with_their_places() {
     let failure = cluster.holds().expect_err("the cluster is not there");
     assert_has(&failure.to_string(), &["no-such-compose.yml"]);
     assert!(failure.run().is_none() && !failure.is_broken());
+    let FailureKind::Invalid(error) = failure.kind() else { panic!("{failure}") };
+    assert!(error.diagnostics().iter().any(Diagnostic::is_error));
 }
 
 #[test]

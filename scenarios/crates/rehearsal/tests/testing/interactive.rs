@@ -9,9 +9,9 @@ use rehearsal::{Scenario, Verdict};
 fn orders() -> Builder {
     let orders = topic("orders").replicas([[1, 2, 3]]).min_insync_replicas(2);
     Scenario::builder("orders")
-        .duration("120s")
+        .duration(secs(120))
         .cluster(cluster().zookeepers(3).brokers(3).kafka_version("2.5").topic(orders))
-        .client(client("shop").does(produce("orders").rate("10/s").acks("all")))
+        .client(client("shop").does(produce("orders").rate(10).acks(Acks::All)))
 }
 
 #[test]
@@ -36,8 +36,7 @@ fn a_test_controls_a_run_and_looks_at_the_cluster() -> Result<(), Box<dyn std::e
         sim.inspect(|state| (state.lost_records("orders"), state.leader_epoch("orders", 0))),
         (0, Some(1))
     );
-    let nodes =
-        sim.perform(describe_topic().topic("orders").expect_exit(0).expect_output("Leader: 2"))?;
+    let nodes = sim.perform(describe_topic("orders").expect_exit(0).expect_output("Leader: 2"))?;
     assert!(nodes.is_empty(), "an admin command picks no nodes");
     let run = sim.finish();
     assert!(run.timeline().contains("! step-1         kill kafka-1"), "{}", run.timeline());
@@ -49,7 +48,7 @@ fn a_test_controls_a_run_and_looks_at_the_cluster() -> Result<(), Box<dyn std::e
 
 #[test]
 fn a_run_without_interference_is_the_same_as_always() -> Result<(), Box<dyn std::error::Error>> {
-    let scenario = orders().duration("20s").build()?;
+    let scenario = orders().duration(secs(20)).build()?;
     let mut sim = scenario.start(3)?;
     for _ in 0..7 {
         sim.run_for(Duration::from_secs(2));
@@ -67,10 +66,11 @@ fn a_time_out_shows_the_state_of_the_cluster() -> Result<(), rehearsal::Scenario
     insta::assert_snapshot!(error, @"
     the condition did not come true in 30.000 s
     zookeeper   leader with a quorum: zk-3
-    brokers     registered 1, 2, 3; controller 2
+    brokers     registered 1, 2, 3; controller 1
     orders-0    leader 1; in sync 1, 2, 3
-    shop        acknowledged 259, failed 0
+    shop        acknowledged 269, failed 0
     ");
+    assert_eq!((error.waited(), error.has_scenario_ended()), (Duration::from_secs(30), false));
     sim.kill("zk-1, zk-2");
     let error = sim.run_until("zk.quorum and controller is kafka-1").expect_err("two are dead");
     let text = error.to_string();
@@ -83,6 +83,7 @@ fn a_time_out_shows_the_state_of_the_cluster() -> Result<(), rehearsal::Scenario
     assert!(
         error.to_string().contains(" did not come true in 60.000 s, and the scenario is over\n")
     );
+    assert!(error.has_scenario_ended());
     Ok(())
 }
 
@@ -91,7 +92,7 @@ fn wrong_steps_are_errors_of_the_language() -> Result<(), rehearsal::ScenarioErr
     let mut sim = orders().build()?.start(1)?;
     let error = sim.perform(kill("kafka-4")).expect_err("there are three");
     assert!(error.to_string().contains("no node `kafka-4`"), "{error}");
-    let error = sim.perform(step("explode").nodes("kafka-1")).expect_err("no such verb");
-    assert!(error.to_string().contains("`explode`"), "{error}");
+    let error = sim.perform(kill("explode(kafka-1)")).expect_err("no such selector");
+    assert!(error.to_string().contains("`explode(…)`"), "{error}");
     Ok(())
 }

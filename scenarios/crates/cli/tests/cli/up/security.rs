@@ -137,6 +137,17 @@ fn brokers_use_a_keystore_and_check_the_certificates_of_clients() {
 }
 
 #[test]
+fn a_java_key_store_is_read_or_the_missing_feature_is_named() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("truncated.jks");
+    std::fs::write(&path, [0xfe, 0xed, 0xfe, 0xed]).expect("it is written");
+    let output = rehearsal(&["up", "--set", &format!("ssl.keystore.location={}", path.display())]);
+    let hint =
+        if cfg!(feature = "java-key-stores") { "ssl.keystore.password" } else { "--all-features" };
+    assert_has(&output.err, &["cannot open", hint]);
+}
+
+#[test]
 fn security_that_would_not_hold_is_refused() {
     for (options, message) in [
         ("--set sasl.enabled.mechanisms=PLAIN", "SASL has no users"),

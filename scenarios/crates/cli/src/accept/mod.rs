@@ -1,13 +1,16 @@
 //! `rehearsal accept`: writes observed interruptions into a scenario as expectations.
 
+mod editor;
+mod expectations;
+
 use std::ops::RangeInclusive;
 
 use clap::{Args, ValueHint};
-use explore::accept;
 use report::run::Run;
 use report::style::Paint;
 use runner::RunObserver;
 use scenario::{ScenarioError, parse_seeds, plan};
+use toml_edit::InlineTable;
 
 use crate::load::{LoadedScenario, TargetArgs};
 use crate::terminal::{self, Exit};
@@ -59,7 +62,7 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
     if refuse(&runs) {
         return Ok(Exit::Fail);
     }
-    let entries = accept::expectations_for(&loaded.script, &runs);
+    let entries = expectations::expectations_for(&loaded.script, &runs);
     if entries.is_empty() {
         print_result(args, &entries, "nothing to add: every interruption is expected already\n");
         return Ok(if runs.iter().all(|run| run.violations.is_empty()) {
@@ -68,7 +71,7 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
             Exit::Fail
         });
     }
-    let mut text = scenario::add_expected_outages(&source, &entries);
+    let mut text = editor::add_expected_outages(&source, &entries);
     if scenario::format_source(&source, file)? == source {
         text = scenario::format_source(&text, file)?;
     }
@@ -91,9 +94,10 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
     Ok(Exit::Pass)
 }
 
-fn print_result(args: &AcceptArgs, added: &[String], text: &str) {
+fn print_result(args: &AcceptArgs, added: &[InlineTable], text: &str) {
     if args.json {
         let is_written = !args.dry_run && !added.is_empty();
+        let added: Vec<_> = added.iter().map(InlineTable::to_string).collect();
         terminal::print_json(
             &serde_json::json!({ "file": args.file, "added": added, "written": is_written }),
         );
