@@ -3,7 +3,7 @@
 //! member of a group whose coordinator is killed.
 //!
 //! This crate is not a default member of the workspace, because librdkafka has to be compiled:
-//! `cargo test -p librdkafka-tests`.
+//! `cargo test -p foreign-clients`.
 
 mod zookeeper;
 
@@ -51,8 +51,8 @@ impl Cluster {
                 ("log.dirs", "/kafka"),
                 ("offsets.topic.replication.factor", "3"),
             ]);
-            let release = table::FIXED;
-            let mechanisms = Mechanisms::of(table::FIXED);
+            let release = table::V3_9;
+            let mechanisms = Mechanisms::of(release);
             let (config, _) = BrokerConfig::from_properties(&settings, release, mechanisms)
                 .expect("a good configuration");
             let root = folder.path().join(name);
