@@ -3,6 +3,10 @@
 use std::fmt::Debug;
 use std::fs;
 
+use broker::mechanism::{
+    BrokerEpochCheck, EmptyEpoch, HighWatermarkPropagation, IsrWrite, Mechanisms, PartitionIncrease,
+};
+use kafka_wire::release::{KafkaRelease, table};
 use machine::Defect;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -11,6 +15,22 @@ use crate::{scenarios, stem};
 
 /// The key of injected defects in a table of mechanisms.
 pub const INJECTED: &str = "injected-defects";
+
+/// The release on which defects are tried with ZooKeeper. In later ones, leaders no longer write
+/// the ISR themselves, so the defects in that code would have no effect.
+pub const BASELINE_RELEASE: &KafkaRelease = table::V2_5;
+
+/// The mechanisms of [`BASELINE_RELEASE`] with its known bugs switched off, so that each can be
+/// tried alone.
+pub fn kafka_baseline() -> Mechanisms {
+    let mut mechanisms = Mechanisms::of(BASELINE_RELEASE);
+    mechanisms.isr_write = IsrWrite::NonBlocking;
+    mechanisms.broker_epoch = BrokerEpochCheck::On;
+    mechanisms.high_watermark_propagation = HighWatermarkPropagation::WithNextData;
+    mechanisms.partition_increase = PartitionIncrease::Conditional;
+    mechanisms.empty_epoch = EmptyEpoch::Removed;
+    mechanisms
+}
 
 /// A variant of one of the enums `InjectedDefect`.
 #[derive(Clone, Debug)]
@@ -83,6 +103,7 @@ impl FailingScenario {
     }
 }
 
+/// The word in scenarios for the serialised name of a mechanism or a defect.
 fn scenario_word(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_lowercase().replace('_', "-")
 }

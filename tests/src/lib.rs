@@ -11,7 +11,7 @@ use live::{LiveCluster, NodeSpec};
 use report::run::Run;
 use runner::RunObserver;
 use scenario::plan;
-use scenario::{ScenarioFile, TargetCluster, parse_seeds};
+use scenario::{Scenario, TargetCluster, parse_seeds};
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::quorum_peer::QuorumPeer;
 use zookeeper::release::table;
@@ -95,9 +95,9 @@ pub fn assert_generated(path: &str, text: &str) {
 pub fn problems(run: &Run) -> String {
     let violations = run.violations.iter();
     let mut lines: Vec<_> = violations
-        .map(|one| format!("{} at {:.3} s: {}", one.check, one.at as f64 / 1e6, one.message))
+        .map(|one| format!("{} at {:.3} s: {}", one.check, one.at.as_secs_f64(), one.message))
         .collect();
-    lines.extend(run.inconclusive_reasons.iter().cloned());
+    lines.extend(run.inconclusive_reasons.iter().map(ToString::to_string));
     lines.join("\n")
 }
 
@@ -130,7 +130,7 @@ pub fn start_ensemble(live: &mut LiveCluster, folder: &Path) -> String {
             ("server.3", "zk-3:2888:3888"),
         ]);
         let id = id.to_string();
-        let release = table::FIXED;
+        let release = table::V3_6_3;
         let (config, _) =
             QuorumPeerConfig::from_properties(&settings, Some(&id), release, release.mechanisms())
                 .expect("a good configuration");
@@ -141,9 +141,16 @@ pub fn start_ensemble(live: &mut LiveCluster, folder: &Path) -> String {
 }
 
 /// Parses a scenario file that must be valid, and builds its cluster.
-pub fn load(path: &Path) -> (ScenarioFile, Cluster) {
+pub fn load(path: &Path) -> (Scenario, Cluster) {
     let text = std::fs::read_to_string(path).expect("the file can be read");
     let script = scenario::parse(&text, &path.display().to_string()).expect("it is valid");
     let cluster = TargetCluster::FromScenario.resolve(&script).expect("its cluster is valid");
     (script, cluster)
+}
+
+/// The text of a built scenario, which must be valid.
+pub fn text_of(builder: &scenario::build::Builder) -> String {
+    let script = Scenario::try_from(builder.clone()).expect("its arguments are valid");
+    assert_eq!(script.validate(), Ok(()));
+    script.to_toml()
 }

@@ -7,7 +7,7 @@ use explore::shrink;
 use rehearsal::build::*;
 use rehearsal::results::{PointOutcome, Search};
 use rehearsal::{Run, Scenario, Verdict};
-use tests::{problems, run_source};
+use tests::{problems, run_source, text_of};
 use web::Backend;
 
 const TOY: &str = env!("CARGO_BIN_EXE_toy_application");
@@ -33,11 +33,11 @@ fn scenario(application: Application) -> Builder {
             .kafka_config(&format!("{topic}.num.partitions"), 1)
             .kafka_config(&format!("{topic}.replication.factor"), 1);
     }
-    Scenario::builder("toy").duration("100s").cluster(cluster).application(application)
+    Scenario::builder("toy").duration(secs(100)).cluster(cluster).application(application)
 }
 
 fn run(scenario: &Builder) -> Run {
-    run_source(&scenario.to_toml(), "toy", 1)
+    run_source(&text_of(scenario), "toy", 1)
 }
 
 fn search(application: Application) -> Search {
@@ -65,7 +65,7 @@ fn each_mistake_is_found_with_its_reason_and_repeats_from_its_file() {
         (sink("prints-in-thread"), "result-at-risk", "committed offset"),
         (sink("posts-in-thread"), "result-at-risk", "committed offset"),
         (toy("gives-up"), "application-recovers", "exited with code 0"),
-        (toy("").restart("never"), "application-recovers", "exited with code 1"),
+        (toy("").restart(Restart::Never), "application-recovers", "exited with code 1"),
         (toy("reverses").in_order(true), "result-reordered", "after a later one"),
         (toy("").transactional_input(true), "result-of-aborted-input", "read_uncommitted"),
     ] {
@@ -92,17 +92,20 @@ fn an_early_commit_is_seen_without_a_crash() {
 #[test]
 fn a_slow_effect_does_not_blame_a_program_that_waits_for_it() {
     for rest in ["prints", "posts", "prints | cat"] {
-        let run = run(&scenario(sink(rest).first_effect_takes("12s")));
+        let run = run(&scenario(sink(rest).first_effect_takes(secs(12))));
         assert_eq!(run.verdict, Verdict::Pass, "{rest}: {}", problems(&run));
     }
 }
 
 #[test]
 fn a_lost_response_repeats_a_result_on_both_clocks() {
-    for clock in ["simulated", "real"] {
-        let application = toy("").clock(clock).promise("exactly-once").matching("json:id");
-        let run = run(&scenario(application).step(drop_response(request("Produce"))));
-        assert_eq!(run.is_repeatable(), clock == "simulated");
+    for clock in [Clock::Simulated, Clock::Real] {
+        let application = toy("")
+            .clock(clock)
+            .promise(Guarantee::ExactlyOnce)
+            .matching(IdLocation::JsonField("/id".to_owned()));
+        let run = run(&scenario(application).step(drop_response(request(Api::Produce))));
+        assert_eq!(run.is_repeatable(), clock == Clock::Simulated);
         assert_eq!(
             run.application.expect("it has one").failed_records["result-duplicated"][0],
             "1"
@@ -113,17 +116,17 @@ fn a_lost_response_repeats_a_result_on_both_clocks() {
 #[test]
 fn a_program_that_outlasts_its_grace_period_is_started_again() {
     let deaf = toy("").command(["sh", "-c", &format!("trap '' TERM; exec '{TOY}'")]).records(800);
-    let restart = stop("toy").request(request("Produce")).lasting("2s").best_effort(true);
+    let restart = stop("toy").request(request(Api::Produce)).lasting(secs(2)).best_effort(true);
     assert_eq!(problems(&run(&scenario(deaf).step(restart))), "");
 }
 
 #[test]
 #[ignore = "full suite"]
 fn a_failure_shrinks_to_its_step() {
-    let error = answer_error(request("Produce").nth(3), "KAFKA_STORAGE_ERROR");
+    let error = answer_error(request(Api::Produce).nth(3), "KAFKA_STORAGE_ERROR");
     let scenario =
-        scenario(toy("ignores-errors")).step(error).step(pause("toy").at("8s").lasting("1s"));
-    let script = scenario::parse(&scenario.to_toml(), "built").expect("it is valid");
+        scenario(toy("ignores-errors")).step(error).step(pause("toy").at(secs(8)).lasting(secs(1)));
+    let script = scenario::Scenario::try_from(scenario).expect("it is valid");
     let cluster = script.build_cluster(None).expect("it has one");
     let shrunk = shrink::shrink(&script, &cluster, 1, &mut |_| {}).expect("it fails");
     assert_eq!(shrunk.steps, (2, 1));
@@ -133,26 +136,30 @@ fn a_failure_shrinks_to_its_step() {
 #[test]
 fn what_cannot_be_judged_is_inconclusive() {
     let shell =
-        |script: &str| scenario(toy("").command(["sh", "-c", script]).recovers_within("5s"));
+        |script: &str| scenario(toy("").command(["sh", "-c", script]).recovers_within(secs(5)));
     for (scenario, why) in [
         (shell("exit 3"), "exited with code 3"),
         (shell("trap '' TERM; sleep 600 & yes"), "never connected"),
         (scenario(toy("").command(["no-such-program"])), "cannot be started"),
         (scenario(toy("").reset("false")), "`reset` has failed"),
-        (scenario(toy("").matching("header:order")), "has no id"),
-        (scenario(toy("").samples(["9{id}"]).matching("value")), "is `match` right?"),
-        (scenario(toy("").samples(["{id}-1"]).matching("value")), "The last number"),
-        (scenario(toy("")).step(isolate("toy").request(request("Produce"))), "had not ended"),
+        (scenario(toy("").matching(IdLocation::Header("order".to_owned()))), "has no id"),
+        (scenario(toy("").samples(["9{id}"]).matching(IdLocation::Value)), "is `match` right?"),
+        (scenario(toy("").samples(["{id}-1"]).matching(IdLocation::Value)), "The last number"),
+        (scenario(toy("")).step(isolate("toy").request(request(Api::Produce))), "had not ended"),
     ] {
         let run = run(&scenario);
         assert_eq!(run.verdict, Verdict::Inconclusive, "{why}: {}", problems(&run));
-        assert!(run.inconclusive_reasons[0].contains(why), "{:?}", run.inconclusive_reasons);
+        assert!(
+            run.inconclusive_reasons[0].message.contains(why),
+            "{:?}",
+            run.inconclusive_reasons
+        );
     }
 }
 
 #[test]
 fn a_link_cannot_execute_a_command() {
-    let request = format!(r#"{{"picture": {:?}}}"#, scenario(toy("")).to_toml());
+    let request = format!(r#"{{"picture": {:?}}}"#, text_of(&scenario(toy(""))));
     let answer = Backend::default().handle(request.as_bytes(), &|_| {});
     assert!(answer.contains("does not run an [application]"), "{answer}");
 }

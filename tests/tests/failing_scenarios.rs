@@ -5,6 +5,7 @@
 //! scenarios/library/*.toml`.
 
 use std::fs;
+use std::time::Duration;
 
 use explore::chaos::ChaosSource;
 use report::run::Verdict;
@@ -36,7 +37,7 @@ fn random_faults_leave_out_members_that_the_timeline_would_add() {
     let source = ChaosSource::Scenario(script.into(), cluster.into());
     for seed in 1..=12 {
         let (drawn, _) = source.draw(seed).expect("all its nodes exist");
-        assert!(!drawn.source.contains("worker-3"), "{}", drawn.source);
+        assert!(!drawn.to_toml().contains("worker-3"), "{}", drawn.to_toml());
     }
 }
 
@@ -76,5 +77,5 @@ fn a_slow_reassignment_fails_no_check() {
     );
     let run = tests::run_source(&source, "slow-reassignment", 1);
     assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
-    assert!(run.clients.iter().any(|client| client.longest_wait > 6_000_000));
+    assert!(run.clients.iter().any(|client| client.longest_wait > Duration::from_secs(6)));
 }

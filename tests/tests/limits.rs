@@ -111,7 +111,7 @@ fn standalone() -> QuorumPeerConfig {
     let settings = [("dataDir", "/data"), ("clientPort", "2181")];
     let settings: Vec<_> =
         settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    let release = table::FIXED;
+    let release = table::V3_6_3;
     let mechanisms = Mechanisms::default();
     QuorumPeerConfig::from_properties(&settings, None, release, mechanisms)
         .expect("a good configuration")

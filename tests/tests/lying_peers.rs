@@ -220,11 +220,11 @@ fn run(section: &str, seed: u64, found: &mut Findings) {
         }
         let end = Instant::ZERO + Duration::from_secs(2 * round);
         while let Some(step) = world.step_until(end) {
-            if let Some(message) = &step.panicked
+            if let Some(panic) = &step.panicked
                 && servers.contains(&step.node)
             {
-                let place = message.rsplit('(').next().unwrap_or_default().to_owned();
-                found.panics.entry(place).or_insert(format!("seed {seed}, {section:?}: {message}"));
+                let place = panic.place.clone().unwrap_or_default();
+                found.panics.entry(place).or_insert(format!("seed {seed}, {section:?}: {panic}"));
             }
             found.transactions += step.events.iter().filter(|it| ends_transaction(it)).count();
         }

@@ -2,7 +2,7 @@
 
 use rehearsal::build::*;
 use rehearsal::{Run, Scenario, Verdict};
-use tests::{is_thorough, problems, run_source};
+use tests::{is_thorough, problems, run_source, text_of};
 
 const NODES: [&str; 6] =
     ["controller-1", "controller-2", "controller-3", "kafka-1", "kafka-2", "kafka-3"];
@@ -15,11 +15,11 @@ fn scenario(release: &str) -> Builder {
         .kafka_config("offsets.topic.num.partitions", 1)
         .kafka_config("transaction.state.log.num.partitions", 1)
         .topic(topic("orders").partitions(3).replication_factor(3));
-    Scenario::builder("changes").duration("60s").cluster(cluster)
+    Scenario::builder("changes").duration(secs(60)).cluster(cluster)
 }
 
 fn run(scenario: &Builder, seed: u64) -> Run {
-    run_source(&scenario.to_toml(), "changes", seed)
+    run_source(&text_of(scenario), "changes", seed)
 }
 
 #[test]
@@ -32,19 +32,19 @@ fn a_rolling_upgrade_keeps_all_replicas_in_sync_between_its_steps() {
             nodes.reverse();
         }
         let mut scenario = scenario(from)
-            .duration("200s")
-            .client(client("shop").does(produce("orders").rate("5/s").transactional(true)))
+            .duration(secs(200))
+            .client(client("shop").does(produce("orders").rate(5).transactional()))
             .client(client("billing").does(consume("orders").group("billing")))
-            .expect(outage("produce(*)").may_begin("0s..170s").ends("<= 190s"))
-            .expect(outage("consume(*)").may_begin("0s..170s").ends("<= 190s"))
+            .expect(outage("produce(*)").may_begin(secs(0)..=secs(170)).ends_by(secs(190)))
+            .expect(outage("consume(*)").may_begin(secs(0)..=secs(170)).ends_by(secs(190)))
             .expect(finally("lost(orders) = 0"))
-            .step(upgrade_features(to).all(true).at("20s").expect_exit(1))
-            .step(upgrade_features(to).all(true).at("170s").expect_exit(0));
+            .step(upgrade_features(to).at(secs(20)).expect_exit(1))
+            .step(upgrade_features(to).at(secs(170)).expect_exit(0));
         for (at, node) in (10..).step_by(25).zip(nodes) {
-            let settled = format!("{}s..{}s", at + 23, at + 24);
+            let settled = secs(at + 23)..=secs(at + 24);
             scenario = scenario
-                .step(stop(node).at(format!("{at}s")))
-                .step(restart(node).at(format!("{}s", at + 1)).kafka_version(to))
+                .step(stop(node).at(secs(at)))
+                .step(restart(node).at(secs(at + 1)).kafka_version(to))
                 .expect(
                     always("controller.quorum and under-replicated-partitions = 0").during(settled),
                 );
@@ -57,11 +57,11 @@ fn a_rolling_upgrade_keeps_all_replicas_in_sync_between_its_steps() {
 fn a_node_with_a_wrong_value_is_down_until_the_line_is_removed() {
     let key = "min.insync.replicas";
     let scenario = scenario("3.9")
-        .step(stop("kafka-1").at("10s"))
-        .step(restart("kafka-1").at("15s").kafka_config(key, "two"))
-        .step(restart("kafka-1").at("25s"))
-        .step(restart("kafka-1").at("40s").remove_config([key]))
-        .expect(never("kafka-1 is serving").during("15s..40s"))
+        .step(stop("kafka-1").at(secs(10)))
+        .step(restart("kafka-1").at(secs(15)).kafka_config(key, "two"))
+        .step(restart("kafka-1").at(secs(25)))
+        .step(restart("kafka-1").at(secs(40)).remove_config(key))
+        .expect(never("kafka-1 is serving").during(secs(15)..=secs(40)))
         .expect(finally("kafka-1 is serving"));
     assert_eq!(problems(&run(&scenario, 1)), "");
 }
@@ -69,8 +69,8 @@ fn a_node_with_a_wrong_value_is_down_until_the_line_is_removed() {
 #[test]
 fn a_change_that_one_node_has_not_read_is_inconclusive() {
     let scenario = scenario("3.9")
-        .step(kill("kafka-1").at("10s"))
-        .step(restart("kafka-1, kafka-2").at("15s").kafka_version("4.0"));
+        .step(kill("kafka-1").at(secs(10)))
+        .step(restart("kafka-1, kafka-2").at(secs(15)).kafka_version("4.0"));
     let run = run(&scenario, 1);
     assert_eq!(run.verdict, Verdict::Inconclusive);
     assert!(problems(&run).contains("kafka-2 was not started with the change"));
@@ -79,7 +79,7 @@ fn a_change_that_one_node_has_not_read_is_inconclusive() {
 #[test]
 fn changes_that_are_not_simulated_are_refused() {
     for key in ["node.id", "listeners", "controller.quorum.voters", "ssl.protocol"] {
-        let step = restart("kafka-1").at("15s").kafka_config(key, "1");
+        let step = restart("kafka-1").at(secs(15)).kafka_config(key, "1");
         let error = scenario("3.9").step(step).build().expect_err("it would be ignored");
         assert!(error.to_string().contains("is not simulated"), "{error}");
     }

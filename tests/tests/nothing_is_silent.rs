@@ -37,7 +37,7 @@ fn assert_idle(cluster: &str, case: &str) {
     let strict = with("");
     assert_verdict(&strict, Verdict::Inconclusive, reason);
     assert_eq!(strict.inconclusive_reasons.len(), 1, "{case}");
-    assert!(strict.inconclusive_reasons[0].starts_with("step `it` "), "{case}");
+    assert!(strict.inconclusive_reasons[0].message.starts_with("step `it` "), "{case}");
     assert_verdict(&with(", best-effort = true"), Verdict::Pass, "");
 }
 

@@ -71,14 +71,14 @@ fn run_of(cluster: &str, rest: &str) -> Run {
 #[test]
 fn a_producer_that_never_succeeds_is_interrupted_from_its_first_attempt() {
     let run = run_of(
-        "kafka-config = { \"min.insync.replicas\" = 2 }\n\
+        "kafka-version = \"2.8\"\nkafka-config = { \"min.insync.replicas\" = 2 }\n\
              topics = [{ name = \"orders\", partitions = 1, replication-factor = 1 }]",
         "[[clients]]\nid = \"p\"\nproduce = { topic = \"orders\", rate = \"5/s\" }",
     );
     assert_eq!(run.verdict, Verdict::Fail);
     assert_eq!(run.violations[0].message, "produce(p) never succeeded: NOT_ENOUGH_REPLICAS");
     let [outage] = &run.outages[..] else { panic!("{:?}", run.outages) };
-    assert!(outage.from < 5_000_000 && outage.to.is_none(), "{outage:?}");
+    assert!(outage.from.as_secs() < 5 && outage.to.is_none(), "{outage:?}");
     assert_eq!(run.clients[0].acknowledged, 0);
     assert!(run.clients[0].offered > 250, "{:?}", run.clients);
 }
@@ -98,5 +98,5 @@ fn a_consumer_that_receives_nothing_is_interrupted() {
     let [outage] = &run.outages[..] else { panic!("{:?}", run.outages) };
     assert_eq!(outage.operation, "consume(c)");
     let length = outage.to.expect("it ends") - outage.from;
-    assert!((5_000_000..20_000_000).contains(&length), "{outage:?}");
+    assert!((5..20).contains(&length.as_secs()), "{outage:?}");
 }

@@ -7,6 +7,7 @@ use std::path::Path;
 use cluster::diagnostic::Diagnostic;
 use rehearsal::{Run, Verdict};
 use render::platforms::PlatformTable;
+use report::recording;
 use runner::RunObserver;
 use tests::{is_thorough, library_sample, problems, root, scenarios, stem};
 
@@ -74,7 +75,9 @@ fn run_on(path: &Path, platform: &str, seed: u64) -> Option<Run> {
         return None;
     }
     let mut observer = RunObserver { records_story: true, ..RunObserver::default() };
-    Some(Run { platform: Some(platform.to_owned()), ..runner::run(&plan, &cluster, &mut observer) })
+    let mut run = runner::run(&plan, &cluster, &mut observer);
+    run.platform = Some(platform.to_owned());
+    Some(run)
 }
 
 #[test]
@@ -86,7 +89,7 @@ fn the_library_plays_on_the_other_kind_of_quorum() {
         let Some(run) = run_on(path, platform, 1) else { continue };
         assert_ne!(run.verdict, Verdict::Fail, "{}: {}", run.title(), problems(&run));
         if !own.is_kraft() {
-            for line in run.timeline.iter() {
+            for line in recording::timeline(&run).iter() {
                 let text = format!("{} {}", line.message, line.rule.unwrap_or_default());
                 assert!(!text.contains("ZooKeeper") && !text.contains("znode"), "{text}");
             }

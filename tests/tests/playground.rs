@@ -2,6 +2,7 @@
 
 use lessons::playground::{Fork, ManualAction, Playground};
 use rehearsal::{Run, Scenario, TargetCluster};
+use report::recording;
 use runner::RunObserver;
 
 /// It has everything that an action could disturb: choices by the seed, a time relative to the end,
@@ -37,11 +38,16 @@ fn a_fork_has_the_same_past_and_its_file_repeats_it() {
     let (plain, _) =
         playground().run(&Fork::default(), 7, &mut RunObserver::default()).expect("it runs");
     let (forked, file) = playground().run(&fork, 7, &mut RunObserver::default()).expect("it runs");
-    let past = |run: &Run| run.timeline[..run.timeline.partition_point(|it| it.at < AT)].to_vec();
+    let past = |run: &Run| {
+        let timeline = recording::timeline(run);
+        timeline[..timeline.partition_point(|it| it.at < AT)].to_vec()
+    };
     assert_eq!(past(&plain), past(&forked));
     assert_eq!(forked.clients[1].acknowledged, 1);
     assert!(forked.clients[2].read > 0);
-    assert!(forked.timeline.iter().any(|line| line.message.contains("expires session")));
+    assert!(
+        recording::timeline(&forked).iter().any(|line| line.message.contains("expires session"))
+    );
     let saved = Scenario::parse(&file).expect("it is valid").assert_holds();
     assert_eq!(saved[0].fingerprint, forked.fingerprint);
 }

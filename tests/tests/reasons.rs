@@ -15,6 +15,7 @@ use render::{html, text};
 use report::diagnosis::{Cause, Subject};
 use report::run::{Outage, Run};
 use report::style::Style;
+use report::time::Micros;
 use runner::RunObserver;
 use scenario::action::ActionKind;
 use scenario::client::ClientWorkload;
@@ -69,12 +70,12 @@ fn verify(plan: &Plan, cluster: &Cluster) -> usize {
             change(&mut plan, &mut cluster);
             overlap(outage, &run, &runner::run(&plan, &cluster, &mut RunObserver::default()))
         };
-        let length = run.length_of(outage);
+        let length = run.length_of(outage).micros();
         let named = match &diagnosis.cause {
             Cause::Steps(steps) => vec![steps[0].step],
             Cause::Together(steps) => steps.clone(),
             Cause::NoStep => continue,
-            Cause::NotTried => panic!("{context}"),
+            _ => panic!("{context}"),
         };
         let ids: Vec<_> = named.iter().map(|step| &run.steps[*step].id).collect();
         assert!(left(&|plan, _| disarm(plan, &ids)) < length.max(1), "{context}");
@@ -106,6 +107,7 @@ fn overlap(outage: &Outage, run: &Run, other: &Run) -> u64 {
     let own = other.outages.iter().filter(|one| one.operation == outage.operation);
     let end = outage.to.unwrap_or(run.end());
     own.map(|one| one.to.unwrap_or(other.end()).min(end).saturating_sub(one.from.max(outage.from)))
+        .map(Micros::micros)
         .sum()
 }
 

@@ -1,11 +1,11 @@
 //! Faults that hit single requests of simulated clients.
 
-use kafka_wire::{Api, error};
+use kafka_wire::error;
 use rehearsal::build::*;
 use rehearsal::{Scenario, Verdict};
-use tests::{problems, run_source};
+use tests::{problems, run_source, text_of};
 
-fn scenario(producer: WorkloadEntry) -> Builder {
+fn scenario(producer: Producer) -> Builder {
     let cluster = cluster()
         .controllers(1)
         .brokers(3)
@@ -14,31 +14,30 @@ fn scenario(producer: WorkloadEntry) -> Builder {
         .topic(topic("orders").replication_factor(3))
         .topic(topic("invoices").replication_factor(3));
     Scenario::builder("requests")
-        .duration("25s")
+        .duration(secs(25))
         .cluster(cluster)
-        .client(client("shop").does(producer.rate("2/s")))
+        .client(client("shop").does(producer.rate(2)))
 }
 
 #[track_caller]
 fn assert_passes(scenario: &Builder) {
-    let source = scenario.to_toml();
+    let source = text_of(scenario);
     let run = run_source(&source, "requests", 1);
     assert_eq!(run.verdict, Verdict::Pass, "{source}\n{}", problems(&run));
 }
 
 #[test]
 fn only_a_fault_after_the_append_repeats_a_record_and_only_without_idempotence() {
-    let third = || request("Produce").from("shop").topic("orders").nth(3);
+    let third = || request(Api::Produce).from("shop").topic("orders").nth(3);
     for (step, duplicates) in [
         (drop_request(third()), 0),
         (drop_response(third()), 1),
-        (delay_response(third(), "300ms"), 0),
+        (delay_response(third(), millis(300)), 0),
         (answer_error(third(), "NOT_ENOUGH_REPLICAS"), 0),
         (answer_error(third(), "NOT_ENOUGH_REPLICAS_AFTER_APPEND"), 1),
     ] {
         for (idempotent, duplicates) in [(false, duplicates), (true, 0)] {
-            let expected =
-                finally(&format!("duplicated(shop) = {duplicates} and failed(shop) = 0"));
+            let expected = finally(format!("duplicated(shop) = {duplicates} and failed(shop) = 0"));
             assert_passes(
                 &scenario(produce("orders").idempotent(idempotent))
                     .step(step.clone())
@@ -50,32 +49,32 @@ fn only_a_fault_after_the_append_repeats_a_record_and_only_without_idempotence()
 
 #[test]
 fn a_step_at_a_response_comes_between_the_broker_and_the_client() {
-    let step = pause("shop").id("held").response(request("Produce").nth(3));
+    let step = pause("shop").id("held").response(request(Api::Produce).nth(3));
     let expected =
         "acked(shop) = 2 and high-watermark(orders-0) = 3 and marked(held) is leader(orders-0)";
-    let waits = outage("produce(shop)").may_begin("0s..end");
+    let waits = outage("produce(shop)").may_begin(START..=END);
     assert_passes(&scenario(produce("orders")).step(step).expect(finally(expected)).expect(waits));
 }
 
 #[test]
 fn a_request_that_never_comes_is_no_pass() {
     let scenario =
-        scenario(produce("orders")).step(drop_request(request("Produce").topic("invoices")));
-    assert_eq!(run_source(&scenario.to_toml(), "requests", 1).verdict, Verdict::Inconclusive);
+        scenario(produce("orders")).step(drop_request(request(Api::Produce).topic("invoices")));
+    assert_eq!(run_source(&text_of(&scenario), "requests", 1).verdict, Verdict::Inconclusive);
 }
 
 #[test]
 fn no_error_of_any_api_breaks_a_guarantee() {
-    let output = produce("invoices").transactional(true).transaction_version(1);
+    let output = produce("invoices").transactional().transaction_version(1);
     let scenario = scenario(produce("orders"))
-        .client(client("reader").does(consume("orders").group("readers").protocol("consumer")))
+        .client(client("reader").does(
+            consume("orders").group("readers").protocol(GroupProtocol::Consumer { assignor: None }),
+        ))
         .client(client("biller").does(consume("orders").group("billing").output(output)))
-        .step(stop("biller").at("20s").best_effort(true));
+        .step(stop("biller").at(secs(20)).best_effort(true));
     for api in Api::ALL {
         for code in kafka_proxy::errors::of_api(*api) {
-            assert_passes(
-                &scenario.clone().step(answer_error(request(api.name()), &error::name(*code))),
-            );
+            assert_passes(&scenario.clone().step(answer_error(request(*api), &error::name(*code))));
         }
     }
 }

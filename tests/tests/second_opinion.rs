@@ -11,6 +11,7 @@ use kafka_client::event::KafkaClientEvent::{self, *};
 use kafka_client::event::RequestFailure;
 use machine::{Rng, RngKey};
 use report::run::Run;
+use report::time::Micros;
 use runner::RunObserver;
 use scenario::plan;
 use tests::seeds_or;
@@ -78,7 +79,7 @@ fn run(seed: u64) -> (Run, NaiveObserver, String) {
     };
     let mut listener = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
     let run = runner::run(&plan::make_plan(&script, &cluster, seed), &cluster, &mut listener);
-    (run, observer, script.source)
+    (run, observer, script.to_toml())
 }
 
 /// One call of `send`.
@@ -168,11 +169,14 @@ impl NaiveObserver {
             [it.offered, it.acknowledged, it.refused, it.given_up, it.expired, it.waiting];
         assert_eq!(reported, counted, "{context}");
 
-        let end = run.end();
+        let end = run.end().micros();
         let wait = |send: &Call| send.answered_at.min(end) - send.returned_at;
         let oldest = self.sends.iter().filter(|send| send.answered_at == NEVER).map(wait).max();
-        assert_eq!(it.oldest_waiting, oldest.unwrap_or(0), "{context}");
-        assert!(it.longest_wait >= self.sends.iter().map(wait).max().unwrap_or(0), "{context}");
+        assert_eq!(it.oldest_waiting.micros(), oldest.unwrap_or(0), "{context}");
+        assert!(
+            it.longest_wait.micros() >= self.sends.iter().map(wait).max().unwrap_or(0),
+            "{context}"
+        );
 
         assert_eq!(outages(run, "produce(p)"), self.interruptions(run), "{context}");
     }
@@ -183,12 +187,12 @@ impl NaiveObserver {
         let mut waits: Vec<_> = self.called_at.map(|at| (at, NEVER)).into_iter().collect();
         for send in &self.sends {
             waits.push((send.called_at, send.returned_at));
-            if send.answered_at.min(run.end()) - send.returned_at > SECOND + self.linger {
+            if send.answered_at.min(run.end().micros()) - send.returned_at > SECOND + self.linger {
                 waits.push((send.returned_at, send.answered_at));
             }
         }
-        let first_step = run.steps[0].at;
-        waits.retain(|(from, to)| run.end().min(*to) - from > SECOND && *to > first_step);
+        let first_step = run.steps[0].at.micros();
+        waits.retain(|(from, to)| run.end().micros().min(*to) - from > SECOND && *to > first_step);
 
         let mut successes: BTreeMap<i32, BTreeSet<u64>> = BTreeMap::new();
         for send in self.sends.iter().filter(|send| send.failure.is_none()) {
@@ -225,12 +229,14 @@ impl NaiveObserver {
                 Some(at) => *at,
                 // With acks=0 the offset is unknown, and a record may never arrive.
                 None if has_lost || batch.1 < 0 => continue,
-                None => run.end(),
+                None => run.end().micros(),
             };
             // Nobody waits for a partition that they do not know.
             let is_known =
                 self.begun_at.get(&batch.0).is_some_and(|at| at + SECOND < *acknowledged_at);
-            if read_at > acknowledged_at + SECOND && *acknowledged_at > run.steps[0].at && is_known
+            if read_at > acknowledged_at + SECOND
+                && *acknowledged_at > run.steps[0].at.micros()
+                && is_known
             {
                 assert!(
                     is_reported(*acknowledged_at, read_at),
@@ -242,7 +248,7 @@ impl NaiveObserver {
 
         let mut silences = late;
         for reads in self.reads.values() {
-            let times = || [0].into_iter().chain(reads.iter().copied()).chain([run.end()]);
+            let times = || [0].into_iter().chain(reads.iter().copied()).chain([run.end().micros()]);
             // Earlier records may still be read after the late one was written.
             let gaps = times().zip(times().skip(1));
             silences.extend(gaps.filter(|(from, to)| to - from > SECOND / 2));
@@ -270,5 +276,5 @@ impl NaiveObserver {
 
 fn outages(run: &Run, operation: &str) -> Vec<(u64, u64)> {
     let own = run.outages.iter().filter(|outage| outage.operation == operation);
-    own.map(|outage| (outage.from, outage.to.unwrap_or(NEVER))).collect()
+    own.map(|outage| (outage.from.micros(), outage.to.map_or(NEVER, Micros::micros))).collect()
 }

@@ -7,24 +7,24 @@ use explore::chaos::ChaosSource;
 use explore::shrink::shrink;
 use rehearsal::{Run, TargetCluster, Verdict};
 use runner::RunObserver;
-use scenario::{ScenarioFile, plan};
+use scenario::{Scenario, plan};
 use tests::{root, seeds_or};
 
-fn load(source: &str, file: &str) -> (ScenarioFile, Cluster) {
+fn load(source: &str, file: &str) -> (Scenario, Cluster) {
     let script = scenario::parse(source, file).unwrap_or_else(|_| panic!("not valid:\n{source}"));
     let cluster = TargetCluster::FromScenario.resolve(&script);
     (script, cluster.unwrap_or_else(|error| panic!("{error}\n{source}")))
 }
 
-fn run(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> Run {
+fn run(script: &Scenario, cluster: &Cluster, seed: u64) -> Run {
     runner::run(&plan::make_plan(script, cluster, seed), cluster, &mut RunObserver::default())
 }
 
 /// Shrinks a run, and runs the result as a file in another directory. Returns its text.
-fn assert_same_failure(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> String {
+fn assert_same_failure(script: &Scenario, cluster: &Cluster, seed: u64) -> String {
     let before = run(script, cluster, seed);
     let before = before.main_violation().expect("the run has a violation");
-    let text = shrink(script, cluster, seed, &mut |_| {}).expect("it fails").text;
+    let text = shrink(script, cluster, seed, &mut |_| {}).expect("it fails").scenario.to_toml();
     let (script, cluster) = load(&text, "elsewhere/shrunk.toml");
     let after = run(&script, &cluster, script.seed.expect("it has its seed"));
     assert_eq!(
@@ -32,17 +32,17 @@ fn assert_same_failure(script: &ScenarioFile, cluster: &Cluster, seed: u64) -> S
         (Verdict::Fail, script.fingerprint.as_ref())
     );
     let after = after.main_violation().expect("it fails");
-    assert_eq!((&after.check, &after.kind), (&before.check, &before.kind), "{text}");
+    assert_eq!(after.identity(), before.identity(), "{text}");
     text
 }
 
 #[test]
 fn random_runs_with_a_defect() {
-    let defect =
-        "[cluster]\nkafka-mechanisms = { injected-defects = [\"answers-wrong-offset\"] }\n";
     for seed in seeds_or(1..=2) {
-        let (drawn, _) = ChaosSource::Default.draw(seed).expect("the default needs no files");
-        let (script, cluster) = load(&drawn.source.replacen("[cluster]\n", defect, 1), "chaos");
+        let (mut script, _) = ChaosSource::Default.draw(seed).expect("the default needs no files");
+        let mechanisms = &mut script.cluster_section.kafka_mechanisms;
+        mechanisms.set("injected-defects", "answers-wrong-offset").expect("the defect exists");
+        let cluster = script.build_cluster(None).expect("it defines its own cluster");
         assert_same_failure(&script, &cluster, seed);
     }
 }

@@ -3,6 +3,7 @@
 
 use lessons::playground::{Fork, Playground};
 use machine::Instant;
+use report::recording;
 use report::story::{ServerState, Story};
 use report::traffic::{CountdownKind, Message, MessageKind, Purpose, Traffic};
 use runner::{RunObserver, TrafficWindow};
@@ -37,7 +38,7 @@ fn stories() -> Vec<Story> {
             };
             let recorded = run(Some(TrafficWindow::complete(Instant::ZERO)));
             assert_eq!(recorded.fingerprint, run(None).fingerprint, "watching changes nothing");
-            stories.push(*recorded.story.expect("it was recorded"));
+            stories.push(recording::story(&recorded).expect("it was recorded").clone());
         }
     }
     stories

@@ -27,7 +27,7 @@ fn records_that_linger_behind_a_dead_broker_are_waiting() {
     for seed in 1..=6 {
         let run = run(20, rest, seed);
         let ([outage], [p]) = (&run.outages[..], &run.clients[..]) else { panic!("seed {seed}") };
-        assert!(outage.to.is_none() && outage.from.abs_diff(run.steps[0].at) < 100_000);
+        assert!(outage.to.is_none() && outage.from.abs_diff(run.steps[0].at).as_millis() < 100);
         assert_eq!(p.offered, p.acknowledged + p.waiting);
         assert_eq!(p.oldest_waiting, run.end() - outage.from);
     }
@@ -45,7 +45,7 @@ fn a_backlog_in_the_producer_is_an_interruption_and_its_expired_records_are_told
         steps = [{ at = "10s", do = "service-time", nodes = "kafka-2", per-input = "150ms" }]"#;
     let run = run(90, rest, 1);
     let p = &run.clients[0];
-    assert!(p.expired > 0 && p.longest_wait >= 31_000_000, "{p:?}");
+    assert!(p.expired > 0 && p.longest_wait.as_secs() >= 31, "{p:?}");
     assert!(run.outages.iter().any(|outage| outage.to.is_none()));
     assert!(answer(&run).contains("expired"), "{}", answer(&run));
 }
@@ -95,7 +95,7 @@ fn a_consumer_does_not_wait_for_records_that_were_truncated() {
         steps = [{ at = "10s", do = "pause", nodes = "kafka-1", for = "20s" }]"#;
     let run = run(60, rest, 1);
     let ends: Vec<_> = run.outages.iter().map(|outage| outage.to).collect();
-    assert!(!ends.is_empty() && ends.iter().all(|to| to.is_some_and(|to| to < 32_000_000)));
+    assert!(!ends.is_empty() && ends.iter().all(|to| to.is_some_and(|to| to.as_secs() < 32)));
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn a_group_is_interrupted_until_the_partitions_of_a_lost_member_are_read_again()
         let run = run_with("rate = '20/s'", GROUP, &format!("do = '{fault}', nodes = 'c-1'"));
         let [outage] = &run.outages[..] else { panic!("{fault}: {:?}", run.outages) };
         let to = outage.to.expect("the other member takes over");
-        assert!(outage.from < 16_000_000 && (55_000_000..70_000_000).contains(&to), "{outage:?}");
+        assert!(outage.from.as_secs() < 16 && (55..70).contains(&to.as_secs()), "{outage:?}");
     }
 }
 
@@ -199,7 +199,9 @@ fn a_slow_disk_excuses_by_its_size_and_while_it_lasts() {
     let large = without_elections(r#"at = "3s", min = "900ms", max = "900ms", for = "1s""#);
     let slow = large.suspensions.iter().filter(|it| it.exemption == "slow-quorum");
     let ends: Vec<_> = slow.map(|it| it.to).collect();
-    assert!(ends.len() == 3 && ends.iter().all(|to| to.is_some_and(|to| to <= 5_000_000)));
+    assert!(
+        ends.len() == 3 && ends.iter().all(|to| to.is_some_and(|to| to.as_micros() <= 5_000_000))
+    );
 
     let lasting = without_elections(r#"at = "7900ms", min = "900ms", max = "900ms""#);
     assert_eq!(lasting.verdict, Verdict::Pass, "{}", problems(&lasting));

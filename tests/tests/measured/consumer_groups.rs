@@ -4,6 +4,7 @@
 
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::error;
+use report::time::Micros;
 
 use super::measured_run::{MeasuredRun, is_near, scenario};
 
@@ -43,7 +44,7 @@ fn groups_need_the_recorded_times() {
             assigned("c-1", 5_000_000),
             assigned("c-2", run.step("second")),
             assigned("c-1", run.step("dies")),
-            stall.and_then(|stall| stall.to?.checked_sub(down)),
+            stall.and_then(|stall| stall.to?.micros().checked_sub(down)),
         ];
         for (times, time) in times.iter_mut().zip(measured) {
             times.push(time.unwrap_or_else(|| panic!("{measured:?}\n{}", run.describe())));

@@ -10,6 +10,7 @@ use history::{CommittedState, NodeEvent};
 use kafka_client::event::KafkaClientEvent;
 use machine::{Event as _, Level};
 use report::run::Run;
+use report::time::Micros;
 use runner::RunObserver;
 use runner::deploy::{Deployment, Node};
 use scenario::plan;
@@ -109,7 +110,7 @@ impl MeasuredRun {
 
     /// When a step was executed.
     pub fn step(&self, id: &str) -> u64 {
-        self.run.steps.iter().find(|step| step.id == id).expect("the step was executed").at
+        self.run.steps.iter().find(|step| step.id == id).expect("the step was executed").at.micros()
     }
 
     pub fn committed(&self) -> &CommittedState {

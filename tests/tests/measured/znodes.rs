@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use report::time::Micros;
 use zookeeper::id::SessionId;
 
 use super::measured_run::{MeasuredRun, scenario};
@@ -109,7 +110,7 @@ fn blank(text: &str, before: &str, after: &str, instead: &str) -> String {
 #[test]
 fn znodes_are_as_measured() {
     let run = MeasuredRun::of(&scenario(3, 30, "", TIMELINE), 1);
-    assert_eq!(run.run.inconclusive_reasons, Vec::<String>::new());
+    assert_eq!(run.run.inconclusive_reasons, []);
     for server in ["zk-1", "zk-2", "zk-3"] {
         assert_eq!(tree(&run, server), TREE, "{server}\n{}", run.describe());
     }
@@ -148,7 +149,7 @@ fn check_stats(run: &MeasuredRun) {
 /// The transactions between a step and the next one.
 fn after(run: &MeasuredRun, step: &str) -> Vec<String> {
     let from = run.step(step);
-    let steps = run.run.steps.iter().map(|step| step.at).filter(|at| *at > from);
+    let steps = run.run.steps.iter().map(|step| step.at.micros()).filter(|at| *at > from);
     let to = steps.min().unwrap_or(u64::MAX);
     let within = run.transactions().into_iter().filter(|(at, _, _)| (from..to).contains(at));
     within.map(|(_, _, what)| what).collect()

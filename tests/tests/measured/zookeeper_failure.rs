@@ -101,11 +101,13 @@ fn nobody_notices_the_loss_of_a_follower() {
 /// counted, and a follower may connect before its leader listens.
 #[test]
 fn a_new_leader_serves_after_half_a_second_to_one_and_a_quarter() {
-    for version in ["3.4.14", "3.6.3", "fixed"] {
+    let since_3_9_3 = "synchronisation = \"diff-sync\"";
+    for (version, mechanisms) in [("3.4.14", ""), ("3.6.3", ""), ("3.6.3", since_3_9_3)] {
         let scenario = format!(
             "name = \"crash\"\nduration = \"15s\"\n[cluster]\nzookeeper = 3\n\
-             zookeeper-version = \"{version}\"\n[timeline]\nsteps = [{{ id = \"down\", at = \
-             \"8s..9s\", do = \"kill\", nodes = \"zk.leader\" }}]\n"
+             zookeeper-version = \"{version}\"\nzookeeper-mechanisms = {{ {mechanisms} }}\n\
+             [timeline]\nsteps = [{{ id = \"down\", at = \"8s..9s\", do = \"kill\", \
+             nodes = \"zk.leader\" }}]\n"
         );
         let times = (1..=50).map(|seed| {
             let run = MeasuredRun::of(&scenario, seed);

@@ -48,11 +48,12 @@ pub fn read(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-/// The command that builds `release/rehearsal` in `target_dir`.
+/// The command that builds `release/rehearsal` in `target_dir`, with the features of a release.
 pub fn cargo_build(workspace: &Path, target_dir: &Path) -> Command {
     let mut cargo = new("cargo");
     cargo.current_dir(workspace);
-    cargo.args(["build", "--release", "--bin", "rehearsal", "--target-dir"]).arg(target_dir);
+    cargo.args(["build", "--release", "--package", "rehearsal-cli", "--all-features"]);
+    cargo.arg("--target-dir").arg(target_dir);
     cargo
 }
 

@@ -14,31 +14,32 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::num::NonZeroUsize;
+use std::fs;
 use std::ops::RangeInclusive;
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::Instant;
-use std::{fs, thread};
 
 use clap::Args;
 use cluster::Cluster;
 use explore::chaos::ChaosSource;
+use explore::parallel::{self, cores};
 use runner::{RunObserver, check_list};
-use scenario::mechanisms::deviations;
+use scenario::mechanisms::{MechanismOverrides, deviations};
 use scenario::parse_seeds;
 use scenario::platform::Platform;
-use scenario::{ScenarioFile, plan};
+use scenario::{Scenario, plan};
 use serde::{Deserialize, Serialize};
-use tests::defects::{FailingScenario, INJECTED, declared_defects};
+
+use tests::defects::{
+    BASELINE_RELEASE, FailingScenario, INJECTED, declared_defects, kafka_baseline,
+};
 use tests::{check_named, root, scenarios, stem};
 
 /// The number of seeds with which each defect is tried alone.
 const SINGLE_SEEDS: u64 = 5;
 /// The number of seeds for defects that cannot share runs.
 const UNSHARED_SEEDS: u64 = 200;
-/// Enough for the deepest call stack of an unoptimised build.
-const STACK_SIZE: usize = 16 << 20;
 /// Differences between versions that break no promise.
 const HARMLESS: [&str; 7] = [
     "kafka: producer-retention = until-deletion",
@@ -50,7 +51,7 @@ const HARMLESS: [&str; 7] = [
     "zookeeper: leader-connection = five-attempts",
 ];
 
-/// What differs from the default behaviour, as in the `[cluster]` table of a scenario.
+/// What differs from the baseline, as in the `[cluster]` table of a scenario.
 #[derive(Clone, Debug)]
 struct Defect {
     /// `kafka-mechanisms`, `kraft-mechanisms` or `zookeeper-mechanisms`
@@ -84,9 +85,9 @@ impl Defect {
         let failing = FailingScenario::all();
         let mut all = Vec::new();
         for (table, deviations) in [
-            ("kafka-mechanisms", deviations::<broker::mechanism::Mechanisms>()),
-            ("zookeeper-mechanisms", deviations::<zookeeper::mechanism::Mechanisms>()),
-            ("kraft-mechanisms", deviations::<kraft::mechanism::Mechanisms>()),
+            ("kafka-mechanisms", deviations(&kafka_baseline())),
+            ("zookeeper-mechanisms", deviations(&zookeeper::mechanism::Mechanisms::default())),
+            ("kraft-mechanisms", deviations(&kraft::mechanism::Mechanisms::default())),
         ] {
             for (key, words) in deviations {
                 for word in words {
@@ -161,30 +162,38 @@ impl Defect {
 }
 
 /// The random scenario of a seed, with one defect or with several injected ones.
-fn draw(seed: u64, defects: &[&Defect]) -> (ScenarioFile, Cluster) {
-    let mut words: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for Defect { table, key, word, .. } in defects {
-        words.entry((table, key)).or_default().push(word);
-    }
-    let mut lines = String::from("[cluster]\n");
-    for ((table, key), words) in words {
-        let value = if key == INJECTED { format!("{words:?}") } else { format!("{:?}", words[0]) };
-        let _ = writeln!(lines, "{table} = {{ {key} = {value} }}");
-    }
-    parse(&draw_without(seed, defects).0.source.replacen("[cluster]\n", &lines, 1))
+fn draw(seed: u64, defects: &[&Defect]) -> (Scenario, Cluster) {
+    draw_with(seed, defects[0].is_on_kraft(), defects)
 }
 
 /// The same scenario without the defects, which all belong to one kind of cluster.
-fn draw_without(seed: u64, defects: &[&Defect]) -> (ScenarioFile, Cluster) {
-    let source = if defects[0].is_on_kraft() {
-        ChaosSource::Platform(Platform::KRAFT)
-    } else {
-        ChaosSource::Default
-    };
-    source.draw(seed).expect("the default needs no files")
+fn draw_without(seed: u64, defects: &[&Defect]) -> (Scenario, Cluster) {
+    draw_with(seed, defects[0].is_on_kraft(), &[])
 }
 
-fn parse(source: &str) -> (ScenarioFile, Cluster) {
+fn draw_with(seed: u64, is_on_kraft: bool, defects: &[&Defect]) -> (Scenario, Cluster) {
+    let source =
+        if is_on_kraft { ChaosSource::Platform(Platform::KRAFT) } else { ChaosSource::Default };
+    let (mut scenario, _) = source.draw(seed).expect("the default needs no files");
+    let section = &mut scenario.cluster_section;
+    if !is_on_kraft {
+        section.kafka_version = Some(BASELINE_RELEASE);
+        section.kafka_mechanisms = MechanismOverrides::all_of(&kafka_baseline());
+        section.zookeeper_mechanisms = MechanismOverrides::all_of(&Default::default());
+    }
+    for Defect { table, key, word, .. } in defects {
+        let result = match *table {
+            "kafka-mechanisms" => section.kafka_mechanisms.set(key, word),
+            "zookeeper-mechanisms" => section.zookeeper_mechanisms.set(key, word),
+            _ => section.kraft_mechanisms.set(key, word),
+        };
+        result.expect("defects are listed from the mechanisms");
+    }
+    let cluster = scenario.build_cluster(None).expect("it defines its own cluster");
+    (scenario, cluster)
+}
+
+fn parse(source: &str) -> (Scenario, Cluster) {
     let scenario = scenario::parse(source, "defects").unwrap_or_else(|problems| {
         panic!("{source}\n{}", scenario::render(&problems, false));
     });
@@ -198,12 +207,7 @@ fn failed_checks(seed: u64, defects: &[&Defect]) -> BTreeSet<String> {
 }
 
 /// Returns the checks that fail. Known behaviours count if these are historical defects.
-fn run(
-    scenario: &ScenarioFile,
-    cluster: &Cluster,
-    seed: u64,
-    defects: &[&Defect],
-) -> BTreeSet<String> {
+fn run(scenario: &Scenario, cluster: &Cluster, seed: u64, defects: &[&Defect]) -> BTreeSet<String> {
     let plan = plan::make_plan(scenario, cluster, seed);
     let run = runner::run(&plan, cluster, &mut RunObserver::default());
     let counts_known = defects.iter().all(|defect| defect.is_historical);
@@ -264,7 +268,7 @@ fn search(defects: &[&Defect], known: &Detections, seeds: RangeInclusive<u64>) -
         }
     };
     let disruptive = Mutex::new(Vec::new());
-    in_parallel(defects.iter(), |defect| {
+    parallel::for_each(cores(), defects.iter(), |defect| {
         let last = known.get(&defect.name());
         if let Some(Detection { seed, scenario: Some(_), .. }) = last
             && let Some(again) = detect_with_own_clients(defect, *seed..=*seed)
@@ -286,7 +290,7 @@ fn search(defects: &[&Defect], known: &Detections, seeds: RangeInclusive<u64>) -
     let disruptive = disruptive.into_inner().expect("all workers are done");
     let mut rare = defects.to_vec();
     rare.retain(|one| one.needs_seed());
-    in_parallel(seeds.clone(), |seed| {
+    parallel::for_each(cores(), seeds.clone(), |seed| {
         let left = rare.iter().copied().filter(|defect| {
             !disruptive.contains(&defect.name()) && !lock().contains_key(&defect.name())
         });
@@ -298,7 +302,7 @@ fn search(defects: &[&Defect], known: &Detections, seeds: RangeInclusive<u64>) -
         }
     });
     rare.retain(|defect| !lock().contains_key(&defect.name()));
-    in_parallel(rare.iter(), |defect| {
+    parallel::for_each(cores(), rare.iter(), |defect| {
         add(detect_with_own_clients(defect, seeds.clone())
             .map(|it| (defect.name(), it))
             .into_iter()
@@ -316,23 +320,13 @@ fn print_shrunk(defect: &Defect, seed: u64) {
             let (before, after) = shrunk.steps;
             let name = defect.name();
             let time = began.elapsed();
-            println!("# {name}: from {before} steps to {after} in {time:.1?}\n{}", shrunk.text);
+            println!(
+                "# {name}: from {before} steps to {after} in {time:.1?}\n{}",
+                shrunk.scenario.to_toml()
+            );
         }
         Err(error) => eprintln!("{}: {error}", defect.name()),
     }
-}
-
-/// Calls `work` for each item, on all cores.
-fn in_parallel<T>(items: impl Iterator<Item = T> + Send, work: impl Fn(T) + Sync) {
-    let queue = Mutex::new(items);
-    let next = || queue.lock().expect("no worker panics with it").next();
-    thread::scope(|scope| {
-        for _ in 0..thread::available_parallelism().map_or(1, NonZeroUsize::get) {
-            let worker = thread::Builder::new().stack_size(STACK_SIZE);
-            let all = || std::iter::from_fn(next).for_each(&work);
-            worker.spawn_scoped(scope, all).expect("the system has room for one more thread");
-        }
-    });
 }
 
 fn markdown(defects: &[Defect], table: &Detections) -> String {
@@ -341,7 +335,8 @@ fn markdown(defects: &[Defect], table: &Detections) -> String {
          This table shows that each check can fail, and how soon random runs find these *known*\n\
          defects. It does not measure how many unknown bugs are found: the checks and the random\n\
          faults were written, or improved, with these defects in view.\n\n\
-         Each defect is injected into a default cluster with ZooKeeper and random faults.\n\
+         Each defect is injected into a cluster with random faults: Kafka 2.5 with ZooKeeper,\n\
+         with the known bugs of both switched off where a mechanism allows it.\n\
          Those of KRaft get one with `--platform kafka-4.4-kraft`.\n\
          Seeds are tried from 1 on, so the seed says how many runs it took, at most. Historical\n\
          behaviours are those of released versions ([the list](historical-bugs.md)); those that have a\n\
@@ -425,7 +420,7 @@ pub fn main(args: DefectsArgs) -> ExitCode {
 
     if args.shrink {
         let caught = chosen.iter().filter_map(|one| Some((one, table.get(&one.name())?.seed)));
-        in_parallel(caught, |(defect, seed)| print_shrunk(defect, seed));
+        parallel::for_each(cores(), caught, |(defect, seed)| print_shrunk(defect, seed));
         return ExitCode::SUCCESS;
     }
     let found = search(&chosen, &table, args.seeds);
