@@ -7,6 +7,8 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use futures_util::TryStreamExt;
+
 const SEEDS: &str = "1..60";
 
 /// Kills a process when it goes out of scope.
@@ -36,21 +38,26 @@ fn rehearsal() -> Command {
     command
 }
 
-#[test]
-fn a_killed_worker_loses_and_repeats_nothing() {
-    let folder = tempfile::tempdir().expect("a folder for the server's files");
+/// Starts a server that stores its streams in `folder`. Returns it with its URL.
+fn start_server(folder: &Path) -> (Process, String) {
     let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
     let port = free.expect("a free port").port();
     let mut server = Command::new("nats-server");
     server.args(["--jetstream", "--addr", "127.0.0.1", "--port", &port.to_string()]);
-    let server = server.arg("--store_dir").arg(folder.path()).stderr(Stdio::null()).spawn();
-    let _server = Process(server.expect("`apt install nats-server`"));
+    let server = server.arg("--store_dir").arg(folder).stderr(Stdio::null()).spawn();
+    let server = Process(server.expect("`apt install nats-server`"));
     let started_at = Instant::now();
     while TcpStream::connect(("127.0.0.1", port)).is_err() {
         assert!(started_at.elapsed() < Duration::from_secs(30), "nats-server does not start");
         std::thread::yield_now();
     }
-    let url = format!("nats://127.0.0.1:{port}");
+    (server, format!("nats://127.0.0.1:{port}"))
+}
+
+#[test]
+fn a_killed_worker_loses_and_repeats_nothing() {
+    let folder = tempfile::tempdir().expect("a folder for the server's files");
+    let (_server, url) = start_server(folder.path());
     let worker = || rehearsal().args(["--fleet", &url]).stdout(Stdio::piped()).spawn();
     let mut killed = Process(worker().expect("it starts"));
     let survivor = worker().expect("it starts");
@@ -68,4 +75,35 @@ fn a_killed_worker_loses_and_repeats_nothing() {
     };
     assert!(answer(&shared.stdout).contains("60 runs"), "{}", answer(&shared.stdout));
     assert_eq!(answer(&shared.stdout), answer(&alone.stdout));
+}
+
+/// Rewrites the first stored result as if its worker had seen two different runs of the seed.
+async fn mark_as_not_deterministic(url: &str, difference: &str) -> Result<(), async_nats::Error> {
+    let context = async_nats::jetstream::new(async_nats::connect(url).await?);
+    let names: Vec<String> = context.stream_names().try_collect().await?;
+    let name = names.into_iter().find(|name| name.ends_with("-results")).ok_or("no results")?;
+    let stream = context.get_stream(&name).await?;
+    let mut result: serde_json::Value =
+        serde_json::from_slice(&stream.get_raw_message(1).await?.payload)?;
+    result[1] = difference.into();
+    stream.delete_message(1).await?;
+    context.publish(name, serde_json::to_vec(&result)?.into()).await?.await?;
+    Ok(())
+}
+
+#[test]
+fn nondeterminism_that_another_worker_found_fails_the_sweep() -> Result<(), async_nats::Error> {
+    let folder = tempfile::tempdir()?;
+    let (_server, url) = start_server(folder.path());
+    let mut sweep = Command::new(env!("CARGO_BIN_EXE_rehearsal"));
+    sweep.args(["sweep", "--seeds", "1..2", "--fleet", &url]);
+    assert_eq!(sweep.output()?.status.code(), Some(0));
+
+    let difference = "the runs differ at event 7";
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(mark_as_not_deterministic(&url, difference))?;
+    let output = sweep.output()?;
+    assert_eq!(output.status.code(), Some(4));
+    assert!(String::from_utf8(output.stderr)?.contains(difference));
+    Ok(())
 }

@@ -2,11 +2,10 @@
 
 use rehearsal::Scenario;
 use rehearsal::build::*;
-use scenario::Scenario;
 use scenario::plan;
 
 /// The plan of a scenario on its own cluster, for comparison.
-fn plan_of(script: &Scenario, seed: u64) -> plan::Plan {
+fn plan_of(script: &scenario::Scenario, seed: u64) -> plan::Plan {
     let cluster = script.build_cluster(None).expect("it has its own cluster");
     plan::make_plan(script, &cluster, seed)
 }
@@ -15,7 +14,7 @@ fn assert_same(built: &Builder, file: &str) {
     let path = format!("../../library/{file}.toml");
     let text = std::fs::read_to_string(&path).expect("a file of the library");
     let written = scenario::parse(&text, &path).expect("the library is valid");
-    let built = Scenario::try_from(built.clone()).expect("it is a scenario");
+    let built = scenario::Scenario::try_from(built.clone()).expect("it is a scenario");
     assert_eq!(built.validate(), Ok(()));
     assert_eq!(
         built.build_cluster(None),
