@@ -15,6 +15,7 @@ use crate::defect::InjectedDefect;
 pub struct Mechanisms {
     #[serde(flatten)]
     pub chosen: KRaftMechanisms,
+    #[serde(default)]
     pub injected_defects: SortedSet<InjectedDefect>,
 }
 

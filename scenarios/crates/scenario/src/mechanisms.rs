@@ -51,7 +51,9 @@ fn variants<'de, M: DeserializeOwned>(
     unknown: impl IntoDeserializer<'de, Rejection>,
 ) -> &'static [&'static str] {
     let rejected = M::deserialize(MapDeserializer::new(std::iter::once((key, unknown)))).err();
-    rejected.map_or(&[], |Rejection(variants)| variants)
+    let variants = rejected.map_or(&[][..], |Rejection(variants)| variants);
+    assert!(!variants.is_empty(), "`{key}` is an enum, and the lists beside it have defaults");
+    variants
 }
 
 /// Overrides of a version's mechanisms, by key. Lists are appended to those of the version.
