@@ -299,6 +299,8 @@ fn circles(modules: &Modules) -> Vec<BTreeSet<Vec<String>>> {
     for (here, text) in modules {
         let named = text.split(|symbol: char| !symbol.is_alphanumeric() && !"_:".contains(symbol));
         let named = named.filter(|word| word.starts_with("crate::") || word.starts_with("super::"));
+        // The prefix of `super::{a, b}` names no item.
+        let named = named.filter(|word| !word.ends_with("::"));
         for path in imported_paths(text).chain(named.map(str::to_owned)) {
             let Some(there) = target(modules, here, &path) else { continue };
             let shared = here.iter().zip(&there).take_while(|(one, other)| one == other).count();
