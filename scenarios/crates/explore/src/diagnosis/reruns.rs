@@ -136,11 +136,12 @@ impl Rerun {
             _ if self.fails_before(subject, run) => false,
             Subject::Outage(index) => self.interrupted(&run.outages[index], run).is_none(),
             Subject::Violation(index) => {
-                let Violation { check, message, kind, .. } = &run.violations[index];
+                let violation @ Violation { check, kind, .. } = &run.violations[index];
+                // An invariant that is now violated in another way has not been fixed.
                 let is_same = |one: &Violation| {
                     one.check == *check
                         && one.kind.known() == kind.known()
-                        && (check != EXPECT.name || one.message == *message)
+                        && (check != EXPECT.name || one.identity() == violation.identity())
                 };
                 !self.violations.iter().any(is_same)
             }
