@@ -12,7 +12,7 @@ use zookeeper::release::ZooKeeperRelease;
 pub use crate::generated_nodes::{ControllerLayout, ServerLists, add_voters, client_address};
 pub use crate::mechanisms::MechanismOverrides;
 
-use crate::file_context::{FileContext, Located};
+use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::{self, set_property};
 use crate::limits;
 use crate::platform::Platform;
@@ -486,12 +486,12 @@ fn check_needs_brokers(
 }
 
 fn check_topic_names(topics: &[Located<Topic>], cx: &FileContext) {
-    let mut seen = SortedMap::new();
+    let mut seen: SortedMap<_, &Span> = SortedMap::new();
     for topic in topics {
         if let Some(first) = seen.get(&topic.name) {
             let message = format!("there is already a topic `{}`", topic.name);
             let report = cx.error("E0309", &topic.span, message);
-            report.label("the second of that name").also(*first, "the first");
+            report.label("the second of that name").also(first, "the first");
         }
         seen.entry(&topic.name).or_insert(&topic.span);
     }

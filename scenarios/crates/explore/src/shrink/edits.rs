@@ -13,6 +13,7 @@ use scenario::cluster_section::{ClusterSection, ServerSource};
 use crate::diagnosis::rules::MIN_IN_SYNC;
 
 type Edit<T> = fn(&mut T);
+type WorkloadEdit = Box<dyn Fn(&mut ClientWorkload)>;
 
 fn decrement(count: &mut u64, smallest: u64) {
     if *count > smallest {
@@ -148,8 +149,8 @@ fn znode_interval(work: &mut ClientWorkload) -> Option<&mut Duration> {
 }
 
 /// The edits of all kinds of workloads.
-pub fn workload_edits() -> Vec<Box<dyn Fn(&mut ClientWorkload)>> {
-    let mut edits: Vec<Box<dyn Fn(&mut ClientWorkload)>> = Vec::new();
+pub fn workload_edits() -> Vec<WorkloadEdit> {
+    let mut edits: Vec<WorkloadEdit> = Vec::new();
     for edit in SIMPLER_PRODUCER {
         edits.push(Box::new(move |work| {
             if let ClientWorkload::Produce(produce) = work {
