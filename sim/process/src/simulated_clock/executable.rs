@@ -2,12 +2,13 @@
 
 use std::ffi::OsStr;
 use std::fs::File;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{AccessFlags, access};
 
 const PT_INTERP: u64 = 3;
+const SETUID_OR_SETGID: u32 = 0o6000;
 /// Linux follows so many `#!` lines.
 const INTERPRETERS_MAX: usize = 5;
 
@@ -35,6 +36,12 @@ fn interpreter(script: &Path) -> Option<String> {
     line.lines().next()?.split_whitespace().next().map(str::to_owned)
 }
 
+/// Whether the loader may run it in secure-execution mode, which ignores `LD_PRELOAD` (ld.so(8)).
+fn gains_privileges(program: &Path) -> bool {
+    program.metadata().is_ok_and(|file| file.is_file() && file.mode() & SETUID_OR_SETGID != 0)
+        || rustix::fs::getxattr(program, "security.capability", &mut [0_u8; 64]).is_ok()
+}
+
 /// What kind of program it is, if it is known not to work. For a script, its interpreter counts.
 /// A program that fails only after its start has run unconfined until then.
 ///
@@ -42,7 +49,13 @@ fn interpreter(script: &Path) -> Option<String> {
 pub fn obstacle(path: &Path, locate: &dyn Fn(&str) -> PathBuf) -> Option<&'static str> {
     let next = |script: &PathBuf| interpreter(script).map(|program| locate(&program));
     let programs = std::iter::successors(Some(path.to_owned()), next);
-    let file = File::open(programs.take(1 + INTERPRETERS_MAX).last()?).ok()?;
+    let program = programs.take(1 + INTERPRETERS_MAX).last()?;
+    if gains_privileges(&program) {
+        return Some("a program with setuid, setgid or file capabilities");
+    }
+    let Ok(file) = File::open(&program) else {
+        return access(&program, AccessFlags::X_OK).is_ok().then_some("an unreadable program");
+    };
     let number = |offset: u64, length: usize| {
         let mut bytes = [0; 8];
         file.read_exact_at(&mut bytes[..length], offset).ok().map(|()| u64::from_le_bytes(bytes))

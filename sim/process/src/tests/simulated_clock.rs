@@ -1,5 +1,10 @@
 //! Determinism, the passing of time, and each kind of escape.
 
+use std::fs::{Permissions, set_permissions};
+use std::os::unix::fs::PermissionsExt;
+
+use rustix::fs::{XattrFlags, setxattr};
+
 use super::harness::{Harness, compile, launch, sandbox};
 use crate::Clock::Simulated;
 
@@ -85,5 +90,29 @@ fn a_program_without_libc_is_named_also_behind_a_shell() {
             format!("echo '#!{program} abort' > {program}.sh; chmod +x {program}.sh; {script}");
         let end = Harness::script(&sandbox, Simulated, &script).finish();
         assert_eq!(end, Err(format!("runs `./program.sh`, {kind}")));
+    }
+}
+
+#[test]
+fn a_program_that_gains_privileges_never_starts() {
+    let kind = "a program with setuid, setgid or file capabilities";
+    let sandbox = sandbox();
+    let program = compile(&sandbox, &[]);
+    let assert_refused = || {
+        let mut direct = Harness::new(&sandbox, launch(Simulated, 1, &[&program]));
+        assert_eq!(direct.finish(), Err(format!("is {kind}")));
+        let end = Harness::script(&sandbox, Simulated, &format!("{program} busy; true")).finish();
+        assert_eq!(end, Err(format!("runs `{program}`, {kind}")));
+    };
+    let set_mode = |mode| set_permissions(&program, Permissions::from_mode(mode)).expect("ours");
+    for mode in [0o4755, 0o2755] {
+        set_mode(mode);
+        assert_refused();
+    }
+    set_mode(0o755);
+    // A `vfs_cap_data` of revision 2 with CAP_NET_BIND_SERVICE. Only root may set it.
+    let capability = [0x0200_0001_u32, 1 << 10, 0, 0, 0].map(u32::to_le_bytes).concat();
+    if setxattr(&program, "security.capability", &capability, XattrFlags::empty()).is_ok() {
+        assert_refused();
     }
 }
