@@ -10,7 +10,7 @@ use toml::de::{DeTable, DeValue};
 use crate::client_properties::{CONSUMER, ClientProperties, PRODUCER, Property, read_with};
 use crate::file_context::{FileContext, NOWHERE, Span};
 use crate::selector::{self};
-use crate::table_reader::{TableReader, describe, number};
+use crate::table_reader::{TableReader, describe, int32};
 use crate::{client_checks, limits, topic};
 
 use crate::client::{
@@ -314,7 +314,7 @@ fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
     let cx = fields.cx;
     let schema = || json!({ "type": "integer", "minimum": 0 });
     let partitions = fields.list("partitions", "Only these partitions", schema, |value| {
-        let partition = i32::try_from(number(value, "each of `partitions`", cx)?).ok()?;
+        let partition = int32(value, "each of `partitions`", cx)?;
         Some((partition, value.span()))
     });
     let group = fields.text("group", "The consumer group with which it shares the partitions");

@@ -195,6 +195,11 @@ impl FileContext {
 
     /// Returns `value` if there are no errors.
     pub fn finish<T>(&self, read: Option<T>) -> Result<T, Vec<Diagnostic>> {
+        if read.is_none() && !self.has_errors() {
+            // An empty list of errors would look like success.
+            let report = self.error("E0105", &(0..0), "a value in this file is invalid");
+            report.help("please report this file: the error should name the value");
+        }
         match read {
             Some(read) if !self.has_errors() => Ok(read),
             _ => Err(self.take_sorted()),

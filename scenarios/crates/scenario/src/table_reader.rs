@@ -322,7 +322,7 @@ impl<'a> TableReader<'a> {
             self.report_out_of_range(key, &range).help(about);
             return None;
         }
-        T::try_from(found).ok()
+        narrow(found, value, &format!("`{key}`"), self.cx)
     }
 
     /// Reports a number that [`Self::number`] would reject.
@@ -471,6 +471,21 @@ pub fn number(value: Value<'_>, what: &str, cx: &FileContext) -> Option<u64> {
         report_wrong_type(cx, value, what, "a whole number, 0 or more");
     }
     found
+}
+
+/// As [`number`], for an id or an index of Kafka's protocol.
+pub fn int32(value: Value<'_>, what: &str, cx: &FileContext) -> Option<i32> {
+    narrow(number(value, what, cx)?, value, what, cx)
+}
+
+/// Reports a number that does not fit its type.
+fn narrow<T: TryFrom<u64>>(number: u64, at: Value<'_>, what: &str, cx: &FileContext) -> Option<T> {
+    let narrowed = T::try_from(number).ok();
+    if narrowed.is_none() {
+        let help = format!("it must fit into {} bits", 8 * size_of::<T>());
+        cx.error("E0105", &at.span(), format!("{what} is too large")).help(help);
+    }
+    narrowed
 }
 
 /// Returns the integer, if the value is one.

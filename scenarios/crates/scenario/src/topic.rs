@@ -143,7 +143,7 @@ pub fn read_replicas(
     let about = "Broker ids by partition, the preferred leader first";
     let partitions = fields.list("replicas", about, schema, |value| {
         let ids = table_reader::list(value, "the replicas of each partition", cx).into_iter();
-        let id = |id| i32::try_from(table_reader::number(id, "a broker id", cx)?).ok();
+        let id = |id| table_reader::int32(id, "a broker id", cx);
         Some((ids.map(id).collect::<Option<Vec<i32>>>()?, value.span()))
     });
     let partitions: Vec<_> = partitions.into_iter().collect::<Option<_>>()?;

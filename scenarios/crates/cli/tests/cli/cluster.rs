@@ -204,3 +204,17 @@ services:
         assert!(!output.out.contains("hunter2"), "{}", output.out);
     }
 }
+
+#[test]
+fn a_number_beyond_32_bits_is_an_error_with_a_position() {
+    for line in [
+        "cluster.topics = [{ name = 't', replicas = [[2147483648]] }]",
+        "clients = [{ id = 'c', consume = { topic = 't', partitions = [2147483648] } }]",
+    ] {
+        let start = "name = 'x'\nduration = '1s'\ncluster.controllers = 1\ncluster.brokers = 1";
+        let (_directory, file) = scenario(&format!("{start}\n{line}"));
+        let output = rehearsal(&["check", &file]);
+        assert_eq!(output.code, Some(3));
+        assert_has(&output.out, &["is too large", ".toml:5:"]);
+    }
+}
