@@ -39,7 +39,8 @@ impl SweepStore {
     /// Opens the database at `path`, or one in memory.
     pub fn open(path: Option<&Path>) -> Result<Self> {
         let connection = match path {
-            Some(path) => Connection::open(path)?,
+            // SQLite would not take `:memory:` or `file:x` for the name of a file.
+            Some(path) => Connection::open(Path::new(".").join(path))?,
             None => Connection::open_in_memory()?,
         };
         // This comes before the switch to WAL, so that it is in the header of the main file.

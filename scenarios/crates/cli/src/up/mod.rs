@@ -118,6 +118,9 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     let ready_file = outputs.optional(args.ready_file.as_deref(), Kind::ReadyFile);
     let ready_file = ready_file.map_err(UpError::of_output)?;
     let folder = data_folder(args.data.as_deref())?;
+    if !args.output.force {
+        check_no_foreign_files(&folder)?;
+    }
     let _lock = lock_folder(&folder)?;
     check_earlier_cluster(&folder, &settings)?;
     ready_file.iter().try_for_each(Destination::remove).map_err(UpError::of_output)?;
@@ -259,6 +262,26 @@ fn expectation(settings: ClusterSettings, nodes: &Nodes) -> Expected {
     }
 }
 
+/// Has the platform of the first cluster in a data directory.
+const PLATFORM_FILE: &str = "first-platform";
+
+/// In a directory that no earlier `up` has used, files with our names belong to someone else.
+fn check_no_foreign_files(directory: &Path) -> Result<(), UpError> {
+    let is_node = |name: &str| {
+        let ids = ["kafka-", "controller-", "zk-"].map(|prefix| name.strip_prefix(prefix));
+        ids.into_iter().flatten().any(|id| id.parse::<u32>().is_ok())
+    };
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
+    match names.filter(|name| is_node(name) || security::FILES.contains(&name.as_str())).min() {
+        Some(name) if !directory.join(PLATFORM_FILE).exists() => Err(UpError::new(
+            format!("`{}` exists, and is not from `rehearsal up`", directory.join(name).display()),
+            "give --data an empty directory, or add --force to use this one",
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// Files of an earlier process only fit the same mode and all of its brokers; with KRaft, also the
 /// same voters, and a release that knows their `metadata.version`.
 fn check_earlier_cluster(folder: &Path, settings: &ClusterSettings) -> Result<(), String> {
@@ -268,7 +291,7 @@ fn check_earlier_cluster(folder: &Path, settings: &ClusterSettings) -> Result<()
     let ids =
         entries.filter_map(|it| it.file_name().to_str()?.strip_prefix("kafka-")?.parse().ok());
     let missing = ids.filter(|id| !settings.brokers.contains_key(id)).min();
-    let record = folder.join("first-platform");
+    let record = folder.join(PLATFORM_FILE);
     let first =
         std::fs::read_to_string(&record).ok().and_then(|it| it.trim().parse::<Platform>().ok());
     let level = |it: Platform| if it.is_kraft { it.version.kraft().metadata_versions.1 } else { 0 };

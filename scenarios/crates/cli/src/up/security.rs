@@ -46,6 +46,8 @@ fn parse_user(text: &str) -> Result<(String, String), String> {
 
 const CA_FILE: &str = "ca.pem";
 const CA_KEY_FILE: &str = "ca.key";
+/// All that this module writes to the data directory.
+pub const FILES: [&str; 4] = [CA_FILE, CA_KEY_FILE, "java.properties", "librdkafka.properties"];
 
 impl SecurityArgs {
     /// Joins the options and Kafka's own settings among the lines of `--set`.

@@ -397,3 +397,23 @@ fn an_edited_failure_file_is_kept() {
     assert_has(&finished.out, &["FAIL", "rehearsal run shop.failure-2.toml"]);
     assert_eq!(workspace.read("shop.failure.toml"), "precious\n");
 }
+
+#[test]
+fn a_database_name_is_not_a_uri() {
+    let workspace = Workspace::new();
+    workspace.write("mine", "");
+    workspace.assert_works("sweep tiny.toml --seeds 1..1 --database file:mine");
+    assert_eq!(workspace.read("mine"), "");
+    assert!(workspace.read("file:mine").starts_with("SQLite"));
+}
+
+#[test]
+fn up_keeps_foreign_files_in_its_data_directory() {
+    for name in ["ca.pem", "java.properties", "kafka-1"] {
+        let workspace = Workspace::new();
+        workspace.write(name, "mine");
+        let line = "up --controllers 1 --brokers 1 --tls --data .";
+        workspace.assert_refused(line, "is not from `rehearsal up`");
+        assert_eq!(workspace.read(name), "mine");
+    }
+}
