@@ -253,6 +253,12 @@ pub(crate) fn is_unmodelled_key(name: &str, release: &KafkaRelease) -> bool {
         || release.config_changes.newest_first().any(is_added)
 }
 
+/// Whether this very name is a key of Kafka. Other names may count as one by their prefix, although
+/// they are misspelt or belong to a plug-in.
+pub fn is_listed_key(name: &str) -> bool {
+    broker_key(name).is_some() || UNMODELLED_KEYS.contains(&name)
+}
+
 const UNMODELLED_PREFIXES: &[&str] =
     &["ssl.", "sasl.", "zookeeper.ssl.", "zookeeper.clientCnxnSocket", "listener.name."];
 

@@ -24,6 +24,23 @@ const SECRET_WORDS: [&str; 12] = [
     "token",
 ];
 
+/// Decides where a value ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Syntax {
+    /// One value or argument: `NAME=VALUE` at its start extends to the end of the line.
+    Text,
+    /// In addition, `NAME: VALUE` is a setting, and a value may be on the following lines.
+    File,
+    /// A command follows `NAME=VALUE`.
+    Shell,
+}
+
+/// Whether the name of a setting says that its value is no secret.
+pub fn is_harmless(name: &str) -> bool {
+    let last = name.rsplit('.').next().unwrap_or_default();
+    is_harmless_end(last) || matches!(last, "mechanisms" | "protocol" | "protocols")
+}
+
 /// A name that ends with one of these words is about a secret and does not contain it
 /// (`password.encoder.iterations`, `ssl.keystore.password.file`).
 fn is_harmless_end(word: &str) -> bool {
@@ -84,17 +101,22 @@ pub fn mask_value(name: &str, value: &str) -> String {
 
 /// Masks passwords in URLs, and the values of `NAME=VALUE` if the name is that of a secret.
 pub fn mask_text(text: &str) -> String {
-    mask(text, &secret_ranges(text, false), |_| MASK.to_owned())
+    mask(text, &find_secrets(text), |_| MASK.to_owned())
 }
 
 /// Where [`mask_text`] finds secrets, in order.
 pub fn find_secrets(text: &str) -> Vec<Range<usize>> {
-    secret_ranges(text, false)
+    secret_ranges(text, Syntax::Text)
+}
+
+/// As [`find_secrets`], for a shell script.
+pub fn find_secrets_in_script(script: &str) -> Vec<Range<usize>> {
+    secret_ranges(script, Syntax::Shell)
 }
 
 /// Masks the secrets in a file without changing the place of anything else.
 pub fn mask_source(text: &str) -> String {
-    mask(text, &secret_ranges(text, true), |secret| {
+    mask(text, &secret_ranges(text, Syntax::File), |secret| {
         let stars = secret.len().min(MASK.len());
         format!("{}{}", &MASK[..stars], " ".repeat(secret.len() - stars))
     })
@@ -112,9 +134,8 @@ fn mask(text: &str, secrets: &[Range<usize>], masked: impl Fn(&str) -> String) -
     result
 }
 
-/// The secrets in a text, in order. In a file, `NAME: VALUE` is a setting too, and a value may be
-/// on the following lines.
-fn secret_ranges(text: &str, is_file: bool) -> Vec<Range<usize>> {
+/// The secrets in a text, in order.
+fn secret_ranges(text: &str, syntax: Syntax) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     let mut start = 0;
     // The indentation of a secret whose value follows on the next lines.
@@ -129,7 +150,7 @@ fn secret_ranges(text: &str, is_file: bool) -> Vec<Range<usize>> {
                 }
             }
             _ => {
-                let mut line = LineScanner { line: content, is_file, at: 0 };
+                let mut line = LineScanner { line: content, syntax, at: 0 };
                 while let Some(secret) = line.next_secret() {
                     found.push(start + secret.start..start + secret.end);
                 }
@@ -143,7 +164,7 @@ fn secret_ranges(text: &str, is_file: bool) -> Vec<Range<usize>> {
 
 struct LineScanner<'t> {
     line: &'t str,
-    is_file: bool,
+    syntax: Syntax,
     /// Everything before was scanned.
     at: usize,
 }
@@ -152,16 +173,25 @@ fn is_name(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || matches!(letter, '_' | '.' | '-')
 }
 
+/// The length of the `user:password` that follows the `://` of a URL.
+fn login_length(text: &str) -> Option<usize> {
+    let is_end = |letter: char| letter.is_whitespace() || matches!(letter, ',' | '"' | '\'');
+    let url = text[..text.floor_char_boundary(LOGIN_BYTES_MAX << 4)].split(is_end).next()?;
+    let authority = url.split('/').next()?;
+    // What is no port is the start of a password with an unescaped `/`.
+    let is_port =
+        |text: &str| text.starts_with('$') || text.trim_end_matches(']').parse::<u16>().is_ok();
+    let has_password = authority.rsplit_once(':').is_some_and(|(_, last)| !is_port(last));
+    authority.rfind('@').or_else(|| url.find('@').filter(|_| has_password))
+}
+
 impl LineScanner<'_> {
     fn next_secret(&mut self) -> Option<Range<usize>> {
         while self.at < self.line.len() {
             let rest = &self.line[self.at..];
             if let Some(after) = rest.strip_prefix("://") {
                 self.at += 3;
-                let end = after.find(|letter: char| {
-                    letter.is_whitespace() || matches!(letter, '/' | ',' | '"' | '\'')
-                });
-                let Some(user) = after[..end.unwrap_or(after.len())].rfind('@') else { continue };
+                let Some(user) = login_length(after) else { continue };
                 let password = after[..user].find(':').map_or(0, |colon| colon + 1);
                 let secret = self.at + password..self.at + user;
                 self.at += user;
@@ -227,16 +257,20 @@ impl LineScanner<'_> {
         let is_assignment = separator.starts_with('=');
         let is_json = after.starts_with('"') && separator.starts_with(':');
         let is_mapping = is_json
-            || (self.is_file || word.eq_ignore_ascii_case("authorization"))
+            || (self.syntax == Syntax::File || word.eq_ignore_ascii_case("authorization"))
                 && separator.starts_with(':')
                 && separator[1..].chars().next().is_none_or(char::is_whitespace);
         let is_option = word.starts_with("--") && after.starts_with(' ');
+        // As in `["--password", "x"]`.
+        let next_element = separator
+            .strip_prefix(',')
+            .filter(|_| word.starts_with("--") && after.starts_with(['"', '\'']));
         let value = if is_assignment || is_mapping {
             separator[1..].trim_start()
         } else if is_option {
             after.trim_start()
         } else {
-            return None;
+            next_element?.trim_start()
         };
         let start = self.line.len() - value.len();
         if let Some(quote) = value.chars().next().filter(|letter| matches!(letter, '"' | '\'')) {
@@ -247,6 +281,8 @@ impl LineScanner<'_> {
         let is_whole_line = (lead.is_empty() || lead == "export ") && !word.starts_with('-');
         let end = if is_mapping && before.contains('{') {
             value.find([',', '}'])
+        } else if is_whole_line && is_assignment && self.syntax == Syntax::Shell {
+            value.find(|letter: char| letter.is_whitespace() || matches!(letter, ';' | '&' | '|'))
         } else if is_mapping || is_whole_line || word.to_lowercase().contains("jaas") {
             None
         } else {
@@ -259,7 +295,7 @@ impl LineScanner<'_> {
 
     /// Whether the line is the key of a secret with a value on the next lines: `KEY: |`.
     fn begins_block(&self) -> bool {
-        if !self.is_file {
+        if self.syntax != Syntax::File {
             return false;
         }
         let Some((key, value)) = self.line.split_once(':') else { return false };
@@ -293,6 +329,9 @@ mod tests {
         for (text, expected) in [
             ("http://me:hunter2@registry/x", "http://me:******@registry/x"),
             ("https://ghp_12@host/a b@c", "https://******@host/a b@c"),
+            ("postgres://me:a/b@db/shop", "postgres://me:******@db/shop"),
+            ("https://a:8443/@b http://[::1]/@c", "https://a:8443/@b http://[::1]/@c"),
+            (r#"["--password", "abc", "now"]"#, r#"["--password", "******", "now"]"#),
             ("PLAINTEXT://a:9092,SSL://b:9093", "PLAINTEXT://a:9092,SSL://b:9093"),
             ("-Dssl.keyStorePassword=a1 -Dx=1", "-Dssl.keyStorePassword=****** -Dx=1"),
             (

@@ -1,7 +1,7 @@
 //! All settings of a cluster: the value on each node, its origin, and how far the simulator
 //! supports it.
 
-use broker::config::{broker_key_default, broker_keys_of, has_broker_key};
+use broker::config::{broker_key_default, broker_keys_of, has_broker_key, is_listed_key};
 use kafka_wire::release::KafkaRelease;
 use machine::SortedSet;
 use report::inspect::{IgnoredSetting, Modelled, Setting, SettingValue, SettingsGroup};
@@ -11,7 +11,7 @@ use zookeeper::release::ZooKeeperRelease;
 
 use crate::keys::{ConfigKey, DefaultValue, KAFKA_KEYS, VersionGroup, ZOOKEEPER_KEYS};
 use crate::model::{CLUSTER_ID, Cluster, MYID, Property};
-use crate::secrets::MASK;
+use crate::secrets::{MASK, is_harmless};
 
 /// The settings of all nodes, grouped by software and version: ZooKeeper first.
 pub fn settings_by_version(cluster: &Cluster) -> Vec<SettingsGroup> {
@@ -191,7 +191,7 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
         let mut setting = describe_setting(nodes, name);
         let mut overridden = overridden_lines(nodes, name);
         // Nothing tells whether the value of an unknown key, such as a plug-in's, is a secret.
-        if software.key(name).is_none() && setting.modelled == Modelled::Ignored {
+        if software.key(name).is_none() && is_unknown(nodes, name, setting.modelled) {
             overridden.iter_mut().chain([&mut setting]).for_each(mask_values);
         }
         settings.push(setting);
@@ -206,6 +206,21 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
     settings.extend(unset.map(|name| describe_setting(nodes, name)));
     let nodes = nodes.iter().map(|node| node.name.to_owned()).collect();
     SettingsGroup { version: software.name(), nodes, settings }
+}
+
+/// Whether the values of an undocumented key could be anything.
+fn is_unknown(nodes: &[NodeSettings<'_>], name: &str, modelled: Modelled) -> bool {
+    let is_plain = |text: &str| text.parse::<i64>().is_ok() || text.parse::<bool>().is_ok();
+    let mut lines = nodes.iter().flat_map(|node| node.lines(name));
+    match (modelled, nodes[0].software) {
+        (Modelled::Ignored, _) => true,
+        (Modelled::Not, Software::Kafka(_) | Software::KRaft(_)) => {
+            !is_listed_key(name)
+                && !is_harmless(name)
+                && !lines.all(|line| is_plain(line.value.trim()))
+        }
+        _ => false,
+    }
 }
 
 fn mask_values(setting: &mut Setting) {

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use cluster::secrets::{MASK, find_secrets, is_secret};
+use cluster::secrets::{MASK, find_secrets, find_secrets_in_script, is_secret};
 
 use crate::application::Application;
 
@@ -53,8 +53,9 @@ impl Secrets {
         let variables = std::env::vars_os().filter_map(|(name, value)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         });
-        let words = application.command.iter().chain(&application.reset);
-        let words = words.map(|word| expand_variables(word).unwrap_or_else(|_| word.clone()));
+        let reset = application.reset.iter().flat_map(|reset| shell_words(reset));
+        let words = application.command.iter().cloned().chain(reset);
+        let words = words.map(|word| expand_variables(&word).unwrap_or(word));
         Self::new(&words.collect::<Vec<_>>(), variables)
     }
 
@@ -116,8 +117,7 @@ impl Secrets {
             format!("{REFERENCE_START}{name}}}")
         };
         let command = self.replace(command, &mut refer);
-        let reset =
-            reset.and_then(|reset| self.replace(std::slice::from_ref(reset), &mut refer).pop());
+        let reset = reset.and_then(|reset| self.replace(&shell_words(reset), &mut refer).pop());
         RedactedCommands { command, reset, variables }
     }
 
@@ -146,13 +146,27 @@ impl Secrets {
     }
 }
 
+/// The arguments with which a shell runs a script.
+fn shell_words(script: &str) -> [String; 2] {
+    ["-c".to_owned(), script.to_owned()]
+}
+
 /// The parts of a word that its own text or the option before it marks as secrets.
 fn declared_secrets(words_before: &[String], word: &str) -> Vec<Range<usize>> {
     let option = words_before.last().filter(|last| last.starts_with('-') && !last.contains('='));
-    let mut ranges = find_secrets(word);
-    if option.is_some_and(|option| is_secret(option)) && !word.starts_with("--") {
+    let option = option.map_or("", String::as_str);
+    let is_script = matches!(option, "-c" | "-ec" | "-euc" | "-exc" | "-lc" | "-xc");
+    let mut ranges = if is_script { find_secrets_in_script(word) } else { find_secrets(word) };
+    if is_secret(option) && !word.starts_with("--") {
         ranges.clear();
         ranges.push(0..word.len());
+    } else if let ("-u" | "--user", Some((user, password))) = (option, word.split_once(':'))
+        // Not a URL, a port or a group id.
+        && !password.starts_with("//")
+        && password.parse::<u16>().is_err()
+    {
+        ranges.clear();
+        ranges.push(user.len() + 1..word.len());
     }
     // References are replaced when the program starts, by rehearsal or by a shell.
     let is_reference = |text: &str| {
@@ -185,6 +199,7 @@ mod tests {
             ("shop -phunter2", "shop -p{env:DB_PASSWORD}"),
             ("shop pg://me:letmein@db", "shop {env:DB}"),
             ("shop --token p --verbose", "shop --token {env:REHEARSAL_SECRET_1} --verbose"),
+            ("shop --user me:pw", "shop --user me:{env:REHEARSAL_SECRET_1}"),
             ("shop --no-password --verbose", "shop --no-password --verbose"),
             ("shop --token {env:T} --pw=$PW", "shop --token {env:T} --pw=$PW"),
             (
@@ -197,5 +212,15 @@ mod tests {
             assert_eq!(secrets.redact(&words(line), None).command.join(" "), expected);
             assert_eq!(secrets.mask("key=17 letmein hunter2".to_owned()), "key=17 ****** ******");
         }
+    }
+
+    #[test]
+    fn a_script_keeps_the_command_after_a_password() {
+        let command = ["sh", "-c", "DB_PASSWORD=a,b ./shop --verbose"].map(str::to_owned);
+        let reset = "export PGPASSWORD=hunter2; psql -f empty.sql".to_owned();
+        let redacted = Secrets::new(&command, []).redact(&command, Some(&reset));
+        assert_eq!(redacted.command[2], "DB_PASSWORD={env:REHEARSAL_SECRET_1} ./shop --verbose");
+        let expected = "export PGPASSWORD={env:REHEARSAL_SECRET_2}; psql -f empty.sql";
+        assert_eq!(redacted.reset.as_deref(), Some(expected));
     }
 }

@@ -17,6 +17,7 @@ use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, PullConsumer, pu
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::stream::{Config, RetentionPolicy, Stream};
 use async_nats::jetstream::{self, AckKind, Context};
+use cluster::secrets::mask_text;
 use explore::parallel::STACK_SIZE;
 use futures_util::StreamExt;
 use indicatif::ProgressBar;
@@ -49,7 +50,7 @@ pub fn run(
     let runtime = runtime.enable_all().thread_stack_size(STACK_SIZE).build();
     let runtime = runtime.expect("the system has room for one more event loop");
     runtime.block_on(work(server, sweep, progress)).map_err(|error| {
-        let message = format!("the fleet at {server} cannot be used: {error}");
+        let message = mask_text(&format!("the fleet at {server} cannot be used: {error}"));
         ScenarioError::new("", message, "is `nats-server --jetstream` running there?")
     })
 }

@@ -196,11 +196,13 @@ services:
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:9092
       KAFKA_RSM_CONFIG_STORAGE_AZURE_CONNECTION_STRING: AccountName=a;AccountKey=hunter2
       KAFKA_PLUGIN_LOGIN: hunter2
+      KAFKA_SSL_TRUSTSTORE_PASWORD: hunter2
+      KAFKA_SSL_KEYSTORE_TYPE: PKCS12
 ";
     std::fs::write(&file, compose).expect("it is writable");
     for option in ["--all", "--json"] {
         let output = rehearsal(&["check", &file, "--settings", option]);
-        assert_has(&output.out, &["VAULT_LOGIN", "plugin.login", "zk:2181"]);
+        assert_has(&output.out, &["VAULT_LOGIN", "plugin.login", "zk:2181", "PKCS12"]);
         assert!(!output.out.contains("hunter2"), "{}", output.out);
     }
 }
@@ -217,4 +219,17 @@ fn a_number_beyond_32_bits_is_an_error_with_a_position() {
         assert_eq!(output.code, Some(3));
         assert_has(&output.out, &["is too large", ".toml:5:"]);
     }
+}
+
+#[test]
+fn a_pasted_key_and_a_plug_in_behind_a_known_prefix_are_not_shown() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("server.properties").display().to_string();
+    let text = "broker.id=1\nzookeeper.connect=zk:2181\ninter.broker.protocol.version=3.9\n\
+                rsm.config.oss.sk=hunter2\nssl.keystore.key=-----BEGIN PRIVATE KEY-----\n\
+                MIIE+hunter2\nhunter2==\n-----END PRIVATE KEY-----\nnum.partitions=7\n";
+    std::fs::write(&file, text).expect("it is writable");
+    let output = rehearsal(&["check", &file, "--settings"]);
+    assert_has(&output.out, &["rsm.config.oss.sk", "num.partitions"]);
+    assert!(!output.out.contains("hunter2"), "{}", output.out);
 }

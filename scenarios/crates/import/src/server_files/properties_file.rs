@@ -18,6 +18,19 @@ pub(super) struct PropertiesFile<'s> {
     pub start: Range<usize>,
 }
 
+/// The lines of a PEM key that was pasted without `\` are read as settings. They have no effect, and
+/// their names are the secret.
+fn remove_pasted_keys(entries: &mut Vec<Entry>) {
+    let mut is_in_key = false;
+    entries.retain(|entry| {
+        let is_base64 = |letter: char| letter.is_ascii_alphanumeric() || "+/".contains(letter);
+        let has_no_value = entry.value.trim_matches('=').is_empty();
+        let is_pasted = is_in_key && has_no_value && entry.key.chars().all(is_base64);
+        is_in_key = is_pasted || entry.value.contains("-----BEGIN");
+        !is_pasted
+    });
+}
+
 impl<'s> PropertiesFile<'s> {
     pub fn read(importer: &mut Importer<'_>, source: &'s Source) -> Self {
         let base = importer.add_file(&source.name, &source.text);
@@ -27,7 +40,8 @@ impl<'s> PropertiesFile<'s> {
             span: entry.span.start + base..entry.span.end + base,
             ..entry
         };
-        let entries = properties::parse(&source.text).into_iter().map(entry).collect();
+        let mut entries = properties::parse(&source.text).into_iter().map(entry).collect();
+        remove_pasted_keys(&mut entries);
         Self { source, entries, start: base..base }
     }
 
