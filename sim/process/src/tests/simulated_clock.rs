@@ -101,8 +101,9 @@ fn a_program_that_gains_privileges_never_starts() {
     let assert_refused = || {
         let mut direct = Harness::new(&sandbox, launch(Simulated, 1, &[&program]));
         assert_eq!(direct.finish(), Err(format!("is {kind}")));
-        let end = Harness::script(&sandbox, Simulated, &format!("{program} busy; true")).finish();
-        assert_eq!(end, Err(format!("runs `{program}`, {kind}")));
+        let script = format!("cd {}; ./program busy; true", sandbox.dir().display());
+        let end = Harness::script(&sandbox, Simulated, &script).finish();
+        assert_eq!(end, Err(format!("runs `./program`, {kind}")));
     };
     let set_mode = |mode| set_permissions(&program, Permissions::from_mode(mode)).expect("ours");
     for mode in [0o4755, 0o2755] {
