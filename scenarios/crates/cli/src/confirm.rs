@@ -197,7 +197,7 @@ fn record(
         kafka: version.to_string(),
         platform: Platform::of(&loaded.cluster).expect("it has Kafka").to_string(),
         seed: plan.seed,
-        command: command_line(args, plan.seed, version),
+        command: command_line(args, loaded, plan.seed, version),
         java,
         left_out,
         unread: played.unread,
@@ -207,13 +207,18 @@ fn record(
 }
 
 /// The command that plays the same plan again.
-fn command_line(args: &ConfirmArgs, seed: u64, version: KafkaVersion) -> String {
+fn command_line(
+    args: &ConfirmArgs,
+    loaded: &LoadedScenario,
+    seed: u64,
+    version: KafkaVersion,
+) -> String {
     let mut words = vec!["rehearsal confirm".to_owned()];
     words.extend(args.file.as_deref().map(quote));
     words.extend(args.run.chaos.then(|| "--chaos".to_owned()));
     words.push(format!("--seed {seed} --kafka {version}"));
     words.extend(args.leave_out.then(|| "--leave-out".to_owned()));
-    words.extend(args.run.target.words());
+    words.extend(args.run.target.repeating(loaded).words());
     words.join(" ")
 }
 

@@ -3,10 +3,12 @@
 
 use std::path::Path;
 
+use std::path::PathBuf;
+
 use clap::Args;
 use clap_complete::engine::ArgValueCompleter;
 use explore::diagnosis;
-use explore::shrink::{self, ClusterOrigin};
+use explore::shrink;
 use machine::Duration;
 use render::explain::Explanation;
 use report::run::Run;
@@ -73,7 +75,7 @@ fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, ScenarioE
     let is_random = args.run.chaos || loaded.script.fingerprint.is_some();
     if is_random
         && args.at.is_none()
-        && let Some(shrunk) = shrunk(&loaded, &args.run.target.origin(), seed)
+        && let Some(shrunk) = shrunk(&loaded, args.run.target.files(), seed)
     {
         loaded = shrunk;
     }
@@ -87,13 +89,13 @@ fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, ScenarioE
 }
 
 /// The few steps with which a random run breaks a guarantee; `None` if it breaks none.
-fn shrunk(loaded: &LoadedScenario, origin: &ClusterOrigin, seed: u64) -> Option<LoadedScenario> {
+fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<LoadedScenario> {
     let first = run_once(loaded, seed).main_violation()?.clone();
     if first.is_about_outages() || first.check == check_list::EXPECT.name {
         return None;
     }
     let shrunk =
-        shrink::shrink_on(&loaded.script, &loaded.cluster, origin, seed, &mut |_| {}).ok()?;
+        shrink::shrink_on(&loaded.script, &loaded.cluster, files, seed, &mut |_| {}).ok()?;
     let script = shrunk.scenario;
     let cluster = scenario::TargetCluster::FromScenario.resolve(&script).ok()?;
     let (before, after) = shrunk.steps;

@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum, ValueHint};
 use cluster::Cluster;
-use cluster::secrets::mask_value;
+use cluster::secrets::{MASK, mask_value};
 use explore::chaos::ChaosSource;
-use explore::shrink::ClusterOrigin;
 use import::{ImportOptions, import_files_with};
 use machine::SortedSet;
 use report::style::Paint;
@@ -200,7 +199,7 @@ impl TargetArgs {
                 let LoadedScenario { mut script, cluster, .. } =
                     self.load_scenario(name, imported)?;
                 if imported.is_some() {
-                    script = record::importing(&script, &self.cluster)?;
+                    script = record::importing(&script, &cluster, &self.cluster)?;
                 }
                 ChaosSource::Scenario(Box::new(script), Box::new(cluster))
             }
@@ -222,9 +221,9 @@ impl TargetArgs {
         &self.cluster
     }
 
-    /// Where the cluster comes from, for a scenario file that is to import it.
-    pub fn origin(&self) -> ClusterOrigin {
-        ClusterOrigin { files: self.cluster.clone(), only: self.import.only.clone() }
+    /// These arguments for a command that repeats a run of `loaded`, and that a report may show.
+    pub fn repeating(&self, loaded: &LoadedScenario) -> Self {
+        Self { import: self.import.without_secrets(&loaded.cluster), ..self.on(loaded.platform) }
     }
 
     /// These arguments as words of a shell command.
@@ -244,7 +243,7 @@ impl TargetArgs {
         if rules.is_empty() {
             return;
         }
-        let mut words = self.import.words();
+        let mut words = self.import.without_secrets(cluster).words();
         let style = terminal::stderr_style();
         words.extend(self.cluster.iter().map(|file| quote(&file.to_string_lossy())));
         words.extend(self.cluster.is_empty().then(|| format!("{} --settings", quote(scenario))));
@@ -278,6 +277,12 @@ impl ImportArgs {
         ImportOptions { variables, only: self.only.clone(), brokers: self.brokers }
     }
 
+    /// Masks the variables on which the simulation of `cluster` does not depend.
+    pub fn without_secrets(&self, cluster: &Cluster) -> Self {
+        let variable = |(name, _): &(String, String)| (name.clone(), shown_value(name, cluster));
+        Self { env: self.env.iter().map(variable).collect(), ..self.clone() }
+    }
+
     pub fn words(&self) -> Vec<String> {
         let variable = |(name, value): &(String, String)| {
             format!("--env {name}={}", quote(&mask_value(name, value)))
@@ -286,6 +291,25 @@ impl ImportArgs {
         let brokers = self.brokers.map(|count| format!("--brokers {count}"));
         self.env.iter().map(variable).chain(only).chain(brokers).collect()
     }
+}
+
+fn shown_value(variable: &str, cluster: &Cluster) -> String {
+    cluster.import_options.variables.get(variable).map_or(MASK, String::as_str).to_owned()
+}
+
+/// The arguments of this process, with `--env` as after [`ImportArgs::without_secrets`].
+pub fn arguments_for_reports(cluster: &Cluster) -> Vec<String> {
+    let mut words: Vec<String> = Vec::new();
+    for word in std::env::args() {
+        let option = if word.starts_with("--env=") { "--env=" } else { "" };
+        let is_variable = !option.is_empty() || words.last().is_some_and(|last| last == "--env");
+        let variable = word[option.len()..].split_once('=').filter(|_| is_variable);
+        words.push(match variable {
+            Some((name, _)) => format!("{option}{name}={}", shown_value(name, cluster)),
+            None => word,
+        });
+    }
+    words
 }
 
 fn parse_variable(text: &str) -> Result<(String, String), String> {

@@ -59,8 +59,8 @@ pub fn shrink(args: &ShrinkArgs) -> Exit {
             progress.set_message(format!("{} runs, {} steps are left", now.runs, now.steps));
         };
         let script = &loaded.script;
-        let origin = args.run.target.origin();
-        let shrunk = shrink::shrink_on(script, &loaded.cluster, &origin, seed, &mut on_progress);
+        let files = args.run.target.files();
+        let shrunk = shrink::shrink_on(script, &loaded.cluster, files, seed, &mut on_progress);
         progress.finish_and_clear();
         let shrunk = shrunk?;
         let text = record::saved_text(&shrunk.scenario);

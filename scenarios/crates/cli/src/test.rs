@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
+use cluster::Cluster;
 use explore::search::{self, SearchOptions};
 use indicatif::{ProgressBar, ProgressStyle};
 use render::search::{PointOutcome, Search};
@@ -14,6 +15,7 @@ use report::run::Verdict;
 use scenario::application::{Application, ApplicationOverrides, IdLocation, RESTART_POLICIES};
 use scenario::application_secrets::Secrets;
 use scenario::platform::Platform;
+use scenario::target_cluster::{cluster_files, import_options};
 use scenario::{Scenario, ScenarioError, TargetCluster, move_to_platform};
 
 use crate::ci_reports::{CiReportArgs, CiReports};
@@ -234,7 +236,12 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
             let name = file.to_string_lossy();
             let source = load::read_text(&name)?;
             let overrides = ApplicationOverrides { default_name, apply };
-            scenario::parse_with_application(&source, &name, overrides)?
+            let script = scenario::parse_with_application(&source, &name, overrides)?;
+            let section = &script.cluster_section;
+            let options = import_options(section, &args.import.options());
+            let imported = load::load_cluster(&cluster_files(section, &name), &options)?;
+            target = imported.map_or(target, TargetCluster::from);
+            script
         }
         _ if args.command.is_empty()
             || args.application.input.is_none() && args.application.output.is_none() =>
@@ -319,7 +326,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
     } else {
         terminal::print(&found.render(args.verbose, &terminal::stdout_style()));
     }
-    write_files(args, &script, files, &mut found)?;
+    write_files(args, &script, &target.resolve(&script)?, files, &mut found)?;
     Ok(match found.verdict {
         Verdict::Pass => Exit::Pass,
         Verdict::Inconclusive => Exit::Inconclusive,
@@ -330,6 +337,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
 fn write_files(
     args: &TestArgs,
     script: &Scenario,
+    cluster: &Cluster,
     mut files: TestFiles,
     found: &mut Search,
 ) -> Result<(), ScenarioError> {
@@ -340,7 +348,7 @@ fn write_files(
         files.save = Some(files.default_failure_file(&run.scenario)?);
     }
     let secrets = Secrets::of(script.application.as_ref().expect("the search has run it"));
-    let words = secrets.mask_words(&std::env::args().collect::<Vec<_>>());
+    let words = secrets.mask_words(&load::arguments_for_reports(cluster));
     run.reproduce = words.iter().map(|word| quote(word)).collect::<Vec<_>>().join(" ");
     if let Some(save) = &files.save {
         save.write(&found.scenario)?;

@@ -60,7 +60,7 @@ pub struct ServerArgs {
 
 pub fn ui(args: &UiArgs) -> Exit {
     exit_of(load(args).and_then(|playground| {
-        let options = args.target.import.words();
+        let options = args.target.import.without_secrets(&playground.cluster).words();
         let backend = Backend { served: Some(playground), options, seed: args.seed };
         args.server.serve(backend, library::lessons())
     }))

@@ -11,8 +11,8 @@ pub mod setting_origins;
 
 pub use model::{
     Broker, CLUSTER_ID, ClientSettings, Cluster, ClusterState, Container, DOCKER_HOST, Hardware,
-    Host, MIN_IN_SYNC, MYID, Network, PartitionState, Pod, Property, PublishedPort, RestartPolicy,
-    StartTime, Topic, UNCLEAN_ELECTION, ZooKeeper, is_key_of_one_node,
+    Host, ImportOptions, MIN_IN_SYNC, MYID, Network, PartitionState, Pod, Property, PublishedPort,
+    RestartPolicy, StartTime, Topic, UNCLEAN_ELECTION, ZooKeeper, is_key_of_one_node,
 };
 pub use nearest::{did_you_mean, misspelt_key, nearest_names};
 pub use report::inspect::{Finding, IgnoredSetting, Severity};

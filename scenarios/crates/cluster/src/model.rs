@@ -54,6 +54,20 @@ pub struct Cluster {
     pub ignored_settings: Vec<IgnoredSetting>,
     /// Every file on disk that the import read, including `.env` and mounted configuration files.
     pub source_files: SortedSet<std::path::PathBuf>,
+    /// The options with which the files give this cluster again. Variables have their values only
+    /// if the simulation depends on them, so these options contain no secret.
+    pub import_options: ImportOptions,
+}
+
+/// How files are imported.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ImportOptions {
+    /// Variables for `${NAME}` in compose files. They take precedence over those of the shell.
+    pub variables: SortedMap<String, String>,
+    /// If the files describe several Kafka clusters: import the one with this node.
+    pub only: Option<String>,
+    /// How many brokers there are, if one file stands for all of them.
+    pub brokers: Option<usize>,
 }
 
 impl Cluster {

@@ -5,8 +5,9 @@
 
 use std::ops::Range;
 
+use cluster::secrets::{MASK, mask_text};
 use cluster::setting_origins::modelled_keys;
-use cluster::{ClientSettings, Cluster};
+use cluster::{ClientSettings, Cluster, ImportOptions};
 use machine::SortedSet;
 
 use super::{Source, import_sources};
@@ -35,9 +36,43 @@ pub fn essentials(sources: &[Source]) -> Option<Vec<Source>> {
     Some(eraser.sources)
 }
 
-/// The cluster, without what is only said about it, and with no other settings than `keys`.
+/// `options` with a mask for every variable whose value changes nothing in the simulation of
+/// `cluster`, which `import` returns for them.
+pub fn essential_options(
+    options: &ImportOptions,
+    cluster: &Cluster,
+    import: &dyn Fn(&ImportOptions) -> Option<Cluster>,
+) -> ImportOptions {
+    let mut essential = options.clone();
+    if options.variables.is_empty() {
+        return essential;
+    }
+    let keys = modelled_keys(cluster);
+    // An error in the files fails every run.
+    let relevant = |cluster: Cluster| {
+        let errors: Vec<_> = cluster.errors().map(|finding| finding.rule).collect();
+        (errors, simulated_part(cluster, &keys))
+    };
+    let expected = Some(relevant(cluster.clone()));
+    for (name, value) in &options.variables {
+        for masked in [MASK.to_owned(), mask_text(value)] {
+            let mut trial = essential.clone();
+            trial.variables.insert(name.clone(), masked);
+            if trial == essential || import(&trial).map(relevant) == expected {
+                essential = trial;
+                break;
+            }
+        }
+    }
+    essential
+}
+
 fn simulated(sources: &[Source], keys: &SortedSet<String>) -> Option<Cluster> {
-    let mut cluster = import_sources(sources).ok()?;
+    Some(simulated_part(import_sources(sources).ok()?, keys))
+}
+
+/// The cluster, without what is only said about it, and with no other settings than `keys`.
+fn simulated_part(mut cluster: Cluster, keys: &SortedSet<String>) -> Cluster {
     cluster.findings.clear();
     cluster.not_deployed.clear();
     cluster.ignored_settings.clear();
@@ -49,7 +84,7 @@ fn simulated(sources: &[Source], keys: &SortedSet<String>) -> Option<Cluster> {
     for node in cluster.controllers.iter_mut().chain(&mut cluster.brokers) {
         node.properties.retain(|property| keys.contains(property.key.trim()));
     }
-    Some(cluster)
+    cluster
 }
 
 fn pieces(text: &str, is_between: impl Fn(char) -> bool) -> Vec<Range<usize>> {

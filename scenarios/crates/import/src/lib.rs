@@ -50,7 +50,7 @@ use std::path::{Path, PathBuf};
 
 use cluster::diagnostic::Diagnostic;
 use cluster::{Cluster, did_you_mean};
-use machine::{SortedMap, SortedSet};
+use machine::SortedSet;
 use report::inspect::Severity::{Information, Warning};
 use report::origin::Location;
 
@@ -59,6 +59,7 @@ use importer::{Importer, Surroundings, normalize_path};
 use kubernetes::Resources;
 use tool_output::ToolOutput;
 
+pub use cluster::ImportOptions;
 pub use declared::is_simulated_setting;
 pub use essentials::essentials;
 pub use importer::join_names;
@@ -71,17 +72,6 @@ pub struct Source {
     /// folder.
     pub name: String,
     pub text: String,
-}
-
-/// How files are imported.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ImportOptions {
-    /// Variables for `${NAME}` in compose files. They take precedence over those of the shell.
-    pub variables: SortedMap<String, String>,
-    /// If the files describe several Kafka clusters: import the one with this node.
-    pub only: Option<String>,
-    /// How many brokers there are, if one file stands for all of them.
-    pub brokers: Option<usize>,
 }
 
 /// Imports the cluster described by these files: a compose file, or one file per server, and
@@ -181,8 +171,21 @@ fn file_error(code: &'static str, name: &str, message: impl Into<String>) -> Dia
     Diagnostic::error(code, (name, "".into()), 0..0, message)
 }
 
-/// Imports all nodes, and then again only those of the requested cluster if there are others.
+/// Also records the options in the cluster.
 fn import_with(
+    sources: &[Source],
+    surroundings: Surroundings<'_>,
+    options: &ImportOptions,
+) -> Result<Cluster, Vec<Diagnostic>> {
+    let cluster = import_chosen_cluster(sources, surroundings, options)?;
+    let import =
+        |options: &ImportOptions| import_chosen_cluster(sources, surroundings, options).ok();
+    let import_options = essentials::essential_options(options, &cluster, &import);
+    Ok(Cluster { import_options, ..cluster })
+}
+
+/// Imports all nodes, and then again only those of the requested cluster if there are others.
+fn import_chosen_cluster(
     sources: &[Source],
     surroundings: Surroundings<'_>,
     options: &ImportOptions,

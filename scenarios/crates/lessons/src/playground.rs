@@ -165,7 +165,7 @@ impl Playground {
             return Err(ScenarioError::new("", message, "save it, and raise its `duration`"));
         }
         let duration = self.script.duration.value + Duration::from_secs(60 * fork.extra_minutes);
-        let mut base = record::portable(&self.script, &self.imported);
+        let mut base = record::portable(&self.script, &self.cluster, &self.imported);
         reject_application(&base)?;
         pin_steps(&mut base);
         let numbered = (1..).map(|number| format!("you-{number}"));

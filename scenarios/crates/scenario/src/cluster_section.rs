@@ -3,7 +3,7 @@
 //!
 //! The files themselves are read by [`import`].
 
-use cluster::{Cluster, StartTime, Topic, is_key_of_one_node};
+use cluster::{Cluster, ImportOptions, StartTime, Topic, is_key_of_one_node};
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, SortedMap, WorkTime};
 use serde_json::json;
@@ -33,6 +33,10 @@ pub struct ClusterSection {
     pub platform: Option<Platform>,
     /// A node of the Kafka cluster to import, if the files describe several.
     pub only: Option<Located<String>>,
+    /// Values for `${NAME}` in the files.
+    pub variables: SortedMap<String, Located<String>>,
+    /// The number of brokers, if one `server.properties` stands for all of them.
+    pub assumed_brokers: Option<usize>,
     /// `None` uses the version in the files, or [`ZooKeeperRelease::DEFAULT`].
     pub zookeeper_version: Option<&'static ZooKeeperRelease>,
     /// Keys of `zoo.cfg` that override those of every server.
@@ -117,6 +121,7 @@ const ZOOKEEPER_KEYS: [&str; 5] = [
     "zookeeper-start-time",
     "server-entries",
 ];
+const IMPORT_KEYS: [&str; 3] = ["only", "variables", "assumed-brokers"];
 const LAYOUT_KEYS: [&str; 3] = ["combined", "voters", "spare-controllers"];
 const KRAFT_KEYS: [&str; 3] = ["controller-config", "kraft-mechanisms", "controller-start-time"];
 
@@ -155,6 +160,8 @@ impl ClusterSection {
             "controllers" => matches!(self.source, ServerSource::Controllers { .. }),
             "from" => matches!(&self.source, ServerSource::Files(files) if !files.is_empty()),
             "only" => self.only.is_some(),
+            "variables" => !self.variables.is_empty(),
+            "assumed-brokers" => self.assumed_brokers.is_some(),
             "server-entries" => lists != ServerLists::Correct,
             "zookeeper-version" => self.zookeeper_version.is_some(),
             "zookeeper-config" => !self.zookeeper_config.is_empty(),
@@ -179,6 +186,14 @@ impl ClusterSection {
     pub fn import_from(&mut self, files: impl IntoIterator<Item = String>) {
         self.source = ServerSource::Files(files.into_iter().map(Located::from).collect());
         self.brokers = 0;
+    }
+
+    /// Sets `only`, `variables` and `assumed-brokers`.
+    pub fn set_import_options(&mut self, options: &ImportOptions) {
+        let ImportOptions { variables, only, brokers } = options.clone();
+        self.variables = variables.into_iter().map(|(name, value)| (name, value.into())).collect();
+        self.only = only.map(Located::from);
+        self.assumed_brokers = brokers;
     }
 
     /// `zookeeper-config`, `kafka-config` and `controller-config`.
@@ -436,8 +451,8 @@ pub(crate) fn check(section: &ClusterSection, fields: &TableReader<'_>) {
 /// Reports keys that do not go with the kind of cluster.
 fn check_source_keys(has: &dyn Fn(&str) -> bool, fields: &TableReader<'_>) {
     let not_both = |one, other| fields.not_both_set((one, has(one)), (other, has(other)));
-    not_both("zookeeper", "only");
-    for key in ["zookeeper", "from", "only"].into_iter().chain(ZOOKEEPER_KEYS) {
+    IMPORT_KEYS.into_iter().for_each(|key| not_both("zookeeper", key));
+    for key in ["zookeeper", "from"].into_iter().chain(IMPORT_KEYS).chain(ZOOKEEPER_KEYS) {
         not_both("controllers", key);
     }
     if has("controllers") {
@@ -529,6 +544,15 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let source = read_source(fields);
     let about = "Of several Kafka clusters in the files, the one with this node";
     let only = fields.text("only", about);
+    let schema =
+        || json!({ "type": "object", "additionalProperties": { "$ref": "#/$defs/setting" } });
+    let variables =
+        fields.value("variables", "Values for `${NAME}` in the files, as `--env`", schema);
+    let variables = variables.map(|value| {
+        table_reader::settings(value, "`variables`", cx, ["false", "true"], &|_, _| {})
+    });
+    let about = "If one `server.properties` stands for all brokers: their number, as `--brokers`";
+    let assumed_brokers = fields.number("assumed-brokers", about, 0..=u64::MAX);
 
     let versions: Vec<_> =
         ZooKeeperRelease::all().map(|release| (release.name(), release)).collect();
@@ -627,6 +651,8 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
         new_nodes,
         has_only_own_topics,
         only,
+        variables: variables.unwrap_or_default(),
+        assumed_brokers,
         zookeeper_version,
         zookeeper_config: zookeeper_config.unwrap_or_default(),
         zookeeper_mechanisms,

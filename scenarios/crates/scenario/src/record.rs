@@ -47,19 +47,23 @@ pub fn saved_text(script: &Scenario) -> String {
 ///
 /// # Errors
 /// The scenario has keys that an imported cluster cannot have.
-pub fn importing(script: &Scenario, files: &[PathBuf]) -> Result<Scenario, ScenarioError> {
+pub fn importing(
+    script: &Scenario,
+    cluster: &Cluster,
+    files: &[PathBuf],
+) -> Result<Scenario, ScenarioError> {
     if let ServerSource::Inline { lists, .. } = script.cluster_section.source
         && lists != ServerLists::Correct
     {
         let message = "the scenario sets `server-entries`, which an imported cluster cannot have";
         return Err(ScenarioError::new(&script.source.file, message, "leave --cluster out"));
     }
-    Ok(portable(script, files))
+    Ok(portable(script, cluster, files))
 }
 
 /// As [`portable`], and on the platform of `cluster`.
 pub fn standalone(script: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> Scenario {
-    let mut scenario = portable(script, imported);
+    let mut scenario = portable(script, cluster, imported);
     if let Some(platform) = Platform::of(cluster)
         && script.cluster_section.is_moved_to(cluster)
     {
@@ -70,8 +74,8 @@ pub fn standalone(script: &Scenario, cluster: &Cluster, imported: &[PathBuf]) ->
 }
 
 /// The scenario without its seed and fingerprint. It names the cluster on which it runs by absolute
-/// paths, so it can be saved anywhere.
-pub fn portable(script: &Scenario, imported: &[PathBuf]) -> Scenario {
+/// paths and has the options of its import, so it can be saved anywhere.
+pub fn portable(script: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> Scenario {
     let mut scenario = Scenario { seed: None, fingerprint: None, ..script.clone() };
     let own = cluster_files(&script.cluster_section, &script.source.file);
     let files = if imported.is_empty() { own.as_slice() } else { imported };
@@ -79,6 +83,7 @@ pub fn portable(script: &Scenario, imported: &[PathBuf]) -> Scenario {
         let absolute = |file: &PathBuf| std::path::absolute(file).unwrap_or_else(|_| file.clone());
         let names = files.iter().map(|file| absolute(file).to_string_lossy().into_owned());
         scenario.cluster_section.import_from(names);
+        scenario.cluster_section.set_import_options(&cluster.import_options);
     }
     scenario
 }

@@ -129,7 +129,12 @@ pub fn cluster_files(section: &ClusterSection, scenario: &str) -> Vec<PathBuf> {
 /// The options for the files of a `[cluster]` table. Those of the caller take precedence.
 pub fn import_options(section: &ClusterSection, given: &ImportOptions) -> ImportOptions {
     let of_section = || section.only.as_ref().map(|node| node.value.clone());
-    ImportOptions { only: given.only.clone().or_else(of_section), ..given.clone() }
+    let variables = section.variables.iter().map(|(name, text)| (name.clone(), text.value.clone()));
+    ImportOptions {
+        variables: variables.chain(given.variables.clone()).collect(),
+        only: given.only.clone().or_else(of_section),
+        brokers: given.brokers.or(section.assumed_brokers),
+    }
 }
 
 pub fn no_files(scenario: &str) -> ScenarioError {

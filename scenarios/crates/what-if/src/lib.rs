@@ -93,7 +93,8 @@ pub fn answer(
     runner.add_restart_of_pods(question, &experiment, &mut answer)?;
     let mut expected = expected_bounds::expected(question, &experiment, &runs);
     expected.about = answer.question_text();
-    let (script, cluster) = runner.scenario(question, &experiment, &expected)?;
+    let (mut script, cluster) = runner.scenario(question, &experiment, &expected)?;
+    script.seed = Some(first).filter(|seed| *seed != 1);
     answer.script = script.clone();
     let partitions: i32 = experiment.topics.iter().map(|tested| tested.topic.partitions).sum();
     if partitions > survey::FULL_PARTITIONS_MAX {

@@ -41,7 +41,7 @@ pub fn read_source(
     let is_toml = |file: &&PathBuf| file.extension().is_some_and(|extension| extension == "toml");
     let names = files.iter().map(|file| file.display().to_string());
     let Some(toml) = files.iter().find(is_toml) else {
-        return source_with(importing(names, options), options, &import_files_with);
+        return source_with(importing(names), options, &import_files_with);
     };
     let name = toml.display().to_string();
     if files.len() > 1 {
@@ -66,14 +66,13 @@ pub fn source_of_files(files: &[Source]) -> Result<SourceCluster, ScenarioError>
         return source_with(scenario::read_cluster(text, name)?, &options, &import);
     }
     let names = imported.iter().map(|file| file.name.clone());
-    source_with(importing(names, &options), &options, &import)
+    source_with(importing(names), &options, &import)
 }
 
 /// A scenario that only imports its cluster from these files.
-fn importing(files: impl Iterator<Item = String>, options: &ImportOptions) -> Scenario {
+fn importing(files: impl Iterator<Item = String>) -> Scenario {
     let mut base = Scenario::default();
     base.cluster_section.import_from(files);
-    base.cluster_section.only = options.only.clone().map(Located::from);
     base
 }
 
@@ -108,6 +107,7 @@ fn source_with(
     }
     let cluster = section.build_cluster(imported.clone()).ok_or_else(|| no_files(file))?;
     mask_secrets(&mut base.cluster_section);
+    base.cluster_section.set_import_options(&cluster.import_options);
     let mut source = SourceCluster { cluster, imported, files, base };
     source.share_zones();
     Ok(source)
@@ -220,16 +220,18 @@ fn mask_secrets(section: &mut ClusterSection) {
 }
 
 /// The path of a file relative to a folder. Returns an absolute path if `file` is absolute or
-/// `folder` contains `..`.
+/// `folder` contains `..` or a symbolic link.
 pub(super) fn relative_path(folder: &Path, file: &Path) -> String {
     let parts = |path: &Path| -> Vec<_> {
         let path = absolute(path).unwrap_or_else(|_| path.to_path_buf());
         path.components().map(|part| part.as_os_str().to_owned()).collect()
     };
     let goes_up = folder.components().any(|part| part == Component::ParentDir);
-    let folder = parts(&Path::new(".").join(folder));
+    let folder = Path::new(".").join(folder);
+    let has_link = folder.canonicalize().is_ok_and(|real| parts(&real) != parts(&folder));
+    let folder = parts(&folder);
     let whole = parts(file);
-    if file.is_absolute() || goes_up {
+    if file.is_absolute() || goes_up || has_link {
         return whole.iter().collect::<PathBuf>().display().to_string();
     }
     let common = folder.iter().zip(&whole).take_while(|(a, b)| a == b).count();

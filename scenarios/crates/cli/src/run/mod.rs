@@ -186,7 +186,7 @@ fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
                 &args.files[place],
                 seed,
                 args.chaos,
-                &args.target.on(jobs.scenarios[place].platform),
+                &args.target.repeating(&jobs.scenarios[place]),
             ));
             Exit::Panicked
         }

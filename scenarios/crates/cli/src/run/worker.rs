@@ -102,6 +102,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
         done_ms = ms;
     };
     let mut on_progress = |at: Instant| advance(at.as_micros() / 1_000);
+    let target = args.target.repeating(loaded);
     let cpu_before = thread_cpu_micros();
     let (mut run, deployment) = runner::run_with_deployment(
         &plan,
@@ -110,12 +111,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
             trace: trace.as_mut().map(|bytes| bytes as &mut dyn Write),
             on_progress: Some(&mut on_progress),
             on_event: None,
-            reproduce_command: reproduce::rerun_command(
-                &loaded.path,
-                seed,
-                args.chaos,
-                &args.target.on(loaded.platform),
-            ),
+            reproduce_command: reproduce::rerun_command(&loaded.path, seed, args.chaos, &target),
             records_story: args.html.is_some() || args.compares_platforms(),
             traffic: None,
         },
@@ -132,7 +128,6 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     let second_fingerprint = args.twice.then(repeat);
     add_cluster_errors(&mut run, cluster);
     run.platform = loaded.platform.map(|platform| platform.to_string());
-    let target = args.target.on(loaded.platform);
     run.shrink = Some(reproduce::shrink_command(&loaded.path, seed, args.chaos, &target));
     if run.verdict == report::run::Verdict::Fail {
         run.confirm = reproduce::confirm_command(&loaded.path, &plan, cluster, args.chaos, &target);

@@ -74,7 +74,7 @@ impl Sweep {
         let mut run = run_once(&scenario, seed);
         let cpu = thread_cpu_micros().saturating_sub(cpu_before);
         run.statistics.cpu_seconds = cpu as f64 / 1e6;
-        let target = self.target.on(loaded.platform);
+        let target = self.target.repeating(loaded);
         run.reproduce = rerun_command(&loaded.path, seed, true, &target);
         run.shrink = Some(shrink_command(&loaded.path, seed, true, &target));
         run.platform = loaded.platform.map(|platform| platform.to_string());

@@ -16,7 +16,7 @@ use scenario::{ScenarioError, parse_seeds};
 use what_if::{FailureMode, Question, SourceCluster, TopicSpec};
 
 use crate::diagnostics::exit_of;
-use crate::load::{ImportArgs, quote};
+use crate::load::{self, ImportArgs, quote};
 use crate::output::{Destination, Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 
@@ -183,7 +183,8 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
         return Err(ScenarioError::new(&name, message, "save its text in a file first"));
     }
     let source = read_source(&args.files, args)?;
-    let words: Vec<_> = std::env::args().skip(1).map(|word| quote(&mask_text(&word))).collect();
+    let words = load::arguments_for_reports(&source.cluster);
+    let words: Vec<_> = words[1..].iter().map(|word| quote(&mask_text(word))).collect();
     let seeds = args.seeds.clone().or(args.seed.map(|seed| seed..=seed));
     let first_seed = seeds.as_ref().map_or(1, |seeds| *seeds.start());
     let mut lose: Vec<_> = args.lose.iter().chain(&args.then).cloned().collect();
@@ -222,7 +223,8 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     let saved_file = save.as_ref().and_then(Destination::file);
     let folder = saved_file.and_then(Path::parent).unwrap_or(Path::new(""));
     let stem = saved_file.and_then(Path::file_stem).and_then(|stem| stem.to_str());
-    let name = stem.map_or_else(|| what_if::scenario_name(&question), str::to_owned);
+    let stem = stem.map(|stem| stem.replace(['.', ' '], "-"));
+    let name = stem.unwrap_or_else(|| what_if::scenario_name(&question));
     let answer = what_if::answer(&question, &source, folder, &name)?;
     if args.json {
         terminal::print_json(&answer);

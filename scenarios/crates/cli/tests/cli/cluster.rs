@@ -113,7 +113,7 @@ fn one_of_several_clusters_is_chosen_and_secrets_stay_secret() {
     assert_has(&output.err, &["several Kafka clusters", "`--only source` or `--only target`"]);
     let output = with(&[&question[..], &["--only", "target", "--show"]].concat());
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
-    assert_has(&output.out, &["1 ZooKeeper, 1 broker", "only = \"target\""]);
+    assert_has(&output.out, &["1 ZooKeeper, 1 broker", "only      = \"target\""]);
     for options in [&["--json"][..], &["--settings", "--all"]] {
         let output = with(&[&["check", &file][..], options].concat());
         assert_has(&output.out, &["******"]);
@@ -232,4 +232,44 @@ fn a_pasted_key_and_a_plug_in_behind_a_known_prefix_are_not_shown() {
     let output = rehearsal(&["check", &file, "--settings"]);
     assert_has(&output.out, &["rsm.config.oss.sk", "num.partitions"]);
     assert!(!output.out.contains("hunter2"), "{}", output.out);
+}
+
+const WITH_VARIABLES: &str = "\
+node.id=1
+process.roles=broker,controller
+listeners=PLAINTEXT://a:9092,CONTROLLER://a:9093
+controller.listener.names=CONTROLLER
+controller.quorum.voters=1@a:9093
+config.providers=env
+broker.session.timeout.ms=${env:SESSION}
+ssl.truststore.password=${env:STORE}
+";
+
+#[test]
+fn saved_scenarios_keep_the_import_options_and_no_secret() {
+    let (directory, file) = scenario("name = 'x'\nduration = '15s'\ncluster.controllers = 1");
+    let path = |name: &str| directory.path().join(name);
+    std::fs::write(path("server.properties"), WITH_VARIABLES).expect("it is writable");
+    std::fs::create_dir_all(path("a/b")).expect("a directory");
+    std::os::unix::fs::symlink("a/b", path("link")).expect("a link");
+    let run_line = |line: &str| {
+        run(command(&line.split(' ').collect::<Vec<_>>()).current_dir(directory.path()))
+    };
+    let options = "--env SESSION=7000 --env=STORE=hunter2 --brokers 2 --force";
+    for line in [
+        &format!("run {file} --cluster server.properties"),
+        "what-if server.properties --lose kafka-2 --for 15s",
+    ] {
+        let saved = "link/saved.v2.toml";
+        let output = run_line(&format!("{line} {options} --seed 7 --save {saved} --html r.html"));
+        assert!(matches!(output.code, Some(0..=2)), "{line}: {}", output.err);
+        for name in [saved, "r.html"] {
+            let text = std::fs::read_to_string(path(name)).expect("it was written");
+            assert!(!text.contains("hunter2") && !output.out.contains("hunter2"), "{line}: {name}");
+        }
+        let replay = run_line(&format!("run {saved} --twice"));
+        assert_eq!(replay.code, output.code, "{line}: {}{}", replay.out, replay.err);
+        assert_has(&replay.out, &["seed 7"]);
+        assert_has(&run_line(&format!("check {saved} --settings")).out, &["7000", "kafka-2"]);
+    }
 }

@@ -118,7 +118,7 @@ pub fn search(
         ));
     };
     let cluster = target.resolve(script)?;
-    let mut base = record::portable(script, &[]);
+    let mut base = record::portable(script, &cluster, &[]);
     if script.steps.is_empty() {
         base.duration = DURATION.into();
         base.expect = Expectations::default();

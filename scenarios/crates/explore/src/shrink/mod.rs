@@ -49,15 +49,6 @@ pub struct ShrinkProgress {
     pub steps: usize,
 }
 
-/// Where a cluster comes from that the scenario does not name itself.
-#[derive(Clone, Debug, Default)]
-pub struct ClusterOrigin {
-    /// The files that replace the scenario's own cluster, if any.
-    pub files: Vec<PathBuf>,
-    /// If they describe several clusters: a node of the one that is meant.
-    pub only: Option<String>,
-}
-
 /// Shrinks the run of `script` with this seed, for its main violation. `cluster` is the one it runs
 /// on, and which it describes or imports. If the scenario accepts that violation as a known
 /// behaviour, the result does not.
@@ -70,17 +61,17 @@ pub fn shrink(
     seed: u64,
     on_progress: &mut dyn FnMut(ShrinkProgress),
 ) -> Result<ShrunkScenario, ScenarioError> {
-    shrink_on(script, cluster, &ClusterOrigin::default(), seed, on_progress)
+    shrink_on(script, cluster, &[], seed, on_progress)
 }
 
-/// As [`shrink`], for a cluster of another origin. The result imports it.
+/// As [`shrink`], for a cluster that was imported from `files` instead. The result imports it.
 ///
 /// # Errors
 /// Those of [`shrink`].
 pub fn shrink_on(
     script: &Scenario,
     cluster: &Cluster,
-    origin: &ClusterOrigin,
+    files: &[PathBuf],
     seed: u64,
     on_progress: &mut dyn FnMut(ShrinkProgress),
 ) -> Result<ShrunkScenario, ScenarioError> {
@@ -103,10 +94,7 @@ pub fn shrink_on(
             "give the --seed of a run that fails",
         ));
     };
-    let mut best = record::standalone(script, cluster, &origin.files);
-    if let Some(node) = &origin.only {
-        best.cluster_section.only = Some(node.clone().into());
-    }
+    let mut best = record::standalone(script, cluster, files);
     if first.violations.is_empty() {
         best.expect.known.clear();
     }
@@ -121,7 +109,7 @@ pub fn shrink_on(
     };
     if !shrinker.try_candidate(best) {
         let message = "a scenario file alone does not repeat this failure";
-        let help = "put the variables of --env into a file `.env` beside the compose file";
+        let help = "save the files of the cluster, and give their names";
         return Err(ScenarioError::new(&script.source.file, message, help));
     }
     let steps_before = shrinker.best.steps.len();

@@ -18,8 +18,8 @@ pub(super) struct PropertiesFile<'s> {
     pub start: Range<usize>,
 }
 
-/// The lines of a PEM key that was pasted without `\` are read as settings. They have no effect, and
-/// their names are the secret.
+/// The lines of a PEM key that was pasted without `\` are read as settings. They have no effect,
+/// and their names are the secret.
 fn remove_pasted_keys(entries: &mut Vec<Entry>) {
     let mut is_in_key = false;
     entries.retain(|entry| {

@@ -29,6 +29,8 @@ pub fn table(section: &ClusterSection) -> Table {
         ServerSource::Files(files) => table.set("from", Value::texts(files)),
     }
     table.optional("only", section.only.as_deref());
+    table.unless_empty("variables", settings(&section.variables, true));
+    table.optional("assumed-brokers", section.assumed_brokers.map(|count| count as u64));
     table.unless_default("brokers", section.brokers, 0);
     table.optional("racks", section.racks);
     table.unless_empty("zones", node_lists(&section.zones));
