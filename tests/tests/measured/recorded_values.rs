@@ -45,7 +45,9 @@ allowed-losses = [{ records = "acked(t)", rule = "acks=1" }]
         })
     };
     let few = lost("2.3");
-    assert!(few[0] >= 1 && few[few.len() / 2] <= 19, "mostly what was in flight: {few:?}");
+    // It is a race. One recording shows that this outcome is common, but not that it is the median:
+    // here about half of all seeds have it.
+    assert!(few[0] >= 1 && few[few.len() / 3] <= 19, "often what was in flight: {few:?}");
     assert!(few[few.len() - 1] >= 3_214, "sometimes everything: {few:?}");
     // Followers may lag for 30 s, so the ISR is not updated.
     let all = lost("2.5");
