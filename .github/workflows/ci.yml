@@ -9,7 +9,11 @@ permissions:
   contents: read
 
 jobs:
-  everything:
+  linux:
+    strategy:
+      fail-fast: false
+      matrix:
+        script: [run, integration]
     runs-on: ubuntu-latest
     # The oldest Rust that we support (`rust-version` in Cargo.toml), on Debian, as root.
     container: rust:1.95-bookworm
@@ -25,7 +29,7 @@ jobs:
           rustup component add clippy rustfmt
           apt-get update -qq
           apt-get install -y -qq python3-venv
-      - run: .ci/run
+      - run: .ci/${{ matrix.script }}
 
   newest-rust:
     runs-on: macos-latest
