@@ -131,7 +131,8 @@ test("the live page fits a screen of 320 pixels", async ({ page }) => {
   await page.setViewportSize({ width: 320, height: 640 });
   await wait(page, 2);
   await page.keyboard.press(",");
-  await button(page, LEADER).click();
+  // A message may cover the centre of so small a node.
+  await button(page, LEADER).press("Enter");
   await expectToFit(page);
   await button(page, "Kill").click();
   await button(page, "Compare").click();

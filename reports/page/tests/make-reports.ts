@@ -8,11 +8,12 @@ import { rehearsal } from "../scripts/programs.mjs";
 
 const folder = resolve(import.meta.dirname, "../node_modules/.cache/reports");
 
-/** The scenarios, with the exit codes that they end with. */
+/** The scenarios, with their exit codes and seeds. */
 const REPORTS = {
-  passing: ["lose-the-leader-broker", 0],
-  failing: ["scenarios/failing/committed-record-lost--acknowledged-before-replicated.toml", 1],
-  large: [resolve(folder, "large.toml"), 0],
+  // With this seed, the broker that dies is not the controller.
+  passing: ["lose-the-leader-broker", 0, 3],
+  failing: ["scenarios/failing/committed-record-lost--acknowledged-before-replicated.toml", 1, 1],
+  large: [resolve(folder, "large.toml"), 0, 1],
 } as const;
 
 /** 40 topics on 12 brokers, with a consumer group. One topic does not survive the step. */
@@ -38,8 +39,8 @@ export function address(report: keyof typeof REPORTS): string {
 export default function makeReports(): void {
   mkdirSync(folder, { recursive: true });
   writeFileSync(REPORTS.large[0], largeScenario());
-  for (const [name, [scenario, exit]] of Object.entries(REPORTS)) {
+  for (const [name, [scenario, exit, seed]] of Object.entries(REPORTS)) {
     const file = resolve(folder, `${name}.html`);
-    rehearsal(["run", scenario, "--seed", "1", "--html", file, "--force"], exit);
+    rehearsal(["run", scenario, "--seed", `${seed}`, "--html", file, "--force"], exit);
   }
 }

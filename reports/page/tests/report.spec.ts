@@ -17,7 +17,7 @@ test("a passing run says what happened, before anybody clicks", async ({ page })
     "could not write to or read from orders",
   );
   await expect(page.locator("#clients")).toContainText("produce(p1)");
-  await expect(page.locator("#again")).toContainText("run lose-the-leader-broker --seed 1");
+  await expect(page.locator("#again")).toContainText("run lose-the-leader-broker --seed 3");
   expect(requests).toEqual([address("passing")]);
 });
 

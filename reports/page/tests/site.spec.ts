@@ -122,7 +122,7 @@ LEAK
   await button(page, "Share").click();
   await button(page, "Put my files into a link, without their secrets").click();
   await expect(page.getByRole("textbox", { name: "Link" })).toBeVisible();
-  await expect(page.locator("dialog pre").first()).toContainText("partitions = 2");
+  await expect(page.locator("dialog pre").first()).toContainText('"num.partitions" = 2');
   await expect(page.locator("dialog pre").first()).not.toContainText("LEAK");
 });
 
@@ -150,14 +150,16 @@ test("files with equal names are paired in their order", async ({ page }) => {
 });
 
 test("the picture knows observers, and replicas that have moved", async ({ page }) => {
-  const openAt = async (name: string, time: number) => {
-    const scenario = readFileSync(join(root, `scenarios/library/${name}.toml`), "utf8");
+  const openAt = async (name: string, time: number, seed = 1) => {
+    const text = readFileSync(join(root, `scenarios/library/${name}.toml`), "utf8");
+    const scenario = `seed = ${seed}\n${text}`;
     await follow(page, linkOf(runOf({ scenario }), `t=${time}&`));
     await expect(page.locator("output")).toHaveText(`${time}.000 s`);
   };
   await openAt("observers-do-not-vote", 60);
   await expect(button(page, /has no vote/)).toHaveCount(2);
-  await openAt("reassignment-to-a-dead-broker", 88);
+  // With this seed, the two partitions end with different leaders.
+  await openAt("reassignment-to-a-dead-broker", 88, 2);
   await expect(page.locator(".node.brokers.is-leads")).toHaveCount(2);
   await expect(page.locator(".cluster")).not.toContainText("believes");
 });
