@@ -18,7 +18,7 @@ use super::importer::{Importer, sanitize_name};
 use super::name_resolution::is_loopback;
 use super::{Source, brokers, file_error};
 use host_list::{HostList, first_label};
-use properties_file::PropertiesFile;
+use properties_file::{PropertiesFile, shared_depth};
 use server_properties::ServerProperties;
 use zoo_cfg::ZooCfg;
 
@@ -32,9 +32,10 @@ pub(super) fn import_server_files(
 ) -> Cluster {
     let first_name = zookeepers.iter().chain(brokers).next().map_or("", |source| &source.name);
     let mut hosts = HostList::default();
+    let depth = shared_depth(&[zookeepers, brokers].concat());
     let brokers: Vec<ServerProperties<'_>> =
-        brokers.iter().map(|source| ServerProperties::read(importer, source)).collect();
-    let servers = place_zookeepers(importer, &mut hosts, zookeepers, &brokers);
+        brokers.iter().map(|source| ServerProperties::read(importer, source, depth)).collect();
+    let servers = place_zookeepers(importer, &mut hosts, zookeepers, &brokers, depth);
     let places = place_brokers(&mut hosts, &servers, &brokers);
     let mut nodes = ImportedNodes::default();
     for (config, place) in &servers {
@@ -128,11 +129,13 @@ fn place_zookeepers<'s>(
     hosts: &mut HostList,
     sources: &[&'s Source],
     brokers: &[ServerProperties<'_>],
+    shared_depth: usize,
 ) -> Vec<(ZooCfg<'s>, usize)> {
     let files = sources.len() + brokers.len();
     let mut servers: Vec<(ZooCfg<'_>, usize)> = Vec::new();
     for (index, source) in sources.iter().enumerate() {
-        let config = ZooCfg::read(importer, source, sources.len() == 1);
+        let file = PropertiesFile::read(importer, source, shared_depth);
+        let config = ZooCfg::read(importer, file, sources.len() == 1);
         let name = config.name_without_files().or_else(|| name_in_connect_strings(brokers));
         if let Some(address) = name
             && sources.len() == 1

@@ -2,7 +2,7 @@
 //! its path.
 
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Component, Path, PathBuf};
 
 use cluster::Property;
 
@@ -16,6 +16,31 @@ pub(super) struct PropertiesFile<'s> {
     pub entries: Vec<Entry>,
     /// The location of the file as a whole.
     pub start: Range<usize>,
+    folder: PathBuf,
+    /// How many leading components of `folder` all given files share.
+    shared_depth: usize,
+}
+
+/// The absolute folder of a file, without `..`. A saved scenario spells its paths differently, and
+/// must get the same nodes.
+fn folder_of(source: &Source) -> PathBuf {
+    let path = std::path::absolute(&source.name).unwrap_or_else(|_| source.name.clone().into());
+    let mut folder = PathBuf::new();
+    for part in path.parent().into_iter().flat_map(Path::components) {
+        match part {
+            Component::ParentDir => drop(folder.pop()),
+            Component::CurDir => {}
+            part => folder.push(part),
+        }
+    }
+    folder
+}
+
+/// How many leading components the folders of all files share.
+pub(super) fn shared_depth(sources: &[&Source]) -> usize {
+    let folders: Vec<_> = sources.iter().map(|source| folder_of(source)).collect();
+    let shared = |other: &PathBuf| folders[0].iter().zip(other).take_while(|(a, b)| a == b).count();
+    folders.iter().map(shared).min().unwrap_or_default()
 }
 
 /// The lines of a PEM key that was pasted without `\` are read as settings. They have no effect,
@@ -32,7 +57,7 @@ fn remove_pasted_keys(entries: &mut Vec<Entry>) {
 }
 
 impl<'s> PropertiesFile<'s> {
-    pub fn read(importer: &mut Importer<'_>, source: &'s Source) -> Self {
+    pub fn read(importer: &mut Importer<'_>, source: &'s Source, shared_depth: usize) -> Self {
         let base = importer.add_file(&source.name, &source.text);
         let entry = |entry: Entry| Entry {
             key: entry.key.trim().to_owned(),
@@ -42,7 +67,7 @@ impl<'s> PropertiesFile<'s> {
         };
         let mut entries = properties::parse(&source.text).into_iter().map(entry).collect();
         remove_pasted_keys(&mut entries);
-        Self { source, entries, start: base..base }
+        Self { source, entries, start: base..base, folder: folder_of(source), shared_depth }
     }
 
     /// The last line with this key, which overrides earlier ones.
@@ -61,7 +86,7 @@ impl<'s> PropertiesFile<'s> {
     }
 
     pub fn folder(&self) -> &Path {
-        Path::new(&self.source.name).parent().unwrap_or(Path::new(""))
+        &self.folder
     }
 
     /// The name of the file without its extension.
@@ -70,13 +95,13 @@ impl<'s> PropertiesFile<'s> {
         stem.map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default()
     }
 
-    /// The innermost folder whose name is specific, unlike `config`. Returns `fallback` if there is
-    /// only a folder of that name (`zookeeper` for a ZooKeeper server).
+    /// The innermost folder that not all files share and whose name is specific, unlike `config`.
+    /// Returns `fallback` if there is only a folder of that name (`zookeeper` for ZooKeeper).
     pub fn folder_name(&self, fallback: &str) -> Option<String> {
         let generic =
             ["conf", "config", "etc", "files", "kafka", "kraft", "properties", "zookeeper"];
-        let names =
-            || self.folder().components().rev().map(|part| part.as_os_str().to_string_lossy());
+        let own: Vec<_> = self.folder.iter().skip(self.shared_depth).collect();
+        let names = || own.iter().rev().map(|part| part.to_string_lossy());
         let is_telling = |name: &str| {
             !generic.contains(&name.to_lowercase().as_str())
                 && !name.trim_matches(['.', '/']).is_empty()

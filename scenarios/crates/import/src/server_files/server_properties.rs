@@ -28,8 +28,8 @@ impl<'s> ServerProperties<'s> {
     /// Kafka replaces `${provider:path:key}` before it looks at a value (KIP-421,
     /// `AbstractConfig.resolveConfigVariables`). What no variable gives is taken to differ between
     /// the nodes.
-    pub fn read(importer: &mut Importer<'_>, source: &'s Source) -> Self {
-        let mut file = PropertiesFile::read(importer, source);
+    pub fn read(importer: &mut Importer<'_>, source: &'s Source, shared_depth: usize) -> Self {
+        let mut file = PropertiesFile::read(importer, source, shared_depth);
         let providers = file.get("config.providers").unwrap_or_default().to_owned();
         let id =
             file.get("node.id").or(file.get("broker.id")).map(sanitize_name).unwrap_or_default();

@@ -11,7 +11,6 @@ use zookeeper::config::ZooCfgSyntax;
 use zookeeper::release::ZooKeeperRelease;
 
 use super::properties_file::PropertiesFile;
-use crate::Source;
 use crate::imported::{ImportedZooKeeper, Storage};
 use crate::importer::{Importer, join_path, sanitize_name};
 use crate::name_resolution::{is_loopback, is_wildcard};
@@ -51,8 +50,7 @@ fn path_names(file: &PropertiesFile<'_>) -> [String; 2] {
 }
 
 impl<'s> ZooCfg<'s> {
-    pub fn read(importer: &mut Importer<'_>, source: &'s Source, is_only_file: bool) -> Self {
-        let file = PropertiesFile::read(importer, source);
+    pub fn read(importer: &mut Importer<'_>, file: PropertiesFile<'s>, is_only_file: bool) -> Self {
         let (myid, is_first_of_all) = match find_myid(importer, &file) {
             Some(myid) => (Some(myid), false),
             None if server_lines(&file).count() < 2 => (None, false),
