@@ -267,25 +267,29 @@ pub struct ImportArgs {
     #[arg(long, value_name = "NODE")]
     only: Option<String>,
     /// If one `server.properties` stands for all brokers: their number
-    #[arg(long, value_name = "N")]
-    brokers: Option<usize>,
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_000))]
+    brokers: Option<u16>,
+    /// Whether `env` has no secrets.
+    #[arg(skip)]
+    is_masked: bool,
 }
 
 impl ImportArgs {
     pub fn options(&self) -> ImportOptions {
         let variables = self.env.iter().cloned().collect();
-        ImportOptions { variables, only: self.only.clone(), brokers: self.brokers }
+        ImportOptions { variables, only: self.only.clone(), brokers: self.brokers.map(usize::from) }
     }
 
     /// Masks the variables on which the simulation of `cluster` does not depend.
     pub fn without_secrets(&self, cluster: &Cluster) -> Self {
         let variable = |(name, _): &(String, String)| (name.clone(), shown_value(name, cluster));
-        Self { env: self.env.iter().map(variable).collect(), ..self.clone() }
+        Self { env: self.env.iter().map(variable).collect(), is_masked: true, ..self.clone() }
     }
 
     pub fn words(&self) -> Vec<String> {
         let variable = |(name, value): &(String, String)| {
-            format!("--env {name}={}", quote(&mask_value(name, value)))
+            let value = if self.is_masked { value.clone() } else { mask_value(name, value) };
+            format!("--env {name}={}", quote(&value))
         };
         let only = self.only.iter().map(|node| format!("--only {}", quote(node)));
         let brokers = self.brokers.map(|count| format!("--brokers {count}"));
@@ -342,6 +346,15 @@ pub fn load_scenario(
     let cluster = cluster.resolve_with(&script, options)?;
     let path = name.to_owned();
     Ok(LoadedScenario { path, script, cluster, chaos: None, platform: None, denies_known: false })
+}
+
+/// Refuses to save a scenario whose cluster comes from a pipe.
+pub fn check_saveable(files: &[PathBuf]) -> Result<(), ScenarioError> {
+    let is_pipe = |file: &&PathBuf| file.as_os_str() == "-" || file.starts_with("/dev");
+    let Some(file) = files.iter().find(is_pipe) else { return Ok(()) };
+    let name = file.display().to_string();
+    let message = format!("a saved scenario cannot read `{name}` again");
+    Err(ScenarioError::new(&name, message, "save its text in a file first"))
 }
 
 /// Quotes a word for a POSIX shell.

@@ -13,7 +13,7 @@ use scenario::platform::Platform;
 use scenario::roll::TOOLS;
 
 use crate::diagnostics::exit_of;
-use crate::load::ImportArgs;
+use crate::load::{ImportArgs, check_saveable};
 use crate::output::{Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 
@@ -137,6 +137,9 @@ fn rehearse(
     args: &CommonArgs,
     is_json: bool,
 ) -> Result<Exit, ScenarioError> {
+    if args.save.is_some() {
+        check_saveable(&args.files)?;
+    }
     let source = what_if::read_source(&args.files, &args.import.options())?;
     let inputs = args.files.iter().chain(&source.cluster.source_files).cloned();
     let mut outputs = Outputs::new(args.output, inputs);

@@ -251,6 +251,9 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
             return Err(ScenarioError::new("", message, help));
         }
         files => {
+            if args.save.is_some() {
+                load::check_saveable(files)?;
+            }
             let imported = load::load_cluster(files, &args.import.options())?;
             let mut application = Application::new(default_name);
             apply(&mut application);

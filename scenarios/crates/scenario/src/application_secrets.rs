@@ -160,6 +160,13 @@ fn declared_secrets(words_before: &[String], word: &str) -> Vec<Range<usize>> {
     if is_secret(option) && !word.starts_with("--") {
         ranges.clear();
         ranges.push(0..word.len());
+    } else if let Some((name, _)) = word.split_once('=')
+        && name.starts_with('-')
+        && !name.contains(' ')
+        && is_secret(name)
+    {
+        ranges.clear();
+        ranges.push(name.len() + 1..word.len());
     } else if let ("-u" | "--user", Some((user, password))) = (option, word.split_once(':'))
         // Not a URL, a port or a group id.
         && !password.starts_with("//")
@@ -212,6 +219,12 @@ mod tests {
             assert_eq!(secrets.redact(&words(line), None).command.join(" "), expected);
             assert_eq!(secrets.mask("key=17 letmein hunter2".to_owned()), "key=17 ****** ******");
         }
+    }
+
+    #[test]
+    fn the_value_of_an_option_may_have_spaces() {
+        let command = ["shop", "--password=a b"].map(str::to_owned);
+        assert_eq!(Secrets::new(&command, []).mask_words(&command)[1], "--password=******");
     }
 
     #[test]

@@ -421,6 +421,7 @@ pub(crate) fn check(section: &ClusterSection, fields: &TableReader<'_>) {
     fields.check_range("brokers", Some(section.brokers), limits::NODES);
     check_brokers(section.brokers, Some(&section.source), fields);
     check_needs_brokers(section.brokers, &has, fields);
+    fields.check_range("assumed-brokers", section.assumed_brokers, limits::ASSUMED_BROKERS);
     fields.check_range("racks", section.racks, limits::RACKS);
     fields.not_both_set(("racks", section.racks.is_some()), ("zones", !section.zones.is_empty()));
     if let Some(version) = section.kafka_version {
@@ -552,7 +553,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
         table_reader::settings(value, "`variables`", cx, ["false", "true"], &|_, _| {})
     });
     let about = "If one `server.properties` stands for all brokers: their number, as `--brokers`";
-    let assumed_brokers = fields.number("assumed-brokers", about, 0..=u64::MAX);
+    let assumed_brokers = fields.number("assumed-brokers", about, limits::ASSUMED_BROKERS);
 
     let versions: Vec<_> =
         ZooKeeperRelease::all().map(|release| (release.name(), release)).collect();

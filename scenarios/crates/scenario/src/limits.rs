@@ -11,6 +11,8 @@ pub const POSITIVE: Limit = 1..=u64::MAX;
 pub const SERVERS: Limit = 1..=99;
 /// Brokers or spare controllers.
 pub const NODES: Limit = 0..=99;
+/// The brokers for which one `server.properties` stands.
+pub const ASSUMED_BROKERS: Limit = 1..=1_000;
 pub const MIGRATION_CONTROLLERS: Limit = 1..=9;
 /// Racks are named by letters.
 pub const RACKS: Limit = 1..=26;

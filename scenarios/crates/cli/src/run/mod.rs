@@ -23,7 +23,7 @@ pub use reproduce::{rerun_command, shrink_command};
 pub use worker::thread_cpu_micros;
 
 use crate::diagnostics::DiagnosticFormat;
-use crate::load::LoadedScenario;
+use crate::load::{LoadedScenario, check_saveable};
 use crate::output::{Kind, Outputs};
 use crate::terminal::{self, Exit};
 use output::RunOutput;
@@ -117,6 +117,9 @@ fn open_files(args: &RunArgs, scenarios: &[LoadedScenario]) -> Result<RunFiles, 
 
 /// Loads the scenarios, validates the output files, and prints warnings.
 fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
+    if args.save.is_some() {
+        check_saveable(args.target.files()).map_err(errors)?;
+    }
     let loaded = load_all(args);
     let files = open_files(args, loaded.as_ref().map_or(&[], |loaded| &loaded.scenarios));
     let Loaded { imported, scenarios, skipped } = loaded?;

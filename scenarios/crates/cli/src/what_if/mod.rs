@@ -174,13 +174,8 @@ fn outputs(args: &WhatIfArgs, source: &SourceCluster, more_inputs: Vec<PathBuf>)
 }
 
 fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
-    let is_pipe = |file: &&PathBuf| file.as_os_str() == "-" || file.starts_with("/dev");
-    if args.save.is_some()
-        && let Some(file) = args.files.iter().find(is_pipe)
-    {
-        let name = file.display().to_string();
-        let message = format!("a saved scenario cannot read `{name}` again");
-        return Err(ScenarioError::new(&name, message, "save its text in a file first"));
+    if args.save.is_some() {
+        load::check_saveable(&args.files)?;
     }
     let source = read_source(&args.files, args)?;
     let words = load::arguments_for_reports(&source.cluster);

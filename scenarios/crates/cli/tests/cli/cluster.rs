@@ -1,5 +1,7 @@
 //! `rehearsal check`: its output and the exit code.
 
+use std::path::Path;
+
 use serde_json::Value;
 
 use super::{STEADY, assert_has, command, rehearsal, root, run, scenario};
@@ -271,5 +273,35 @@ fn saved_scenarios_keep_the_import_options_and_no_secret() {
         assert_eq!(replay.code, output.code, "{line}: {}{}", replay.out, replay.err);
         assert_has(&replay.out, &["seed 7"]);
         assert_has(&run_line(&format!("check {saved} --settings")).out, &["7000", "kafka-2"]);
+    }
+}
+
+#[test]
+fn the_spelling_of_a_path_does_not_change_the_run() {
+    let text = "name = 'x'\nduration = '15s'\ncluster.from = ['server.properties']\n\
+                timeline.steps = [{ at = '9s', do = 'kill', nodes = 'kafka-*' }]";
+    let (directory, file) = scenario(text);
+    let properties = "broker.id=1\nzookeeper.connect=zk:2181\n";
+    std::fs::write(directory.path().join("server.properties"), properties).expect("writable");
+    std::fs::create_dir(directory.path().join("out")).expect("a directory");
+    let name = Path::new(&file).file_name().and_then(|name| name.to_str()).expect("a name");
+    let fingerprint = |args: &[&str]| {
+        let output = run(command(&["run", "--json"]).args(args).current_dir(directory.path()));
+        let run: Value = serde_json::from_str(&output.out).expect(&output.err);
+        run["fingerprint"].as_str().expect("it has one").to_owned()
+    };
+    let first = fingerprint(&[name, "--save", "out/saved.toml"]);
+    for path in ["out/saved.toml", &file, &format!("out/../{name}")] {
+        assert_eq!(fingerprint(&[path]), first, "{path}");
+    }
+}
+
+#[test]
+fn a_cluster_from_a_pipe_cannot_be_saved() {
+    for line in ["run lose-the-leader --cluster -", "what-if - --lose zk-1", "plan restart -"] {
+        let args: Vec<_> = line.split(' ').chain(["--save", "/dev/null"]).collect();
+        let output = rehearsal(&args);
+        assert_eq!(output.code, Some(3), "{line}");
+        assert_has(&output.err, &["cannot read `-` again"]);
     }
 }
