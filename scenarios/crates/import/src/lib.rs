@@ -171,16 +171,26 @@ fn file_error(code: &'static str, name: &str, message: impl Into<String>) -> Dia
     Diagnostic::error(code, (name, "".into()), 0..0, message)
 }
 
-/// Also records the options in the cluster.
+/// Also records the options in the cluster, with the variables that came from the shell.
 fn import_with(
     sources: &[Source],
     surroundings: Surroundings<'_>,
     options: &ImportOptions,
 ) -> Result<Cluster, Vec<Diagnostic>> {
-    let cluster = import_chosen_cluster(sources, surroundings, options)?;
+    let used = std::cell::RefCell::new(options.clone());
+    let variable = |name: &str| {
+        let value = (surroundings.variable)(name)?;
+        // These locate files on this machine.
+        if !matches!(name, "HOME" | "PWD") {
+            used.borrow_mut().variables.insert(name.to_owned(), value.clone());
+        }
+        Some(value)
+    };
+    let recording = Surroundings { variable: &variable, ..surroundings };
+    let cluster = import_chosen_cluster(sources, recording, options)?;
     let import =
         |options: &ImportOptions| import_chosen_cluster(sources, surroundings, options).ok();
-    let import_options = essentials::essential_options(options, &cluster, &import);
+    let import_options = essentials::essential_options(&used.take(), &cluster, &import);
     Ok(Cluster { import_options, ..cluster })
 }
 

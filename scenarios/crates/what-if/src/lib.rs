@@ -118,6 +118,8 @@ pub fn answer(
         answer.remedies.clone_from(remedies);
         answer.remedied_topic.clone_from(&run.outages[*index].topic);
     }
+    // A replay then notices if the files give another cluster.
+    let script = Scenario { seed: Some(first), fingerprint: Some(run.fingerprint), ..script };
     answer.scenario = format!("{}{}", answer.as_comment(&question.command_line), script.to_toml());
     Ok(answer)
 }

@@ -177,7 +177,13 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     if args.save.is_some() {
         load::check_saveable(&args.files)?;
     }
-    let source = read_source(&args.files, args)?;
+    // Relative paths need to know where the scenario will be.
+    let is_elsewhere = |path: &Path| path == "-" || path.starts_with("/dev") || path.is_symlink();
+    let mut files = args.files.clone();
+    if args.save.as_deref().is_some_and(is_elsewhere) {
+        files = files.into_iter().map(|file| std::path::absolute(&file).unwrap_or(file)).collect();
+    }
+    let source = read_source(&files, args)?;
     let words = load::arguments_for_reports(&source.cluster);
     let words: Vec<_> = words[1..].iter().map(|word| quote(&mask_text(word))).collect();
     let seeds = args.seeds.clone().or(args.seed.map(|seed| seed..=seed));

@@ -305,3 +305,18 @@ fn a_cluster_from_a_pipe_cannot_be_saved() {
         assert_has(&output.err, &["cannot read `-` again"]);
     }
 }
+
+#[test]
+fn a_scenario_on_stdout_keeps_its_files_the_variables_of_the_shell_and_its_fingerprint() {
+    let directory = tempfile::tempdir().expect("a directory");
+    std::fs::write(directory.path().join("server.properties"), WITH_VARIABLES).expect("writable");
+    let mut what_if = command(&["what-if", "server.properties", "--lose", "a", "--for", "15s"]);
+    what_if.args(["--seed", "1", "--save", "-"]).envs([("SESSION", "7000"), ("STORE", "hunter2")]);
+    let saved = run(what_if.current_dir(&directory)).out;
+    assert_has(&saved, &["SESSION = 7000", "fingerprint"]);
+    assert!(!saved.contains("hunter2"), "{saved}");
+    let (_elsewhere, file) = scenario(&saved);
+    let replay = rehearsal(&["run", &file, "--twice"]);
+    assert!(matches!(replay.code, Some(0..=2)), "{}", replay.err);
+    assert_eq!(rehearsal(&["run", &file, "--twice", "--env", "SESSION=8000"]).code, Some(4));
+}
