@@ -159,7 +159,7 @@ impl Eventually {
     }
 }
 
-/// A condition that is evaluated after every event; see [`always`] and [`never`].
+/// A condition that is evaluated after every event; see [`always`] and [`never()`].
 #[derive(Clone, Debug)]
 pub struct Throughout {
     condition: ConditionArg,
