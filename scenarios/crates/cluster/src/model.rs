@@ -426,7 +426,7 @@ pub struct ZooKeeper {
     /// The version whose syntax the server uses to parse `zoo.cfg`. It may differ from the
     /// simulated one.
     pub syntax: ZooCfgSyntax,
-    /// The reason why the container never starts the server (`exit 1: ZOOKEEPER_CLIENT_PORT is
+    /// The reason why the container never starts the server (`ZOOKEEPER_CLIENT_PORT is
     /// required`).
     pub startup_failure: Option<String>,
     /// `None` if the server runs without Docker.

@@ -297,8 +297,8 @@ impl<'c> ClusterProbe<'c> {
     /// Failed checks, and remarks that no other part of the report contains.
     pub fn remarks(&self) -> Vec<String> {
         let is_elsewhere = |remark: &String| {
-            let node = remark.split_once(": ").map_or("", |(node, _)| node);
-            self.deployment.nodes.contains_key(node) || self.cluster.not_deployed.contains(remark)
+            self.deployment.node_notices.contains(remark)
+                || self.cluster.not_deployed.contains(remark)
         };
         let remarks = self.run.remarks.iter().filter(|remark| !is_elsewhere(remark)).cloned();
         let failed = self.run.violations.iter().map(|violation| {

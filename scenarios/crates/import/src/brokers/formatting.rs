@@ -22,7 +22,7 @@ pub(super) fn check_formatting(
     let mut fail = |rule, location: &Location, reason: String, help: &str| {
         let message = format!("it exits at start: {reason}");
         importer.report(Error, rule, location, node.name(), message, help);
-        Some(format!("exit 1: {reason}"))
+        Some(reason.to_string())
     };
     let version = node.version;
     let broker = &node.broker;

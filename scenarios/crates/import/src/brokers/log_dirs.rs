@@ -60,7 +60,7 @@ pub(super) fn check_log_dirs(
             let help = "give each broker a volume of its own";
             importer.report(Error, "K12", &location, &name, message, help);
             one.broker.startup_failure = Some(format!(
-                "exit 1: Failed to acquire lock on file .lock in {folder}. A Kafka instance in \
+                "Failed to acquire lock on file .lock in {folder}. A Kafka instance in \
                  another process or thread is using this directory."
             ));
         }

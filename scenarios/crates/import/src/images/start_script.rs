@@ -321,7 +321,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         if self.exit.is_none() {
             let finding = format!("the container exits with code 1: {message}");
             self.importer.report(Error, rule, span, &self.service.name, finding, help);
-            self.exit = Some(format!("exit 1: {message}"));
+            self.exit = Some(message.to_owned());
         }
     }
 

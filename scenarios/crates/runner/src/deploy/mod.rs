@@ -85,6 +85,8 @@ pub struct Deployment {
     pub release: &'static KafkaRelease,
     /// Remarks for the report, such as assumptions and unsupported settings.
     pub notices: Vec<String>,
+    /// Those of `notices` that follow from a node's own configuration.
+    pub node_notices: SortedSet<String>,
     /// All networks of the cluster. Nodes outside of the cluster are connected to all of them.
     networks: SortedSet<String>,
     /// By step: the node whose coverage mark has triggered it.
@@ -166,6 +168,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
             .or(cluster.controllers.first())
             .map_or(KafkaRelease::LAST_WITH_ZOOKEEPER, |one| one.release),
         notices: Vec::new(),
+        node_notices: SortedSet::new(),
         networks: all_networks,
         marked_nodes: SortedMap::new(),
         broker_addresses: cluster.brokers.iter().map(cluster::Broker::client_address).collect(),
@@ -326,8 +329,16 @@ impl Deployment {
         config: Result<(C, Vec<W>), String>,
     ) -> Result<C, String> {
         let (config, warnings) = config?;
-        self.notices.extend(warnings.iter().map(|warning| format!("{name}: {warning}")));
+        for warning in warnings {
+            self.note_about_node(name, warning);
+        }
         Ok(config)
+    }
+
+    fn note_about_node(&mut self, name: &str, remark: impl std::fmt::Display) {
+        let notice = format!("{name}: {remark}");
+        self.node_notices.insert(notice.clone());
+        self.notices.push(notice);
     }
 
     /// Determines the ensemble of each server, and which servers actually run at the configured
@@ -467,10 +478,11 @@ impl Deployment {
                 is_observed = self.is_observed_cluster(root);
                 let count = choice.candidates.len();
                 if count > 1 {
-                    self.notices.push(format!(
-                        "{name}: its connect string names {count} separate ensembles; until it \
-                         restarts it uses {connect}"
-                    ));
+                    let remark = format!(
+                        "its connect string names {count} separate ensembles; until it restarts \
+                         it uses {connect}"
+                    );
+                    self.note_about_node(name, remark);
                 }
                 if !is_observed {
                     self.notices.push(format!(

@@ -109,7 +109,6 @@ impl Machine for Node {
                 }
             }
             Self::FailsToStart(why) => {
-                let why = why.strip_prefix("exit 1: ").unwrap_or(why);
                 cx.emit(NodeEvent::ZooKeeper(QuorumPeerEvent::StartupFailed(why.to_owned())));
                 cx.exit(1, why);
             }
