@@ -156,8 +156,8 @@ impl AdminTool {
                 self.client.metadata.forget_controller();
                 self.fail_attempt(CommandError::from_broker(code, None), cx);
             }
-            NextAction::Done(output) => self.finish(0, &output, cx),
-            NextAction::Refuse(output) => self.finish(1, &output, cx),
+            NextAction::Done(output) => self.finish(0, &output, None, cx),
+            NextAction::Refuse(output) => self.finish(1, &output, None, cx),
             NextAction::Failed(error) => self.fail(&error, cx),
         }
     }
@@ -273,15 +273,25 @@ impl AdminTool {
         let command = &self.config.command;
         let wall = cx.wall_time();
         let output = output::failure_output(command, error, &self.bootstrap, self.release, wall);
-        self.finish(1, &output, cx);
+        self.finish(1, &output, Some(error), cx);
     }
 
-    fn finish(&mut self, exit_code: i32, output: &str, cx: &mut Cx<'_>) {
+    fn finish(
+        &mut self,
+        exit_code: i32,
+        output: &str,
+        error: Option<&CommandError>,
+        cx: &mut Cx<'_>,
+    ) {
         self.call = None;
         self.output.push_str(output);
         cx.emit(KafkaClientEvent::AdminCommandFinished {
             id: self.config.step_id.clone(),
-            result: AdminCommandResult { exit_code, output: self.output.as_str().into() },
+            result: AdminCommandResult {
+                exit_code,
+                output: self.output.as_str().into(),
+                exception: error.map(|error| error.simple_name().into()),
+            },
         });
         cx.exit(exit_code, "the command has ended");
     }

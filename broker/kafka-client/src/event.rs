@@ -169,6 +169,9 @@ pub struct AdminCommandResult {
     pub exit_code: i32,
     /// The output of the tool in Kafka 2.3 or 2.5.
     pub output: Arc<str>,
+    /// The exception that ended a simulated tool, without its package (`TimeoutException`).
+    #[serde(skip)]
+    pub exception: Option<Arc<str>>,
 }
 
 /// Why a request failed.

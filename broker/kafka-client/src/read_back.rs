@@ -359,7 +359,7 @@ impl ReadBack {
         let exit_code = i32::from(!contents.unread_partitions().is_empty() || contents.is_empty());
         let output = format!("{contents}\n").into();
         cx.emit(KafkaClientEvent::ReadBack(Arc::new(contents)));
-        let result = AdminCommandResult { exit_code, output };
+        let result = AdminCommandResult { exit_code, output, exception: None };
         cx.emit(KafkaClientEvent::AdminCommandFinished { id: self.step_id.clone(), result });
         cx.exit(exit_code, "the command has ended");
     }

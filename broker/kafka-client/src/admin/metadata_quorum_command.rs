@@ -145,7 +145,7 @@ impl MetadataQuorumCommand {
             }
             Command::CheckQuorum(check) => {
                 let obstacle = check.quorum_obstacle(&quorum);
-                self.exit(obstacle.is_some().into(), obstacle.unwrap_or_default(), cx);
+                self.exit(obstacle.is_some().into(), obstacle.unwrap_or_default(), None, cx);
             }
             _ => self.finish(Ok(status(&quorum, &response.nodes)?), cx),
         }
@@ -153,14 +153,23 @@ impl MetadataQuorumCommand {
     }
 
     fn finish(&mut self, result: Result<String, CommandError>, cx: &mut Cx<'_>) {
-        let exit_code = i32::from(result.is_err());
-        self.exit(exit_code, result.unwrap_or_else(|error| error.exception() + "\n"), cx);
+        match result {
+            Ok(output) => self.exit(0, output, None, cx),
+            Err(error) => self.exit(1, error.exception() + "\n", Some(&error), cx),
+        }
     }
 
-    fn exit(&mut self, exit_code: i32, output: String, cx: &mut Cx<'_>) {
+    fn exit(
+        &mut self,
+        exit_code: i32,
+        output: String,
+        error: Option<&CommandError>,
+        cx: &mut Cx<'_>,
+    ) {
         let output = output.into();
+        let exception = error.map(|error| error.simple_name().into());
         let id = self.config.step_id.clone();
-        let result = AdminCommandResult { exit_code, output };
+        let result = AdminCommandResult { exit_code, output, exception };
         cx.emit(KafkaClientEvent::AdminCommandFinished { id, result });
         cx.exit(exit_code, "the command has ended");
         self.deadline = Instant::NEVER;

@@ -99,6 +99,11 @@ impl CommandError {
     pub fn exception(&self) -> String {
         format!("{}: {}", self.class, self.message)
     }
+
+    /// `Class.getSimpleName`
+    pub fn simple_name(&self) -> &str {
+        self.class.rsplit('.').next().unwrap_or_default()
+    }
 }
 
 const COMMAND_FAILED: &str = "kafka.common.AdminCommandFailedException";

@@ -70,7 +70,7 @@ impl Story {
 
     fn succeed(&mut self, command: Command) {
         self.request(command);
-        let result = AdminCommandResult { exit_code: 0, output: "".into() };
+        let result = AdminCommandResult { exit_code: 0, output: "".into(), exception: None };
         self.observe(TOOL, &KafkaClientEvent::AdminCommandFinished { id: "step".into(), result });
     }
 

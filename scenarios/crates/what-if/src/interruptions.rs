@@ -3,6 +3,7 @@
 
 use explore::diagnosis::rules::Hindrance;
 use history::waits::INTERRUPTION_MIN;
+use kafka_client::event::AdminCommandResult;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use report::diagnosis::DecidingSetting;
@@ -376,10 +377,10 @@ pub fn waits_of_admin_commands(
     let works_at_end = run.final_state.quorum && !run.final_state.brokers_up.is_empty();
     for admin in &experiment.admin_steps {
         let Some((wait, result)) = run.admins.get(&admin.id) else { continue };
-        let output = result.as_ref().map_or("no answer", |result| &result.output);
         let has_succeeded = result.as_ref().is_some_and(|result| result.exit_code == 0);
         let to = if works_at_end || has_succeeded { wait.to } else { None };
-        let error = (!has_succeeded).then(|| error_name(output).to_owned());
+        let error =
+            (!has_succeeded).then(|| result.as_ref().map_or("no answer", error_name).to_owned());
         waits.push((Wait { to, ..wait.clone() }, error));
         if to.is_none() {
             break;
@@ -388,10 +389,7 @@ pub fn waits_of_admin_commands(
     waits
 }
 
-/// The name of Kafka's exception in a command's output (`TimeoutException`).
-fn error_name(output: &str) -> &str {
-    let line = output.lines().find(|line| line.contains(".errors."));
-    let line = line.or(output.lines().next()).unwrap_or("no output");
-    let error = line.rsplit_once(".errors.").map_or(line, |(_, error)| error);
-    error.split_once(": ").map_or(error, |(name, _)| name)
+/// The name of the exception that ended a command, or else the first line of its output.
+fn error_name(result: &AdminCommandResult) -> &str {
+    result.exception.as_deref().or(result.output.lines().next()).unwrap_or("no output")
 }

@@ -378,7 +378,8 @@ impl Player<'_> {
                 self.run.process_exited(node, code, self.real.last_error(&event.source));
             }
             EventKind::ToolFinished { code, output } => {
-                let result = AdminCommandResult { exit_code: code, output: output.into() };
+                let result =
+                    AdminCommandResult { exit_code: code, output: output.into(), exception: None };
                 let finished =
                     KafkaClientEvent::AdminCommandFinished { id: event.source.into(), result };
                 self.run.report(node, &NodeEvent::KafkaClient(finished));
