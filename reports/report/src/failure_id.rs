@@ -37,6 +37,11 @@ impl FailureReason {
         Self(name.into())
     }
 
+    /// The name of the reason; empty for the default.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
     /// The statement that detected the violation. Most invariants report each way to violate them
     /// in a separate statement, so they need no names.
     pub fn detected_at(location: &Location<'_>) -> Self {

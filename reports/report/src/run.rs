@@ -406,6 +406,9 @@ pub struct ReaderSummary {
 pub struct ClientSummary {
     /// `produce(p1)`
     pub operation: String,
+    /// The id of the client in the scenario: `p1`.
+    #[serde(skip)]
+    pub id: String,
     /// Whether it is a client of Kafka.
     #[serde(skip)]
     pub counts_records: bool,

@@ -9,6 +9,7 @@ use report::known::ViolationKind;
 use report::run::{Outage, Run, StepEffect};
 use report::time::Micros;
 use runner::RunObserver;
+use scenario::action::ActionKind;
 use scenario::build::{self, Builder, time_of};
 use scenario::cluster_query::MigrationPhase;
 use scenario::condition::{ClientMetric, Condition, NumericExpr};
@@ -170,7 +171,7 @@ impl Trials<'_> {
         let is_too_late =
             trial.direction == Direction::Back && phase == Some(MigrationPhase::Finalized);
         let stops = is_too_late.then(|| "the migration has become final".to_owned());
-        let stops = stops.or_else(|| failed_tool(&run)).or_else(|| {
+        let stops = stops.or_else(|| failed_tool(&script, &run)).or_else(|| {
             let gate = || {
                 if time_of(FAILURE).is_some() {
                     "a gate stays closed"
@@ -220,14 +221,17 @@ fn longest_interruption(run: &Run, end: u64) -> u64 {
 }
 
 /// A shell may fail, if it has nothing to delete.
-fn failed_tool(run: &Run) -> Option<String> {
-    run.steps
-        .iter()
-        .filter(|step| !step.id.starts_with("delete-") && step.id != "raise-epoch")
-        .find_map(|step| match &step.effect {
-            StepEffect::Unknown(why) => Some(format!("{}: {why}", step.action)),
-            _ => None,
+fn failed_tool(scenario: &Scenario, run: &Run) -> Option<String> {
+    let is_shell = |id: &str| {
+        let mut steps = scenario.steps.iter();
+        steps.any(|step| {
+            *step.id == *id && matches!(step.action.kind, ActionKind::ZooKeeperShell(_))
         })
+    };
+    run.steps.iter().filter(|step| !is_shell(&step.id)).find_map(|step| match &step.effect {
+        StepEffect::Unknown(why) => Some(format!("{}: {why}", step.action)),
+        _ => None,
+    })
 }
 
 fn note_harm(history: &History, worst: &mut (Harm, String)) {

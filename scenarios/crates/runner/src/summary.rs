@@ -139,6 +139,7 @@ pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
     let summary = |(client, node): (&Client, &NodeId)| {
         let mut summary = ClientSummary::default();
         summary.operation = format!("{}({})", client.work.keyword(), client.id);
+        summary.id = client.id.to_string();
         if let Some(known) = state.kafka.client_on(*node) {
             let counts = known.counts;
             let oldest = known.pending_batches().map(|batch| batch.offered_at).min();

@@ -135,7 +135,7 @@ impl Measurement {
             given_up: producers().map(|client| client.given_up + client.refused).sum(),
             giving_up: producers()
                 .filter(|client| client.given_up > 0)
-                .map(|client| client.operation.clone())
+                .map(|client| client.id.clone())
                 .collect(),
             outages: run.outages.clone(),
             inconclusive_reasons: run

@@ -328,17 +328,18 @@ mod tests {
 
     #[test]
     fn a_failed_expectation_is_only_matched_by_the_same_one() {
-        let failing = |message: &str| Observation {
+        let failing = |expectation: &str| Observation {
             verdict: Verdict::Fail,
             failures: vec![Failure {
                 check: "expect".into(),
-                message: message.into(),
+                message: "false at the end".into(),
+                expectation: Some(expectation.into()),
                 known: None,
             }],
             ..run(9_000)
         };
-        let real = failing("finally `lost(t) = 0`: false at the end");
-        let other = failing("finally `acked(p) = 3`: false at the end");
+        let real = failing("finally `lost(t) = 0`");
+        let other = failing("finally `acked(p) = 3`");
         assert_eq!(agreement(&real, &[run(9_000), other]), Agreement::OtherOrder);
         assert_eq!(agreement(&real, std::slice::from_ref(&real)), Agreement::Same);
     }
@@ -349,6 +350,7 @@ mod tests {
         real.failures.push(Failure {
             check: "leader-from-isr".into(),
             message: "".into(),
+            expectation: None,
             known: None,
         });
         assert_eq!(agreement(&real, &[run(9_000)]), Agreement::OtherOrder);

@@ -47,6 +47,9 @@ pub struct Observation {
 pub struct Failure {
     pub check: String,
     pub message: String,
+    /// Which of the scenario's expectations was not met, if it is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expectation: Option<String>,
     /// The known behaviour that explains it. Only a simulation can tell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known: Option<String>,
@@ -60,10 +63,7 @@ impl Failure {
 
     /// The check, or the expectation without what was found instead.
     fn subject(&self) -> &str {
-        match self.message.split_once("`: ") {
-            Some((expectation, _)) if self.check == "expect" => expectation,
-            _ => &self.check,
-        }
+        self.expectation.as_deref().unwrap_or(&self.check)
     }
 }
 
@@ -393,6 +393,8 @@ impl Observer {
         let mut failures = Vec::from_iter(violations.map(|violation| Failure {
             check: violation.check.clone(),
             message: violation.message.clone(),
+            expectation:
+                (violation.check == "expect").then(|| violation.reason.as_str().to_owned()),
             known: violation.kind.known().map(|known| known.name.clone()),
         }));
         failures.dedup_by(|one, earlier| one.check == earlier.check && one.is_broken_guarantee());
@@ -416,14 +418,14 @@ impl Observer {
             from: outage.from.micros() / 1_000,
             to: outage.to.map(|to| to.micros() / 1_000),
         });
-        let errors = self.errors.iter().find(|(id, _)| name.ends_with(&format!("({id})")));
+        let errors = self.errors.get(&client.id);
         ClientBooks {
             name: name.clone(),
             acknowledged: client.acknowledged,
             read: client.read,
             lost: client.lost,
             duplicated: client.duplicated,
-            errors: errors.map(|(_, errors)| errors.clone()).unwrap_or_default(),
+            errors: errors.cloned().unwrap_or_default(),
             interruptions: interruptions.collect(),
         }
     }

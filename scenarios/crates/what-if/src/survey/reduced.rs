@@ -538,7 +538,7 @@ fn outcome_of(
     };
     // A request that meets the change of the leader fails, however rarely one does here.
     let never_retries = cluster.clients.producer.get("retries").is_some_and(|it| it.value == "0");
-    let gives_up = run.giving_up.contains(&format!("produce({})", tested.producer))
+    let gives_up = run.giving_up.contains(&*tested.producer)
         || (never_retries && matches!(kind.replicas[0], Replica::Lost(_)));
     let stops = blocks_handlers || (waits_for_copy && setup.question.acks == Acks::All);
     let write = if stops { Effect::Stops } else { write };
