@@ -18,7 +18,7 @@ use crate::cluster_section::{ServerSource, nodes_matching};
 use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::ServerLists;
 use crate::references::{self, NameReference, Owner, ReferenceKind};
-use crate::selector::{NameKind, NodeState, Selector, is_pattern, matches_pattern};
+use crate::selector::{NameKind, NodeState, Selector, is_pattern, is_zone, matches_pattern};
 use crate::step::StepTime;
 
 const MIGRATE_TO: &str = "write `migrate-to = { controllers = 3 }` in [cluster]";
@@ -227,7 +227,7 @@ impl ScenarioNames {
     /// `zone(*)` matches the zones. No pattern matches the hosts of clients.
     pub fn hosts(&self, pattern: &str) -> Vec<String> {
         let fit = |host: &&String| matches_pattern(pattern, host);
-        if pattern.starts_with("zone(") {
+        if is_zone(pattern) {
             return self.zones.keys().filter(fit).cloned().collect();
         }
         let declared: Vec<_> = self.declared_hosts.iter().filter(fit).cloned().collect();
@@ -525,7 +525,7 @@ impl NameChecker<'_> {
                     self.check_partition(name, span);
                 }
             }
-            ReferenceKind::Host if name.starts_with("zone(") && names.hosts(name).is_empty() => {
+            ReferenceKind::Host if is_zone(name) && names.hosts(name).is_empty() => {
                 let report = self.cx.error("E0304", span, format!("there is no `{name}`"));
                 let report = report.label("unknown zone");
                 if names.zones.is_empty() {
@@ -677,7 +677,7 @@ impl NameChecker<'_> {
     fn check_count(&self, wanted: u64, found: &[String], reference: &NameReference) {
         let count = found.len();
         let name = match reference.kind {
-            ReferenceKind::AnyHostsOf(_) if !reference.name.starts_with("zone(") => {
+            ReferenceKind::AnyHostsOf(_) if !is_zone(&reference.name) => {
                 format!("host({})", reference.name)
             }
             _ => reference.name.clone(),

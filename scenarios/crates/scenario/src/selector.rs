@@ -115,6 +115,11 @@ pub enum NameKind {
     Host,
 }
 
+/// Whether the name or pattern of a [`NameKind::Host`] is that of a zone.
+pub fn is_zone(host: &str) -> bool {
+    host.starts_with("zone(")
+}
+
 /// The roles of nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -192,6 +192,11 @@ impl Answer {
         let (first, last) = one.begins_ms;
         let after =
             if one.is_late() { format!("{} after {step}", seconds(first, last)) } else { step };
+        let repair = if self.with_restart_of_pods.is_some() {
+            "the pod is back"
+        } else {
+            "somebody repairs it"
+        };
         let how_long = match (one.duration_ms, &one.error) {
             (Some((shortest, longest)), _) if self.how == FailureMode::Restart => {
                 format!("for {} at {after}", seconds(shortest, longest))
@@ -206,16 +211,12 @@ impl Answer {
             (None, _) if one.would_recover => format!("from {after} on, longer than was observed"),
             (None, Some(error)) => format!("from {after} on ({error})"),
             (None, None) if one.is_late() => {
-                format!("beginning {after}, until somebody repairs it")
+                format!("beginning {after}, until {repair}")
             }
             (None, None) if self.return_after_seconds.is_some() => {
                 format!("from {after} to the end")
             }
-            (None, None) => format!("from {after} on, until somebody repairs it"),
-        };
-        let how_long = match self.with_restart_of_pods {
-            Some(_) => how_long.replace("somebody repairs it", "the pod is back"),
-            None => how_long,
+            (None, None) => format!("from {after} on, until {repair}"),
         };
         let runs = if one.runs == one.total_runs {
             String::new()

@@ -9,6 +9,7 @@ use crate::action::{ActionKind, DiskAction};
 use crate::admin::AdminToolCommand;
 use crate::client::ClientEntry;
 use crate::file_context::{Located, Span};
+use crate::selector::is_zone;
 use crate::step::StepEntry;
 
 const THROTTLED_RATES: [&str; 2] =
@@ -56,7 +57,7 @@ fn state(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
 /// Only if a step loses a zone.
 fn unknown_zones(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let mut references = lint.references.iter();
-    let span = references.find(|one| one.name.starts_with("zone("))?.span.clone();
+    let span = references.find(|one| is_zone(&one.name))?.span.clone();
     let nodes: Vec<String> =
         lint.cluster.nodes_without_zone().into_iter().map(Into::into).collect();
     (!nodes.is_empty()).then_some(Located { value: NotSimulated::UnknownZones { nodes }, span })

@@ -12,7 +12,7 @@ use crate::condition::{
 };
 use crate::lexer::is_word;
 use crate::names::RESERVED;
-use crate::selector::{NameKind, NodeState, QuorumName, Role, Selector};
+use crate::selector::{NameKind, NodeState, QuorumName, Role, Selector, is_zone};
 use crate::table_reader::keyword_of;
 
 /// Words of the grammar that would hide a node of that name, besides the reserved ones.
@@ -103,7 +103,7 @@ fn is_plain_name(name: &str) -> bool {
 
 /// The name of a zone is already written `zone(a)`.
 fn write_host(name: &str, f: &mut Formatter<'_>) -> fmt::Result {
-    if name.starts_with("zone(") { f.write_str(name) } else { write!(f, "host({name})") }
+    if is_zone(name) { f.write_str(name) } else { write!(f, "host({name})") }
 }
 
 fn join<T: Display>(

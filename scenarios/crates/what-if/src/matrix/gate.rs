@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::text::lines;
 use super::verdict::seconds;
-use super::{Column, Damage, Harm, Prominence, SubjectKind, Survey};
+use super::{Column, Damage, Harm, Prominence, SubjectKind, Survey, Unit};
 
 /// More failing losses are counted, and so are more topics of each.
 const LISTED_LOSSES_MAX: usize = 3;
@@ -125,7 +125,7 @@ impl Gate {
             .map(|node| &*node.name)
             .collect();
         if pods.len() > 1
-            && survey.columns.iter().any(|column| column.class.all.contains("machine"))
+            && survey.columns.iter().any(|column| column.class.units.contains(&Unit::Machine))
         {
             doubts.push(format!("nothing keeps {} from sharing a machine", first_names(&pods, 3)));
         }

@@ -98,6 +98,21 @@ pub struct Column {
     pub losses: Vec<LossOutcome>,
 }
 
+/// A part of a cluster that fails as a whole.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unit {
+    Broker,
+    /// The disk of a broker.
+    Disk,
+    /// A dedicated controller or a ZooKeeper server.
+    Voter,
+    Node,
+    /// A pod that is killed and started again.
+    Pod,
+    Machine,
+    Zone,
+}
+
 /// What the losses of a column have in common.
 #[derive(Clone, Debug, Serialize)]
 pub struct LossClass {
@@ -107,19 +122,28 @@ pub struct LossClass {
     pub all: String,
     /// `pairs of brokers`
     pub plural: String,
+    /// The kinds of parts that are lost.
+    #[serde(skip)]
+    pub units: Vec<Unit>,
     /// How many brokers, zones or other units are lost at once.
     pub size: usize,
     pub prominence: Prominence,
 }
 
 impl LossClass {
+    /// Whether each loss is that of a single unit of this kind.
+    pub fn is_one(&self, unit: Unit) -> bool {
+        self.size == 1 && self.units == [unit]
+    }
+
     /// The class of a single loss.
-    pub fn of_one(name: &str, size: usize) -> Self {
+    pub fn of_one(name: &str, units: Vec<Unit>, size: usize) -> Self {
         let name = name.to_owned();
         Self {
             heading: name.clone(),
             all: name.clone(),
             plural: name,
+            units,
             size,
             prominence: Prominence::Usual,
         }

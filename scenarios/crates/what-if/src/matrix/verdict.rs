@@ -7,7 +7,7 @@ use report::style::{first_names, group_digits, pluralize};
 
 use super::{
     Cell, Column, Damage, Fix, Harm, LossOutcome, PartitionList, Prominence, Row, Subject,
-    SubjectKind, Survey,
+    SubjectKind, Survey, Unit,
 };
 
 /// More partitions are counted instead of listed.
@@ -35,8 +35,8 @@ impl Column {
             self.losses.iter().filter(|loss| is_like_that(loss)).map(|loss| &*loss.name).collect();
         Some(match found[..] {
             [] => return None,
-            [only] if self.class.heading == "disk" => format!("the disk of {only}"),
-            [only] if self.class.heading == "pod restart" => format!("the pod {only}"),
+            [only] if self.class.is_one(Unit::Disk) => format!("the disk of {only}"),
+            [only] if self.class.is_one(Unit::Pod) => format!("the pod {only}"),
             [only] if self.losses.len() == 1 || self.class.size > 1 => only.replace(", ", " and "),
             _ if found.len() == self.losses.len() => self.class.all.clone(),
             [only] => only.to_owned(),
@@ -423,7 +423,7 @@ impl Survey {
             notes.push(("assumed", format!("{unplaced}: {anywhere}")));
         }
         notes.extend(self.not_simulated.iter().map(|text| ("left out", text.clone())));
-        if self.columns.iter().any(|column| column.class.heading == "pod restart") {
+        if self.columns.iter().any(|column| column.class.is_one(Unit::Pod)) {
             let text = "Kubernetes starts a pod again by itself (`pod restart`). That does not \
                         help if its machine or its zone is gone (the other columns)";
             notes.push(("pods", text.to_owned()));
@@ -479,7 +479,8 @@ impl Survey {
             for harm in Harm::ALL {
                 let [now, then] = [column, former].map(|column| column.harmed(harm));
                 // Nodes whose zone is no longer known are only assumed to survive.
-                let is_assumed = column.class.all.contains("zone") && self.worst_case().is_some();
+                let is_assumed =
+                    column.class.units.contains(&Unit::Zone) && self.worst_case().is_some();
                 let is_comparable = !is_assumed || before.worst_case().is_some();
                 for (label, names) in
                     [("better", then.difference(&now)), ("worse", now.difference(&then))]

@@ -10,7 +10,7 @@ use machine::SortedMap;
 use scenario::cluster_section::add_voters;
 use zookeeper::quorum::majority_of;
 
-use crate::matrix::{Fix, LossOutcome, Move, Row, SubjectKind, Survey};
+use crate::matrix::{Fix, LossOutcome, Move, Row, SubjectKind, Survey, Unit};
 use crate::source::SourceCluster;
 
 /// The name of a zone that the cluster does not have yet.
@@ -76,13 +76,14 @@ fn mend_quorum(cluster: &mut Cluster, survey: &Survey) -> Option<Fix> {
         zones.push((NEW_ZONE.to_owned(), Vec::new()));
     }
     let has_zones = zones.len() > 2;
-    let singles = survey.single_columns().flat_map(|(_, column)| &column.losses);
-    let takes_quorum = |loss: &&LossOutcome| {
+    let takes_quorum = |loss: &LossOutcome| {
         loss.nodes.iter().filter(|node| voters.contains(node)).count() > may_fail
     };
-    let fatal: Vec<_> = singles
-        .filter(takes_quorum)
-        .filter(|loss| has_zones || !loss.name.starts_with("zone("))
+    let fatal: Vec<_> = survey
+        .single_columns()
+        .map(|(_, column)| column)
+        .filter(|column| column.losses.iter().any(takes_quorum))
+        .filter(|column| has_zones || !column.class.is_one(Unit::Zone))
         .collect();
     // A single broker is no better off with more voters.
     if fatal.is_empty() || cluster.brokers.len() < 2 {
@@ -90,7 +91,7 @@ fn mend_quorum(cluster: &mut Cluster, survey: &Survey) -> Option<Fix> {
     }
     let subjects = names_of(survey, survey.rows.iter());
     let is_combined = cluster.brokers.iter().any(Broker::is_controller);
-    if !is_combined && fatal.iter().all(|loss| loss.name.starts_with("zone(")) {
+    if !is_combined && fatal.iter().all(|column| column.class.is_one(Unit::Zone)) {
         let moves = spread_voters(cluster, zones.clone(), may_fail);
         // Four voters in three zones cannot be placed well.
         if !moves.is_empty() {

@@ -3,8 +3,9 @@
 use cluster::Cluster;
 use machine::{Duration, SortedMap};
 use scenario::ScenarioError;
+use scenario::selector::{NameKind, Selector, is_zone};
 
-use crate::matrix::{LossClass, Prominence};
+use crate::matrix::{LossClass, Prominence, Unit};
 use crate::question::{FailureMode, POD_RESTART_AFTER, Question};
 use crate::source::SourceCluster;
 
@@ -27,19 +28,6 @@ pub struct Loss {
 pub struct LossSet {
     pub class: LossClass,
     pub losses: Vec<Loss>,
-}
-
-/// A part of a cluster that fails as a whole.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unit {
-    Broker,
-    /// The disk of a broker.
-    Disk,
-    /// A dedicated controller or a ZooKeeper server.
-    Voter,
-    Node,
-    Machine,
-    Zone,
 }
 
 /// What can be lost in a cluster, in the way that a question asks about.
@@ -105,6 +93,11 @@ impl<'a> Units<'a> {
             }
             Unit::Voter => dedicated.iter().map(|name| alone(name)).collect(),
             Unit::Node => self.names.iter().map(|name| alone(name)).collect(),
+            Unit::Pod => self
+                .each(Unit::Node)
+                .into_iter()
+                .filter_map(|loss| self.restart_of_pod(loss))
+                .collect(),
             Unit::Machine => self
                 .machines()
                 .iter()
@@ -129,6 +122,7 @@ impl<'a> Units<'a> {
             Unit::Voter if self.cluster.is_kraft() => "controller",
             Unit::Voter => "ZooKeeper",
             Unit::Node => "node",
+            Unit::Pod => "pod restart",
             Unit::Machine => "machine",
             Unit::Zone => "zone",
         }
@@ -136,7 +130,41 @@ impl<'a> Units<'a> {
 
     /// Every choice of `count` units. `None` if there are too many.
     pub fn any(&self, count: usize, unit: Unit) -> Option<LossSet> {
-        choose(count, self.noun(unit), &self.each(unit))
+        self.choose(count, unit, &self.each(unit))
+    }
+
+    /// Every choice of `count` of these losses. `None` if there are too many.
+    pub fn choose(&self, count: usize, unit: Unit, units: &[Loss]) -> Option<LossSet> {
+        // Each with the index of its last unit.
+        let mut chosen: Vec<(Loss, usize)> = units.iter().cloned().zip(0..).collect();
+        for _ in 1..count.min(units.len() + 1) {
+            let mut larger = Vec::new();
+            for (loss, last) in &chosen {
+                larger.extend(
+                    (last + 1..units.len()).map(|next| (together(loss, &units[next]), next)),
+                );
+                if larger.len() > LOSSES_MAX {
+                    return None;
+                }
+            }
+            chosen = larger;
+        }
+        let noun = self.noun(unit);
+        let (heading, plural) = match count {
+            1 => (noun.to_owned(), format!("{noun}s")),
+            2 => (format!("2 {noun}s"), format!("pairs of {noun}s")),
+            _ => (format!("{count} {noun}s"), format!("sets of {count} {noun}s")),
+        };
+        let all = format!("any {heading}");
+        let class = LossClass {
+            heading,
+            all,
+            plural,
+            units: vec![unit],
+            size: count,
+            prominence: Prominence::Usual,
+        };
+        Some(LossSet { class, losses: chosen.into_iter().map(|(loss, _)| loss).collect() })
     }
 
     /// Every node that has something to lose, alone, with the zone or machine around it, and in
@@ -152,7 +180,7 @@ impl<'a> Units<'a> {
         units.push(Unit::Zone);
         let mut sets: Vec<_> = units.iter().filter_map(|unit| self.any(1, *unit)).collect();
         if self.question.how == FailureMode::Kill && self.question.return_after.is_none() {
-            sets.splice(1..1, self.any(1, Unit::Disk).into_iter().chain(self.pods()));
+            sets.splice(1..1, self.any(1, Unit::Disk).into_iter().chain(self.any(1, Unit::Pod)));
         }
         sets.extend(self.zones_at_worst(1));
         sets.extend(units.iter().filter_map(|unit| self.any(2, *unit)));
@@ -163,15 +191,11 @@ impl<'a> Units<'a> {
         sets
     }
 
-    /// Every pod is killed, and started again.
-    fn pods(&self) -> Option<LossSet> {
-        let restarted = |loss: Loss| {
-            let pod = self.cluster.container_of(&loss.name)?.pod?;
-            let how = if pod.keeps_data { FailureMode::Kill } else { FailureMode::Wipe };
-            Some(Loss { how, return_after: Some(POD_RESTART_AFTER), ..loss })
-        };
-        let pods: Vec<_> = self.each(Unit::Node).into_iter().filter_map(restarted).collect();
-        choose(1, "pod restart", &pods)
+    /// `None` if the lost node is not a pod.
+    fn restart_of_pod(&self, loss: Loss) -> Option<Loss> {
+        let pod = self.cluster.container_of(&loss.name)?.pod?;
+        let how = if pod.keeps_data { FailureMode::Kill } else { FailureMode::Wipe };
+        Some(Loss { how, return_after: Some(POD_RESTART_AFTER), ..loss })
     }
 
     /// Every choice of zones, together with all nodes whose zone is not known.
@@ -198,20 +222,19 @@ impl<'a> Units<'a> {
             how: FailureMode::Kill,
             return_after: None,
         };
-        LossSet { class: LossClass::of_one("now", 0), losses: vec![loss] }
+        LossSet { class: LossClass::of_one("now", Vec::new(), 0), losses: vec![loss] }
     }
 
     /// The column of one loss. That of a zone is followed by its worst case, if it has one.
-    pub fn named(&self, name: &str, nodes: &[String]) -> Vec<LossSet> {
+    pub fn named(&self, name: &str, selector: &Selector, nodes: &[String]) -> Vec<LossSet> {
         let loss = self.loss(name, nodes);
         let unknown = self.cluster.nodes_without_zone();
-        let is_one_place = name.starts_with("zone(") || name.starts_with("host(");
-        let size = if is_one_place { name.split(',').count() } else { nodes.len().max(1) };
-        let mut sets =
-            vec![LossSet { class: LossClass::of_one(name, size), losses: vec![loss.clone()] }];
-        if name.contains("zone(") && !unknown.is_empty() {
-            let class =
-                LossClass { prominence: Prominence::WorstCase, ..LossClass::of_one(name, size) };
+        let units = units_of(selector);
+        let size = if units.contains(&Unit::Node) { nodes.len().max(1) } else { units.len() };
+        let class = LossClass::of_one(name, units, size);
+        let mut sets = vec![LossSet { class: class.clone(), losses: vec![loss.clone()] }];
+        if class.units.contains(&Unit::Zone) && !unknown.is_empty() {
+            let class = LossClass { prominence: Prominence::WorstCase, ..class };
             sets.push(LossSet {
                 class,
                 losses: vec![together(&loss, &self.loss(&unknown.join(", "), &unknown))],
@@ -228,6 +251,7 @@ impl<'a> Units<'a> {
             heading: format!("broker + {noun}"),
             all: format!("any broker with any {noun}"),
             plural: format!("pairs of a broker and a {noun}"),
+            units: vec![Unit::Broker, Unit::Voter],
             size: 2,
             prominence: Prominence::Detail,
         };
@@ -275,6 +299,20 @@ impl<'a> Units<'a> {
     }
 }
 
+/// What each part of a selector names.
+fn units_of(selector: &Selector) -> Vec<Unit> {
+    match selector {
+        Selector::Named(NameKind::Host, name) => vec![unit_of_host(name)],
+        Selector::Union(parts) => parts.iter().flat_map(units_of).collect(),
+        Selector::Difference(selector, _) => units_of(selector),
+        _ => vec![Unit::Node],
+    }
+}
+
+pub fn unit_of_host(name: &str) -> Unit {
+    if is_zone(name) { Unit::Zone } else { Unit::Machine }
+}
+
 pub fn too_many(text: &str) -> ScenarioError {
     ScenarioError::new("", format!("`{text}` are more than {LOSSES_MAX} losses"), "ask about zones")
 }
@@ -284,28 +322,4 @@ fn together(one: &Loss, other: &Loss) -> Loss {
     nodes.sort_unstable();
     nodes.dedup();
     Loss { name: format!("{}, {}", one.name, other.name), nodes, ..one.clone() }
-}
-
-/// Every choice of `count` of these losses. `None` if there are too many.
-pub fn choose(count: usize, noun: &str, units: &[Loss]) -> Option<LossSet> {
-    // Each with the index of its last unit.
-    let mut chosen: Vec<(Loss, usize)> = units.iter().cloned().zip(0..).collect();
-    for _ in 1..count.min(units.len() + 1) {
-        let mut larger = Vec::new();
-        for (loss, last) in &chosen {
-            larger.extend((last + 1..units.len()).map(|next| (together(loss, &units[next]), next)));
-            if larger.len() > LOSSES_MAX {
-                return None;
-            }
-        }
-        chosen = larger;
-    }
-    let (heading, plural) = match count {
-        1 => (noun.to_owned(), format!("{noun}s")),
-        2 => (format!("2 {noun}s"), format!("pairs of {noun}s")),
-        _ => (format!("{count} {noun}s"), format!("sets of {count} {noun}s")),
-    };
-    let all = format!("any {heading}");
-    let class = LossClass { heading, all, plural, size: count, prominence: Prominence::Usual };
-    Some(LossSet { class, losses: chosen.into_iter().map(|(loss, _)| loss).collect() })
 }

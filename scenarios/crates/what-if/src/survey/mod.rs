@@ -30,7 +30,7 @@ use super::answer::{assumptions, describe_cluster, file_errors};
 use super::experiment::{choose_topics, is_state_reproducible};
 use super::question::{COPYING_TIME, FailureMode, Question, acks_name};
 use super::source::SourceCluster;
-use crate::matrix::{Column, SubjectKind, Survey, SurveyNode};
+use crate::matrix::{Column, SubjectKind, Survey, SurveyNode, Unit};
 use kinds::{LossKind, NodeKinds, PartitionKind, Partitions};
 use losses::{Loss, LossSet, Units};
 use reduced::{ChosenNodes, Outcome, Outcomes, ReducedRun};
@@ -120,9 +120,9 @@ fn sets_of_selector(
     let units = Units::new(source, question);
     let each =
         |nodes: Vec<String>| nodes.iter().map(|node| units.loss(node, &[node])).collect::<Vec<_>>();
-    let choose = |count: u64, noun, units: &[Loss]| {
+    let choose = |count: u64, unit, losses: &[Loss]| {
         let mut set =
-            losses::choose(count as usize, noun, units).ok_or_else(|| losses::too_many(text))?;
+            units.choose(count as usize, unit, losses).ok_or_else(|| losses::too_many(text))?;
         // These may be only some of the nodes.
         let text = text.trim();
         set.class.all =
@@ -132,20 +132,24 @@ fn sets_of_selector(
     match selector {
         Selector::Any { count, selector, .. } => {
             match nodes_now(selector, names, &source.cluster) {
-                Some(nodes) => choose(*count, "node", &each(nodes)),
+                Some(nodes) => choose(*count, Unit::Node, &each(nodes)),
                 None => Ok(None),
             }
         }
         Selector::AnyHosts { count, pattern } => {
             let host =
                 |name: &String| units.loss(name, &names.on_hosts(std::slice::from_ref(name)));
-            choose(*count, "machine", &names.hosts(pattern).iter().map(host).collect::<Vec<_>>())
+            choose(
+                *count,
+                losses::unit_of_host(pattern),
+                &names.hosts(pattern).iter().map(host).collect::<Vec<_>>(),
+            )
         }
         selector => match nodes_now(selector, names, &source.cluster) {
             Some(nodes) if question.how == FailureMode::Restart && nodes.len() > 1 => {
-                choose(1, "node", &each(nodes))
+                choose(1, Unit::Node, &each(nodes))
             }
-            Some(nodes) => Ok(Some(units.named(text.trim(), &nodes))),
+            Some(nodes) => Ok(Some(units.named(text.trim(), selector, &nodes))),
             None => Ok(None),
         },
     }
@@ -301,7 +305,7 @@ impl<'a> Surveyor<'a> {
 
         let mut tally = Tally::new(cluster, &topics, &assumed, self.options);
         let mut columns = Vec::new();
-        let has_zones = sets.iter().flat_map(|set| &set.losses).any(|it| it.name.contains("zone("));
+        let has_zones = sets.iter().any(|set| set.class.units.contains(&Unit::Zone));
         let guesses = cluster.findings.iter();
         let guesses = guesses.filter(|one| one.rule == "F10" || (one.rule == "F09" && has_zones));
         let mut doubts: Vec<String> = guesses.map(|finding| finding.message.clone()).collect();
@@ -339,7 +343,7 @@ impl<'a> Surveyor<'a> {
         }
         let mut assumptions = assumptions(cluster);
         assumptions.retain(|assumption| !doubts.contains(assumption));
-        if columns.iter().any(|column| column.class.heading.contains("machine")) {
+        if columns.iter().any(|column| column.class.units.contains(&Unit::Machine)) {
             let text = "nodes share a machine only where the files or `--host` say so";
             assumptions.push(text.to_owned());
         }
