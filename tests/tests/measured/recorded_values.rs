@@ -38,19 +38,23 @@ steps = [{ do = "pause", at = "10s..12s", nodes = "leader(t-0)", for = "20s" }]
 outage         = [{ operation = "produce(p1)", may-begin = "10s..13s", ends = "<= end" }]
 allowed-losses = [{ records = "acked(t)", rule = "acks=1" }]
 "#;
-    let lost = |version| {
-        let topic = "topics = [{ name = \"t\", replication-factor = 3 }]";
-        measure(&scenario(version, 38, topic, rest), |run| {
+    let lost = |version, mechanisms: &str| {
+        let cluster = format!("topics = [{{ name = 't', replication-factor = 3 }}]\n{mechanisms}");
+        measure(&scenario(version, 38, &cluster, rest), |run| {
             run.run.losses.iter().map(|loss| loss.records).sum()
         })
     };
-    let few = lost("2.3");
     // It is a race. One recording shows that this outcome is common, but not that it is the median:
     // here about half of all seeds have it.
-    assert!(few[0] >= 1 && few[few.len() / 3] <= 19, "often what was in flight: {few:?}");
+    let is_like_recording = |lost: &[u64]| lost[0] >= 1 && lost[lost.len() / 3] <= 19;
+    let few = lost("2.3", "");
+    assert!(is_like_recording(&few), "often what was in flight: {few:?}");
     assert!(few[few.len() - 1] >= 3_214, "sometimes everything: {few:?}");
+    // The bound still rejects a model in which an ISR update does not block the partition.
+    let unblocked = lost("2.3", "kafka-mechanisms = { isr-write = 'non-blocking' }");
+    assert!(!is_like_recording(&unblocked), "{unblocked:?}");
     // Followers may lag for 30 s, so the ISR is not updated.
-    let all = lost("2.5");
+    let all = lost("2.5", "");
     assert!(all[0] >= 3_214 && all[all.len() - 1] <= 4_822, "{all:?}");
 }
 

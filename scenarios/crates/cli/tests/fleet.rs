@@ -107,3 +107,11 @@ fn nondeterminism_that_another_worker_found_fails_the_sweep() -> Result<(), asyn
     assert!(String::from_utf8(output.stderr)?.contains(difference));
     Ok(())
 }
+
+#[test]
+fn an_error_does_not_show_the_password_of_the_server() {
+    let server = "nats://me:hunter2@127.0.0.1:1";
+    let output = rehearsal().args(["--fleet", server]).stderr(Stdio::piped()).output();
+    let error = String::from_utf8(output.expect("the command starts").stderr).expect("it is text");
+    assert!(error.contains("nats://me:******@127.0.0.1:1"), "{error}");
+}
