@@ -158,8 +158,9 @@ pub fn connecting_can_be_repeated(test: &mut Test) {
 pub fn listeners_have_names(test: &mut Test) {
     test.start("b", |input, cx, me| match input {
         Input::Booted => {
-            listen(cx, me);
+            // First, because the client starts as soon as `listen` has logged.
             cx.listen("other", "b:1001").expect("a free port");
+            listen(cx, me);
         }
         Input::Opened { peer: Peer::Accepted { listener, from }, .. } => {
             assert!(!from.is_empty() && !from.ends_with(":1000"), "a host address: {from}");
