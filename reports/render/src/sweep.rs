@@ -78,6 +78,8 @@ pub struct SweepSummary {
     failures: BTreeMap<String, RunGroup>,
     known: KnownGroups,
     passed_with_known: u64,
+    /// Why the runs are not all that were asked for.
+    incomplete: Option<String>,
     marks: BTreeMap<String, u64>,
     simulated_seconds: f64,
     cpu_seconds: f64,
@@ -162,6 +164,11 @@ impl SweepSummary {
         self.failures.insert(message, RunGroup::new(&simplest));
     }
 
+    /// Notes that runs are missing, so that the result is not PASS.
+    pub fn set_incomplete(&mut self, why: String) {
+        self.incomplete = Some(why);
+    }
+
     pub fn runs(&self) -> u64 {
         self.runs
     }
@@ -170,9 +177,21 @@ impl SweepSummary {
         self.failures.values().map(|group| group.runs).sum()
     }
 
+    fn inconclusive_runs(&self) -> u64 {
+        let groups = self.failures.values();
+        let groups = groups.filter(|group| group.simplest.verdict == Verdict::Inconclusive);
+        groups.map(|group| group.runs).sum()
+    }
+
+    /// Why the sweep cannot pass, whatever its runs found.
+    fn why_incomplete(&self) -> Option<&str> {
+        self.incomplete.as_deref().or((self.runs == 0).then_some("no run was made"))
+    }
+
+    /// PASS only if there were runs, none is missing, and all of them passed.
     pub fn verdict(&self) -> Verdict {
-        let worst = self.failures.values().map(|group| group.simplest.verdict).max();
-        worst.unwrap_or(Verdict::Pass)
+        let best = self.why_incomplete().map_or(Verdict::Pass, |_| Verdict::Inconclusive);
+        self.failures.values().map(|group| group.simplest.verdict).fold(best, Verdict::max)
     }
 
     /// The groups, the most frequent first.
@@ -185,14 +204,21 @@ impl SweepSummary {
     /// What the runs say about all others: for example, that under 0.1 % of them fail.
     pub fn bound(&self) -> String {
         let runs = self.runs;
-        let failed = self.failed_runs();
-        if runs == 0 {
-            return "no runs".to_owned();
-        }
-        let counts =
+        let inconclusive = self.inconclusive_runs();
+        let failed = self.failed_runs() - inconclusive;
+        let mut counts =
             format!("{} of {} failed", group_digits(failed), pluralize(runs, "run", "runs"));
         if failed > 0 {
-            return format!("{counts}: {}", percent(failed as f64 / runs as f64));
+            counts += &format!(": {}", percent(failed as f64 / runs as f64));
+        }
+        if inconclusive > 0 {
+            counts += &format!("; {} inconclusive", group_digits(inconclusive));
+        }
+        if let Some(why) = self.why_incomplete() {
+            counts += &format!("; {why}");
+        }
+        if self.verdict() != Verdict::Pass {
+            return counts;
         }
         // With this rate, as many passing runs in a row would happen in 5 % of the cases.
         let rate = 1.0 - 0.05_f64.powf(1.0 / runs as f64);
@@ -261,6 +287,7 @@ impl SweepSummary {
         let summary = json!({
             "verdict": self.verdict(),
             "runs": self.runs,
+            "incomplete": self.why_incomplete(),
             "failed_runs": self.failed_runs(),
             "failures": self.groups().iter().map(failure).collect::<Vec<_>>(),
             "known_behaviours": self.known.sorted().iter().map(known).collect::<Vec<_>>(),
@@ -315,16 +342,17 @@ impl SweepSummary {
     /// A JUnit report: a test case for each kind of failure, a skipped one for each known behaviour
     /// that has failed no run, and one for all runs that passed.
     pub fn junit(&self) -> String {
-        let passed = self.runs - self.failed_runs();
+        let passed = self.runs.saturating_sub(self.failed_runs());
+        let errors = usize::from(self.why_incomplete().is_some());
         let mut accepted = self.known.sorted();
         accepted.retain(|(behaviour, _)| !self.failures.contains_key(&behaviour.name));
         let skipped = accepted.len();
-        let tests = self.failures.len() + skipped + usize::from(passed > 0);
+        let tests = self.failures.len() + skipped + errors + usize::from(passed > 0);
         let failures = self.failures.len();
         let time = self.cpu_seconds;
         let mut text = format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n  <testsuite \
-             name=\"rehearsal\" tests=\"{tests}\" failures=\"{failures}\" \
+             name=\"rehearsal\" tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\" \
              skipped=\"{skipped}\" time=\"{time:.3}\">\n"
         );
         for group in self.groups() {
@@ -355,6 +383,13 @@ impl SweepSummary {
             text.push_str(&format!(
                 "    <testcase classname=\"known behaviour\" name=\"{name}\">\n      <skipped \
                  message=\"{about}\">seeds {seeds}\n{command}</skipped>\n    </testcase>\n"
+            ));
+        }
+        if let Some(why) = self.why_incomplete() {
+            let why = escape_xml(why);
+            text.push_str(&format!(
+                "    <testcase classname=\"rehearsal\" name=\"all runs were made\">\n      \
+                 <error message=\"{why}\"/>\n    </testcase>\n"
             ));
         }
         if passed > 0 {

@@ -164,6 +164,7 @@ impl RunOutput {
     /// Not all runs will be made.
     pub fn interrupted(&mut self) {
         self.tally.interrupted(self.jobs.args.total_runs());
+        self.summary.set_incomplete("the command was interrupted".to_owned());
     }
 
     /// Removes the progress bar.

@@ -57,7 +57,7 @@ pub struct SweepArgs {
     /// The seeds [default: 1..1000, or as many as fit into the time limit]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     seeds: Option<RangeInclusive<u64>>,
-    /// Stop after this time
+    /// Stop after this time. If that leaves some of `--seeds` out, the sweep is inconclusive
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     time_limit: Option<machine::Duration>,
     #[command(flatten)]
@@ -145,6 +145,7 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
             summary.add(&run);
             if let Some(text) = difference {
                 terminal::print_error(&text, None);
+                summary.set_incomplete("a run was not deterministic".to_owned());
                 end = Some(Exit::NotDeterministic);
             }
         }
@@ -172,6 +173,7 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     let is_finite = args.seeds.is_some() || args.time_limit.is_none();
     let left = is_finite.then(|| sweep.jobs_without(&done).count() as u64);
     let progress = progress_bar(left);
+    let planned = left.map(|left| summary.runs() + left);
     let end = workers::run(&sweep, &done, &progress, |runs| {
         runs.iter().for_each(|run| summary.add(run));
         progress.inc(runs.len() as u64);
@@ -181,6 +183,14 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
         store.add(runs).map_err(failed)
     })?;
     progress.finish_and_clear();
+    if end == Some(Exit::Interrupted) {
+        summary.set_incomplete("the sweep was interrupted".to_owned());
+    } else if end == Some(Exit::NotDeterministic) {
+        summary.set_incomplete("a run was not deterministic".to_owned());
+    } else if let Some(planned) = planned.filter(|planned| *planned > summary.runs()) {
+        let missing = planned - summary.runs();
+        summary.set_incomplete(format!("the time limit left {missing} of the seeds out"));
+    }
     let exit = finish(args, &reports, &summary)?;
     if let (Some(Exit::Interrupted), Some(path)) = (end, path) {
         let name = quote(&path.to_string_lossy());
