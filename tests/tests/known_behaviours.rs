@@ -183,8 +183,9 @@ same partition, client or server, and still holds; the same check failing elsewh
 
 - A run with random faults reports them and passes, unless `--deny known` is given.
 - A scripted scenario fails, unless its `[expect]` table has `known = [\"NAME\"]`.
-- A run that accepts a behaviour ends when that has left a server with wrong data: diverged logs, a
-  leader without committed records, or a ZooKeeper server without a part of its history.
+- A run continues after a behaviour that has left a server with wrong data: diverged logs, a leader
+  without committed records, or a ZooKeeper server without a part of its history. Later violations
+  that depend on that data are reported as its consequences. Expectations are still evaluated.
 - Any other failure of a sweep is a new finding or a bug of the simulator. Please `shrink` it, and
   attach the file to an issue.
 

@@ -80,6 +80,11 @@ fn run_on(path: &Path, platform: &str, seed: u64) -> Option<Run> {
     Some(run)
 }
 
+/// Whether the run has failed only by expectations, which have the times of another platform.
+fn keeps_guarantees(run: &Run) -> bool {
+    run.violations.iter().all(|it| it.check == "expect" || it.is_about_outages())
+}
+
 #[test]
 fn the_library_plays_on_the_other_kind_of_quorum() {
     let mut played = 0;
@@ -87,7 +92,7 @@ fn the_library_plays_on_the_other_kind_of_quorum() {
         let (_, own) = tests::load(path);
         let platform = if own.is_kraft() { "kafka-3.9-zookeeper" } else { "kafka-4.4-kraft" };
         let Some(run) = run_on(path, platform, 1) else { continue };
-        assert_ne!(run.verdict, Verdict::Fail, "{}: {}", run.title(), problems(&run));
+        assert!(keeps_guarantees(&run), "{}: {}", run.title(), problems(&run));
         if !own.is_kraft() {
             for line in recording::timeline(&run).iter() {
                 let text = format!("{} {}", line.message, line.rule.unwrap_or_default());
@@ -131,7 +136,9 @@ fn seventeen_failures_end_as_the_rules_of_each_platform_say() {
             table.add_platform(platform.to_owned(), None);
             for run in (1..=seed_count() as u64).filter_map(|seed| run_on(&path, platform, seed)) {
                 // In 13b the quorum loses what it had committed.
-                if run.verdict != if number == "13b" { Verdict::Fail } else { Verdict::Pass } {
+                if keeps_guarantees(&run) == (number == "13b")
+                    || run.verdict == Verdict::Inconclusive
+                {
                     wrong.push(format!("{}: {:?} {}", run.title(), run.verdict, problems(&run)));
                 }
                 table.add(&run);

@@ -2,7 +2,7 @@
 //! cell has the range of the values.
 
 use report::recording;
-use report::run::{Run, Verdict};
+use report::run::{ExpectationKind, Run, Verdict};
 use report::story::{BrokerState, Story};
 use report::style::{Paint, Style, escape_control_chars, group_digits};
 use report::time::Micros;
@@ -19,7 +19,6 @@ pub struct PlatformTable {
 struct PlatformColumn {
     platform: String,
     verdicts: Vec<Verdict>,
-    runs_with_differences: usize,
     notes: Vec<String>,
 }
 
@@ -61,8 +60,6 @@ impl PlatformTable {
             column.notes.push(format!("seed {}: {reason}", run.seed));
         }
         column.verdicts.push(run.verdict);
-        column.runs_with_differences +=
-            usize::from(run.verdict == Verdict::Pass && !run.differences.is_empty());
         let mut seen: Vec<usize> = Vec::new();
         for (name, kind, value) in measure(run) {
             // A scenario may expect the same condition in several windows.
@@ -100,20 +97,11 @@ impl PlatformTable {
     }
 
     pub fn render(&self, title: &str, style: &Style) -> String {
-        let mut rows = vec![
-            self.row("verdict", &|_, PlatformColumn { verdicts, .. }| {
-                let worst = verdicts.iter().copied().max().unwrap_or(Verdict::Pass);
-                let count = verdicts.iter().filter(|verdict| **verdict == worst).count();
-                in_runs(&verdict_text(worst, &Style::default()), count, verdicts.len())
-            }),
-            self.row("as the scenario expects", &|_, column| {
-                let passed = column.verdicts.iter().filter(|one| **one == Verdict::Pass).count();
-                match passed.saturating_sub(column.runs_with_differences) {
-                    0 => "no".to_owned(),
-                    count => in_runs("yes", count, column.verdicts.len()),
-                }
-            }),
-        ];
+        let mut rows = vec![self.row("verdict", &|_, PlatformColumn { verdicts, .. }| {
+            let worst = verdicts.iter().copied().max().unwrap_or(Verdict::Pass);
+            let count = verdicts.iter().filter(|verdict| **verdict == worst).count();
+            in_runs(&verdict_text(worst, &Style::default()), count, verdicts.len())
+        })];
         rows.extend(self.rows());
         // The names of four platforms need two lines each in a narrow terminal.
         let needed: usize = self.columns.iter().map(|column| column.platform.len() + 3).sum();
@@ -126,12 +114,6 @@ impl PlatformTable {
         let mut text = format!("{title}\n{}\n", table(headings.collect::<Vec<_>>(), rows, style));
         for PlatformColumn { platform, notes, .. } in &self.columns {
             text.extend(notes.iter().map(|note| style.wrap_after(&format!("{platform}: "), note)));
-        }
-        if self.columns.iter().any(|column| column.runs_with_differences > 0) {
-            let note = "The expectations are those of the scenario's own platform. On the others, \
-                        only Kafka's guarantees and lost records decide the verdict. `--platform \
-                        NAME` shows one run with all differences.";
-            text.push_str(&style.wrap_after("", note));
         }
         text
     }
@@ -189,9 +171,13 @@ fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
         }
     }
     for expected in &run.expectations {
-        let kind = if expected.is_eventual { RowKind::Delay } else { RowKind::Met };
-        let value =
-            (expected.held == Some(true)).then_some(expected.after.map_or(0, Micros::micros));
+        let kind = match expected.kind {
+            ExpectationKind::Eventually | ExpectationKind::Recovery => RowKind::Delay,
+            // The clients' own rows show their outages.
+            ExpectationKind::Outage => continue,
+            _ => RowKind::Met,
+        };
+        let value = expected.has_held().then_some(expected.after.map_or(0, Micros::micros));
         rows.push((expected.condition.clone(), kind, value));
     }
     rows

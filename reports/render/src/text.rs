@@ -7,8 +7,8 @@ use report::diagnosis::{Diagnosis, Subject};
 use report::known::UNEXPLAINED;
 use report::recording;
 use report::run::{
-    AllowedMetadataLoss, ClientSummary, Expectation, Outage, ReaderSummary, Run, Suspension,
-    Verdict, Violation,
+    AllowedMetadataLoss, ClientSummary, Expectation, ExpectationStatus, Outage, ReaderSummary, Run,
+    Suspension, Verdict, Violation,
 };
 use report::style::{
     Paint, Style, escape_control_chars, first_names, format_length, format_seconds, group_digits,
@@ -46,10 +46,10 @@ pub fn answer(run: &Run, style: &Style) -> String {
     page.violations(&run.violations, false);
     page.known_behaviours();
     page.list("Could not be judged", &run.inconclusive_reasons);
-    page.list(DIFFERENCES, &run.differences);
     page.application();
     page.main_diagnosis();
-    page.list(SUSPENDED, &suspensions(run, false));
+    page.list(EXEMPTED, &suspensions(&run.exemptions, false));
+    page.list(SUSPENDED, &suspensions(&run.suspensions, false));
     page.decisive_events();
     page.confirm();
     let verdict = verdict_text(run.verdict, style);
@@ -64,14 +64,14 @@ pub fn everything(run: &Run, style: &Style) -> String {
     page.violations(&run.violations, true);
     page.known_behaviours();
     page.list("Could not be judged", &run.inconclusive_reasons);
-    page.list(DIFFERENCES, &run.differences);
     page.application();
     page.expectations();
     page.outages(|expected| expected.unwrap_or(NOT_EXPECTED).to_owned());
     page.clients(usize::MAX);
     page.losses();
     page.main_diagnosis();
-    page.list(SUSPENDED, &suspensions(run, true));
+    page.list(EXEMPTED, &suspensions(&run.exemptions, true));
+    page.list(SUSPENDED, &suspensions(&run.suspensions, true));
     page.heading("Timeline", "! fault   ~ clients are interrupted, or work again   x failure");
     page.text.push_str(&timeline::to_text(recording::timeline(run), style));
     page.final_state();
@@ -91,7 +91,6 @@ pub fn failure(run: &Run, commands: &[String], style: &Style) -> String {
     }
     page.known_behaviours();
     page.list("Could not be judged", &run.inconclusive_reasons);
-    page.list(DIFFERENCES, &run.differences);
     page.application();
     page.reproduce(commands);
     page.text
@@ -109,7 +108,7 @@ pub fn one_line(run: &Run, style: &Style) -> String {
     format!("{verdict}  {name}  seed {}  {}{reason}", run.seed, run.fingerprint)
 }
 
-pub(crate) const DIFFERENCES: &str = "Not as on the platform that the scenario is written for";
+pub(crate) const EXEMPTED: &str = "Exemptions that were used";
 pub(crate) const SUSPENDED: &str = "Checks that were suspended";
 
 pub(crate) const NOT_EXPECTED: &str = "not expected by the scenario";
@@ -234,14 +233,14 @@ impl<'r> Page<'r> {
         if !self.run.expectations.is_empty() {
             self.heading("Expectations", "");
         }
-        for Expectation { condition, held, explanation, .. } in &self.run.expectations {
-            let (word, paint) = match held {
-                Some(true) => ("held", Paint::Success),
-                Some(false) => ("FAILED", Paint::Failure),
-                None => ("open", Paint::Warning),
+        for Expectation { condition, status, explanation, .. } in &self.run.expectations {
+            let (word, paint) = match status {
+                ExpectationStatus::Held => ("held", Paint::Success),
+                ExpectationStatus::Violated => ("violated", Paint::Failure),
+                ExpectationStatus::NotEvaluated => ("not evaluated", Paint::Warning),
             };
             let text = format!("{condition}: {explanation}");
-            let text = self.style.wrap_after(&format!("  {word:6}  "), &text);
+            let text = self.style.wrap_after(&format!("  {word:4}  "), &text);
             self.text.push_str(&text.replacen(word, &self.style.paint(paint, word), 1));
         }
     }
@@ -518,9 +517,9 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
 
 /// One sentence for each suspension. Unless `is_complete`, those with the same reason and checks
 /// share one, and routine ones are left out.
-pub(crate) fn suspensions(run: &Run, is_complete: bool) -> Vec<String> {
+pub(crate) fn suspensions(all: &[Suspension], is_complete: bool) -> Vec<String> {
     let mut groups: Vec<Vec<&Suspension>> = Vec::new();
-    for one in run.suspensions.iter().filter(|one| is_complete || !one.is_routine) {
+    for one in all.iter().filter(|one| is_complete || !one.is_routine) {
         let is_alike = |group: &&mut Vec<&Suspension>| {
             !is_complete && group[0].exemption == one.exemption && group[0].checks == one.checks
         };
@@ -625,7 +624,7 @@ fn explain_verdict(run: &Run) -> String {
     let events = pluralize(run.statistics.events, "event", "events");
     match run.verdict {
         Verdict::Pass => {
-            let held = run.expectations.iter().filter(|one| one.held == Some(true)).count();
+            let held = run.expectations.iter().filter(|one| one.has_held()).count();
             let held = match held as u64 {
                 0 => String::new(),
                 count => format!("{} held, ", pluralize(count, "expectation", "expectations")),
@@ -639,13 +638,6 @@ fn explain_verdict(run: &Run) -> String {
                     format!("{}{expected}", pluralize(count, "interruption", "interruptions"))
                 }
             };
-            let unmet = match run.differences.len() as u64 {
-                0 => String::new(),
-                count => format!(
-                    "{} from the scenario's own platform, ",
-                    pluralize(count, "difference", "differences")
-                ),
-            };
             let known = match run.known_behaviours().len() as u64 {
                 0 => "no check failed".to_owned(),
                 count => {
@@ -653,7 +645,7 @@ fn explain_verdict(run: &Run) -> String {
                     format!("{count} and no other failed check")
                 }
             };
-            format!("OK: {held}{unmet}{outages}, {known} in {events}.")
+            format!("OK: {held}{outages}, {known} in {events}.")
         }
         Verdict::Fail => {
             let mut checks: Vec<&str> = Vec::new();

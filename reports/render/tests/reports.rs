@@ -6,8 +6,8 @@ use render::text;
 use report::known::ViolationKind;
 use report::recording;
 use report::run::{
-    AllowedLoss, ClientSummary, ExecutedStep, Expectation, InconclusiveKind, Outage, Run, Symptom,
-    Table, Verdict, Violation, Work,
+    AllowedLoss, ClientSummary, ExecutedStep, Expectation, ExpectationKind, ExpectationStatus,
+    InconclusiveKind, Outage, Run, Symptom, Table, Verdict, Violation, Work,
 };
 use report::style::Style;
 use report::time::duration;
@@ -20,8 +20,13 @@ fn line(at: u64, kind: TimelineKind, node: &str, message: &str) -> TimelineEntry
     TimelineEntry::new(at, kind, &node, message)
 }
 
-fn expectation(condition: &str, held: Option<bool>, explanation: &str) -> Expectation {
-    Expectation::new(condition.to_owned(), held, explanation.to_owned())
+fn expectation(condition: &str, status: ExpectationStatus, explanation: &str) -> Expectation {
+    Expectation::new(
+        ExpectationKind::Condition,
+        condition.to_owned(),
+        status,
+        explanation.to_owned(),
+    )
 }
 
 /// The leader is killed, and all expectations are met.
@@ -40,7 +45,8 @@ fn passed() -> Run {
     client.given_up = 5;
     client.longest_wait = duration(4_522_000);
 
-    let mut run = Run::new("lose-the-leader".to_owned(), 7, Verdict::Pass);
+    let mut run = Run::new("lose-the-leader".to_owned(), 7);
+    run.is_complete = true;
     run.fingerprint = "00a1b2c3d4e5f607".to_owned();
     run.clients = vec![client];
     run.outages = vec![
@@ -53,10 +59,8 @@ fn passed() -> Run {
         "kill zk-3".to_owned(),
         vec!["zk-3".to_owned()],
     )];
-    run.expectations = vec![
-        expectation("eventually zk.quorum", Some(true), "came true at 20.401s"),
-        expectation("sometimes session-resumed", None, "not reached by this run"),
-    ];
+    run.expectations =
+        vec![expectation("eventually zk.quorum", ExpectationStatus::Held, "came true at 20.401s")];
     run.marks = vec!["connection-loss".to_owned(), "leader-elected".to_owned()];
     *recording::timeline_mut(&mut run) = Timeline::from_iter([
         line(612_000, TimelineKind::KeyEvent, "zk-3", "leads epoch 1"),
@@ -79,13 +83,13 @@ fn passed() -> Run {
     run.statistics.simulated_seconds_per_cpu_second = 240.0;
     run.statistics.peak_memory_bytes = 23 << 20;
     run.reproduce = "rehearsal run lose-the-leader --seed 7".to_owned();
+    run.conclude();
     run
 }
 
 /// A server returns to an old epoch, and there is an unexpected interruption.
 fn failed() -> Run {
     let mut run = passed();
-    run.verdict = Verdict::Fail;
     run.seed = 8;
     run.violations = vec![Violation::new(
         "zookeeper-epoch-order".to_owned(),
@@ -97,17 +101,18 @@ fn failed() -> Run {
     run.violations[0].preceding_steps = vec!["20.000s ! down kill zk-3".to_owned()];
     run.outages[0].expected = None;
     run.reproduce = "rehearsal run lose-the-leader --seed 8".to_owned();
+    run.conclude();
     run
 }
 
 fn undecided() -> Run {
     let mut run = passed();
-    run.verdict = Verdict::Inconclusive;
     run.seed = 9;
     run.inconclusive_reasons =
         vec![InconclusiveKind::StepNotExecuted.with("step `down` never fired".to_owned())];
     run.outages = Vec::new();
     run.reproduce = "rehearsal run lose-the-leader --seed 9".to_owned();
+    run.conclude();
     run
 }
 
@@ -151,7 +156,7 @@ fn the_whole_report_has_every_part() {
     let text = text::everything(&failed(), &Style::default());
     for part in [
         "leading up to it\n      20.000s ! down kill zk-3",
-        "held    eventually zk.quorum: came true at 20.401s",
+        "held  eventually zk.quorum: came true at 20.401s",
         "not expected by the scenario",
         "0.613 s   zk-1       follows 3 in epoch 1",
         "zk-2     leading",

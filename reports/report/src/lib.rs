@@ -29,4 +29,5 @@ pub mod style;
 pub mod time;
 pub mod timeline;
 pub mod traffic;
+mod verdict;
 pub mod why;

@@ -38,8 +38,11 @@ pub struct Run {
     pub scenario: String,
     /// The seed from which all random choices were derived.
     pub seed: u64,
-    /// The overall result.
+    /// The overall result. Only [`Self::conclude`] sets it.
     pub verdict: Verdict,
+    /// Whether the run ended as its scenario says, and was not aborted.
+    #[serde(rename = "complete")]
+    pub is_complete: bool,
     /// The rolling hash over all steps, as 16 hex digits. The same seed gives the same hash on
     /// every machine.
     pub fingerprint: String,
@@ -54,9 +57,6 @@ pub struct Run {
     /// `kafka-4.1-kraft`, if the platform was asked for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub platform: Option<String>,
-    /// Unmet expectations that are no failures, because they are those of another platform.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub differences: Vec<String>,
     /// The periods in which clients could not work, ordered by their start.
     pub outages: Vec<Outage>,
     /// The record accounting of each client.
@@ -69,12 +69,13 @@ pub struct Run {
     /// One for each interruption and for each check that failed, if reasons were asked for.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub diagnoses: Vec<Diagnosis>,
-    /// When checks did not apply, in order.
+    /// The exemptions that kept a violation from failing the run, in order.
+    pub exemptions: Vec<Suspension>,
+    /// When invariants were not evaluated, in order.
     pub suspensions: Vec<Suspension>,
     /// The steps that were executed, in order.
     pub steps: Vec<ExecutedStep>,
-    /// The result of each expected condition.
-    #[serde(skip)]
+    /// The result of each expectation.
     pub expectations: Vec<Expectation>,
     /// The coverage marks that were reached, sorted.
     #[serde(skip)]
@@ -175,9 +176,11 @@ pub enum InconclusiveKind {
     StepIncomplete,
     /// A rolling restart did not finish.
     RollUnfinished,
-    /// The time window of `recovers` never began.
-    RecoveryNotEvaluated,
-    /// The time window of an expectation never began.
+    /// The run stopped before the end of its scenario.
+    RunAborted,
+    /// The final read-back failed, although the cluster should have served it.
+    ReadBackFailed,
+    /// The run did not cover the time window of an expectation.
     ExpectationNotEvaluated,
     /// A client started too late to observe the steps, or not at all.
     ClientStartedLate,
@@ -517,26 +520,67 @@ impl ExecutedStep {
     }
 }
 
-/// The result of one expected condition of the scenario.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The result of one expectation of the scenario.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Expectation {
-    /// The condition with its keyword: `eventually zk.quorum`.
+    /// What kind of expectation it is.
+    #[serde(skip)]
+    pub kind: ExpectationKind,
+    /// The expectation with its keyword: `eventually zk.quorum`.
     pub condition: String,
-    /// `None` if it could not be evaluated.
-    pub held: Option<bool>,
-    /// Whether it is an `eventually`.
-    pub is_eventual: bool,
-    /// How far into its window an `eventually` became true.
+    /// Whether it held.
+    pub status: ExpectationStatus,
+    /// Whether it was violated only by known issues that the scenario accepts.
+    #[serde(rename = "accepted")]
+    pub is_accepted: bool,
+    /// How far into its window an `eventually` or `recovers` was met.
+    #[serde(skip)]
     pub after: Option<Duration>,
     /// When the expectation was met, or the reason why it was not.
     pub explanation: String,
 }
 
+/// The kinds of expectations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ExpectationKind {
+    /// `eventually`
+    Eventually,
+    /// `always`, `never`, `finally`, `sometimes`, or the result of an admin tool.
+    Condition,
+    /// An `outage` that must happen.
+    Outage,
+    /// `recovers`
+    Recovery,
+}
+
+/// The three possible results of an expectation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ExpectationStatus {
+    /// It was evaluated, and met.
+    Held,
+    /// It was evaluated, and not met.
+    Violated,
+    /// The run has no evidence either way, so it cannot pass.
+    NotEvaluated,
+}
+
 impl Expectation {
-    /// The result of an expectation that is not an `eventually`.
-    pub fn new(condition: String, held: Option<bool>, explanation: String) -> Self {
-        Self { condition, held, is_eventual: false, after: None, explanation }
+    /// A result that no known issue explains.
+    pub fn new(
+        kind: ExpectationKind,
+        condition: String,
+        status: ExpectationStatus,
+        explanation: String,
+    ) -> Self {
+        Self { kind, condition, status, is_accepted: false, after: None, explanation }
+    }
+
+    /// Whether it was evaluated, and met.
+    pub fn has_held(&self) -> bool {
+        self.status == ExpectationStatus::Held
     }
 }
 
@@ -568,24 +612,25 @@ pub struct Statistics {
 }
 
 impl Run {
-    /// A run with this verdict and no other results.
-    pub fn new(scenario: String, seed: u64, verdict: Verdict) -> Self {
+    /// A run without any evidence, which is inconclusive.
+    pub fn new(scenario: String, seed: u64) -> Self {
         Self {
             scenario,
             seed,
-            verdict,
+            verdict: Verdict::Inconclusive,
+            is_complete: false,
             fingerprint: String::new(),
             violations: Vec::new(),
             accepted: Vec::new(),
             inconclusive_reasons: Vec::new(),
             not_simulated: Vec::new(),
             platform: None,
-            differences: Vec::new(),
             outages: Vec::new(),
             clients: Vec::new(),
             readers: Vec::new(),
             application: None,
             diagnoses: Vec::new(),
+            exemptions: Vec::new(),
             suspensions: Vec::new(),
             steps: Vec::new(),
             expectations: Vec::new(),

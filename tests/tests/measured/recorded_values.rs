@@ -150,7 +150,7 @@ fn a_follower_without_a_session_rejoins_the_isr() {
         tests::root().join("scenarios/failing/isr-joined-too-early--joins-in-an-old-epoch.toml");
     for seed in seeds() {
         let run = tests::run_scenario(&path, seed);
-        let held = run.expectations.iter().all(|expectation| expectation.held == Some(true));
+        let held = run.expectations.iter().all(|expectation| expectation.has_held());
         assert!(held, "seed {seed}: {}", tests::problems(&run));
     }
 }

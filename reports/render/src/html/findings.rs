@@ -39,11 +39,10 @@ pub fn findings(run: &Run) -> Findings {
             answers.push((label.question(), sentence(&text)));
         }
     }
-    if !run.differences.is_empty() {
-        answers.push((text::DIFFERENCES, format!("{}.", run.differences.join("; "))));
+    for (label, all) in [(text::EXEMPTED, &run.exemptions), (text::SUSPENDED, &run.suspensions)] {
+        let sentences = text::suspensions(all, false).into_iter();
+        answers.extend(sentences.map(|sentence| (label, format!("{sentence}."))));
     }
-    let suspensions = text::suspensions(run, false).into_iter();
-    answers.extend(suspensions.map(|sentence| (text::SUSPENDED, format!("{sentence}."))));
     Findings { headline: headline(run), answers }
 }
 

@@ -98,9 +98,8 @@ pub struct TargetArgs {
     #[arg(long, value_name = "FILE", num_args = 1.., action = clap::ArgAction::Append)]
     #[arg(value_hint = ValueHint::FilePath)]
     cluster: Vec<PathBuf>,
-    /// Move the cluster to a platform: kafka-3.9-zookeeper, kafka-4.1-kraft, … There, only Kafka's
-    /// guarantees can fail a scenario, not its expectations. `run` compares several platforms,
-    /// separated by commas
+    /// Move the cluster to a platform: kafka-3.9-zookeeper, kafka-4.1-kraft, … The scenario's
+    /// expectations apply there too. `run` compares several platforms, separated by commas
     #[arg(long = "platform", value_name = "NAME", value_delimiter = ',')]
     pub platforms: Vec<Platform>,
     #[command(flatten)]

@@ -177,6 +177,11 @@ impl Faults {
 
     // -- questions
 
+    /// The faults that last.
+    pub fn active(&self) -> impl Iterator<Item = &FaultInterval> {
+        self.active.iter()
+    }
+
     /// What is wrong with a node now.
     pub fn active_on(&self, node: NodeId) -> impl Iterator<Item = FaultKind> {
         self.active.iter().filter(move |fault| fault.node == node).map(|fault| fault.kind)

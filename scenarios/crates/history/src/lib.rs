@@ -178,6 +178,32 @@ impl History {
             self.raft.has_lost_metadata() && self.kafka.metadata_owner() == MetadataOwner::KRaft;
     }
 
+    /// Whether a client may be unable to use a topic because it has known a deleted one of that
+    /// name. It ignores metadata with lower leader epochs than it has seen (KAFKA-12257), and its
+    /// positions and sequence numbers do not fit. That ends once it has used the new topic.
+    pub fn keeps_state_of_deleted_topic(
+        &self,
+        client: NodeId,
+        topic: &str,
+        knows_leader: impl Fn(&kafka::ObservedPartition) -> bool,
+    ) -> bool {
+        let kafka = &self.kafka;
+        let Some(deleted_at) = kafka.topics.get(topic).and_then(|topic| topic.deleted_at) else {
+            return false;
+        };
+        let success = self.wait_log(client, Service::Operations).and_then(WaitLog::last_success_at);
+        // For some time, brokers that have not heard of the deletion still serve the old topic.
+        let has_used_new_topic = success > Some(deleted_at + kafka.limits.max_failover_time());
+        let mut partitions = kafka.partitions.iter().filter(|it| *it.name.topic == *topic);
+        let Some(client) = kafka.client_on(client) else { return false };
+        // Only fetches carry the epoch.
+        let is_misled = |partition: &kafka::ObservedPartition| {
+            partition.is_behind_deleted_topic()
+                && (client.is_consumer() || !knows_leader(partition))
+        };
+        client.started_at < deleted_at && (!has_used_new_topic || partitions.any(is_misled))
+    }
+
     /// Must be called for every event, in order and before the checks.
     pub fn apply_event(&mut self, now: Instant, node: NodeId, event: &NodeEvent) {
         self.now = now;

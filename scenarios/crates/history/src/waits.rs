@@ -91,8 +91,8 @@ pub struct WaitLog {
     running_since: Option<Instant>,
     /// The first success of the process.
     worked_at: Option<Instant>,
-    /// Whether this process or an earlier one has succeeded.
-    has_ever_worked: bool,
+    /// The last success of this process or an earlier one.
+    last_success_at: Option<Instant>,
     ended: Vec<Wait>,
     /// `linger.ms` of a producer.
     pub(super) linger: Duration,
@@ -122,7 +122,7 @@ impl WaitLog {
 
     pub(super) fn succeeded(&mut self, now: Instant) {
         self.worked_at.get_or_insert(now);
-        self.has_ever_worked = true;
+        self.last_success_at = Some(now);
     }
 
     pub fn is_running(&self) -> bool {
@@ -139,7 +139,11 @@ impl WaitLog {
     }
 
     pub fn has_ever_worked(&self) -> bool {
-        self.has_ever_worked
+        self.last_success_at.is_some()
+    }
+
+    pub fn last_success_at(&self) -> Option<Instant> {
+        self.last_success_at
     }
 
     /// A wait that has not ended; `None` while the process does not run.

@@ -306,7 +306,8 @@ impl Check for BatchCompletion {
             let partition = kafka.partition(key);
             let all = partition.assigned_replicas.iter().all(|id| is_reached(client, id));
             // It may ignore the new topic for the higher epochs of the old one (KAFKA-12257).
-            let is_outdated = kafka.has_outlived(client, &partition.name.topic);
+            let is_outdated =
+                state.keeps_state_of_deleted_topic(client, &partition.name.topic, |_| false);
             // Before Kafka 4.0, it does not return to its bootstrap servers (KIP-899).
             let known = kafka.clients[index].known_brokers.as_ref();
             let can_ask = known.is_none_or(|ids| ids.iter().any(|id| is_reached(client, id)));

@@ -351,8 +351,10 @@ impl Planner<'_> {
             let mut trial = Trial { seed, ..with.clone() };
             let guarded = self.trials.run(&trial)?;
             trial.safeguards.retain(|it| *it != safeguard);
-            let mut without =
-                self.trials.run(&trial).filter(|it| it.severity() > guarded.severity())?;
+            let mut without = self.trials.run(&trial).filter(|without| {
+                without.severity() > guarded.severity()
+                    || without.known.iter().any(|issue| !guarded.known.contains(issue))
+            })?;
             if safeguard == Safeguard::InSync {
                 without.failure = format!("a broker needs {} to catch up", trial.catch_up_time);
             }

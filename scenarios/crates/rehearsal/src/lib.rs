@@ -86,8 +86,8 @@ pub mod results {
     #[doc(inline)]
     pub use report::run::{
         AllowedLoss, AllowedMetadataLoss, ClientSummary, ExecutedStep, Expectation,
-        InconclusiveKind, InconclusiveReason, Outage, ReaderSummary, Statistics, StepEffect,
-        Suspension, Symptom, Table, Violation, Work,
+        ExpectationKind, ExpectationStatus, InconclusiveKind, InconclusiveReason, Outage,
+        ReaderSummary, Statistics, StepEffect, Suspension, Symptom, Table, Violation, Work,
     };
 }
 

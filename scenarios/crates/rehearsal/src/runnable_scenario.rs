@@ -130,8 +130,8 @@ impl Scenario {
         self
     }
 
-    /// Moves the cluster to a platform such as `kafka-4.1-kraft`. If the scenario is written for
-    /// another one, only guarantees fail a run, and unmet expectations are [`Run::differences`].
+    /// Moves the cluster to a platform such as `kafka-4.1-kraft`. The scenario's expectations
+    /// apply there too.
     ///
     /// # Errors
     /// There is no such platform, or the scenario needs something that it does not have.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster::Cluster;
 use report::known::ViolationKind;
-use report::run::{Run, Verdict, Violation};
+use report::run::{Run, Violation};
 
 /// Inserts the errors in the cluster's files before all other violations, so that the run cannot
 /// pass.
@@ -22,7 +22,5 @@ pub fn add_cluster_errors(run: &mut Run, cluster: &Cluster) {
         )
     });
     run.violations.splice(0..0, violations);
-    if !run.violations.is_empty() {
-        run.verdict = Verdict::Fail;
-    }
+    run.conclude();
 }

@@ -8,14 +8,13 @@ use invariants::{ALL_CHECKS, Anomaly, CHECKS_OF_REAL_RUNS, CheckFailure, CheckSe
 use machine::{Duration, Instant, SortedSet};
 use report::run::{
     AllowedLoss, AllowedMetadataLoss, Expectation, InconclusiveKind, InconclusiveReason, Outage,
-    Suspension,
+    Suspension, Violation,
 };
 use report::time::Micros;
-use report::timeline::TimelineKind;
 use scenario::plan::{Client, Plan, Trigger};
 use world::{NodeId, Panic};
 
-use crate::check_list::KnownBehaviour;
+use crate::check_list::RECOVERY;
 use crate::cluster_view::{ClusterView, SimWorldQuery};
 use crate::declared_topics::DeclaredTopics;
 use crate::deploy::{Deployment, Processes};
@@ -35,7 +34,7 @@ const LATE_START: Duration = Duration::from_secs(5);
 pub(crate) struct Evaluator {
     pub checks: CheckSet,
     known: KnownCauses,
-    /// Whether an accepted known behaviour has corrupted data, which ends the run.
+    /// Whether an assertion of a node has failed, which ends the run.
     is_cut_short: bool,
     /// Why clients have missed a part of the story.
     late_start: Option<InconclusiveReason>,
@@ -50,6 +49,7 @@ pub(crate) struct Evaluator {
 /// The results of a run besides its violations.
 pub(crate) struct Evaluation {
     pub expectations: Vec<Expectation>,
+    pub exemptions: Vec<Suspension>,
     pub outages: Vec<Outage>,
     pub losses: Vec<AllowedLoss>,
     pub metadata_loss: Option<AllowedMetadataLoss>,
@@ -80,8 +80,8 @@ impl Evaluator {
 
     /// Whether the rest of the scenario is left out.
     #[inline]
-    pub fn ends_early(&self, plan: &Plan) -> bool {
-        self.is_cut_short || self.recovery.ends_run(plan)
+    pub fn ends_early(&self) -> bool {
+        self.is_cut_short || self.recovery.ends_run()
     }
 
     // -- during the run
@@ -110,14 +110,14 @@ impl Evaluator {
         failures: Vec<CheckFailure>,
         at: Instant,
         is_event: bool,
-        deployment: &mut Deployment,
+        deployment: &Deployment,
         log: &mut RunLog,
     ) {
         for failure in failures {
             if self.is_cut_short {
                 return;
             }
-            let Deployment { history, world, .. } = &*deployment;
+            let Deployment { history, world, .. } = deployment;
             let Some(failure) = self.metadata_loss.judge(failure, at, history) else { continue };
             if invariants::metadata_loss::explains(failure.check, at, history) {
                 log.add_violation(failure, at, is_event);
@@ -128,7 +128,7 @@ impl Evaluator {
             let corrupts_data = failure.anomaly.as_ref().is_some_and(Anomaly::corrupts_data);
             log.add_broken_invariant(failure, known, at, is_event);
             if corrupts_data && let Some(behaviour) = known {
-                self.data_corrupted(behaviour, deployment, log);
+                log.corrupted_by.get_or_insert(behaviour);
             }
         }
     }
@@ -145,24 +145,6 @@ impl Evaluator {
     ) {
         log.add_panic(panic_failure(deployment.world.name_of(node), panic), at);
         self.is_cut_short = true;
-    }
-
-    /// Nothing that follows can be judged, so a run that accepts the behaviour ends here.
-    fn data_corrupted(
-        &mut self,
-        behaviour: KnownBehaviour,
-        deployment: &mut Deployment,
-        log: &mut RunLog,
-    ) {
-        log.is_corrupted = true;
-        if log.accepts(behaviour.name()) && !self.is_cut_short {
-            self.is_cut_short = true;
-            let now = deployment.world.now();
-            let name = behaviour.name();
-            let notice = format!("the run ends at {now}: after {name}, a server has wrong data");
-            log.add_line(now, TimelineKind::KeyEvent, "run", notice.clone());
-            deployment.notices.push(notice);
-        }
     }
 
     /// Whether a time limit can have passed.
@@ -187,10 +169,13 @@ impl Evaluator {
         self.add_failures(failures, now, false, deployment, log);
 
         if self.recovery.is_due(now) {
-            let view = steps.view(plan, deployment);
-            for (behaviour, failure) in self.recovery.check(now, &view, &self.known) {
-                log.add_broken_invariant(failure, behaviour, now, false);
-            }
+            self.check_recovery(now, &steps.view(plan, deployment), log);
+        }
+    }
+
+    fn check_recovery(&mut self, now: Instant, view: &ClusterView<'_>, log: &mut RunLog) {
+        for (behaviour, failure) in self.recovery.check(now, view, &self.known) {
+            log.add_broken_invariant(failure, behaviour, now, false);
         }
     }
 
@@ -202,7 +187,7 @@ impl Evaluator {
 
     pub fn check_conditions(&mut self, now: Instant, view: &ClusterView<'_>, log: &mut RunLog) {
         for failure in self.expectations.check_now(now, view) {
-            log.add_unmet(failure, now, true);
+            log.add_violation(failure, now, true);
         }
     }
 
@@ -248,33 +233,19 @@ impl Evaluator {
         deployment: &mut Deployment,
         steps: &mut StepExecutor,
         log: &mut RunLog,
-        has_application: bool,
+        is_complete: bool,
     ) -> Evaluation {
         let end = deployment.world.now();
-        let has_ended_early = self.ends_early(plan);
         let losses = self.finish_invariants(end, plan, deployment, log);
         let view = steps.view(plan, deployment);
-        let results = self.finish_expectations(end, &view, log);
-        let outages = finish_outages(&view, log);
+        let mut expectations = self.finish_expectations(end, &view, is_complete, log);
+        let outages = finish_outages(&view, &mut expectations, log);
         let metadata_loss = self.finish_metadata_loss(deployment, log);
 
         let mut undecided = std::mem::take(&mut self.declared_topics).finish(plan, deployment);
         undecided.extend(steps.finish(deployment, log));
-        undecided.extend(self.unfinished_steps(plan, deployment, steps, has_ended_early));
-        if self.recovery.is_undecided()
-            && !self.is_cut_short
-            && log.accepted.is_empty()
-            && undecided.is_empty()
-            && !has_application
-        {
-            let mut rolls = deployment.unfinished_rolls.iter();
-            let why =
-                rolls.next().map(|(id, status)| format!(": `{id}` {status}")).unwrap_or_default();
-            let message = format!("the time for `recovers` has never begun{why}");
-            undecided.push(InconclusiveKind::RecoveryNotEvaluated.with(message));
-        }
-        undecided.extend(self.late_start.take());
-        if !has_ended_early {
+        if is_complete {
+            undecided.extend(unfinished_steps(plan, deployment, steps, self.recovery.ends_run()));
             for client in &plan.clients {
                 if let Some(start) = client.start.filter(|start| *start >= end) {
                     let message = format!("client `{}` would only start at {start}", client.id);
@@ -282,11 +253,11 @@ impl Evaluator {
                 }
             }
         }
+        undecided.extend(self.late_start.take());
         undecided.dedup();
-        undecided.extend(results.undecided);
         undecided.extend(self.finish_guests(plan, deployment));
-        deployment.notices.extend(self.recovery.take_excused());
-        Evaluation { expectations: results.expectations, outages, losses, metadata_loss, undecided }
+        let exemptions = self.recovery.exemptions();
+        Evaluation { expectations, exemptions, outages, losses, metadata_loss, undecided }
     }
 
     fn finish_invariants(
@@ -308,19 +279,29 @@ impl Evaluator {
     }
 
     fn finish_expectations(
-        &self,
+        &mut self,
         end: Instant,
         view: &ClusterView<'_>,
+        is_complete: bool,
         log: &mut RunLog,
-    ) -> ExpectationResults {
-        let (admin_steps, mut failed) = verdict::judge_admin_steps(view);
-        let mut results = self.expectations.evaluate(view);
-        results.expectations.extend(admin_steps);
-        failed.append(&mut results.failed);
-        for failure in failed {
-            log.add_unmet(failure, end, false);
+    ) -> Vec<Expectation> {
+        if is_complete {
+            self.check_conditions(end, view, log);
+            self.check_recovery(end, view, log);
         }
-        results
+        let (admin_steps, failed_steps) = verdict::judge_admin_steps(view);
+        let ExpectationResults { mut expectations, failed } =
+            self.expectations.evaluate(view, is_complete);
+        expectations.extend(admin_steps);
+        for failure in failed_steps.into_iter().chain(failed) {
+            log.add_violation(failure, end, false);
+        }
+        if let Some(mut recovery) = self.recovery.expectation(view) {
+            let has = |list: &[Violation]| list.iter().any(|it| it.check == RECOVERY.name);
+            recovery.is_accepted = has(&log.accepted) && !has(&log.violations);
+            expectations.push(recovery);
+        }
+        expectations
     }
 
     fn finish_metadata_loss(
@@ -335,39 +316,6 @@ impl Evaluator {
             log.violations.sort_by_key(|violation| violation.at);
         }
         metadata_loss
-    }
-
-    /// The rolls that have not ended and the steps that were never executed, if they make the run
-    /// inconclusive.
-    fn unfinished_steps(
-        &self,
-        plan: &Plan,
-        deployment: &mut Deployment,
-        steps: &StepExecutor,
-        has_ended_early: bool,
-    ) -> Vec<InconclusiveReason> {
-        let mut undecided = Vec::new();
-        for step in &plan.steps {
-            if let Some(status) = deployment.unfinished_rolls.get(&step.id) {
-                let message = format!("the roll `{}` has not ended: it {status}", step.id);
-                if step.is_best_effort || self.is_cut_short {
-                    deployment.notices.push(message);
-                } else {
-                    undecided.push(InconclusiveKind::RollUnfinished.with(message));
-                }
-            }
-            let may_miss = step.is_best_effort
-                && matches!(
-                    step.trigger,
-                    Trigger::OnMark { .. } | Trigger::OnRequest { .. } | Trigger::When { .. }
-                );
-            if !steps.firings.contains_key(&step.id) && !has_ended_early && !may_miss {
-                let message =
-                    format!("step `{}` was never executed: its trigger did not fire", step.id);
-                undecided.push(InconclusiveKind::StepNotExecuted.with(message));
-            }
-        }
-        undecided
     }
 
     /// The guests that make the run inconclusive.
@@ -390,6 +338,7 @@ impl Evaluator {
         plan: &Plan,
         deployment: &mut Deployment,
         log: &mut RunLog,
+        undecided: &mut Vec<InconclusiveReason>,
     ) -> Vec<Suspension> {
         // After a violation it would only show the consequences. Guests need their test to go on.
         if deployment.brokers.is_empty()
@@ -402,19 +351,57 @@ impl Evaluator {
         let end = deployment.world.now();
         let history_at_end = deployment.history.clone();
         let Self { checks, known, .. } = self;
-        let failures = ReadBack { plan, deployment, checks, known, log }.run();
+        let client = deployment.add_final_read_back();
+        let failures = ReadBack { plan, deployment, checks, known, log }.run(client);
         self.add_failures(failures, end, false, deployment, log);
+        undecided.extend(read_back::unexplained_gap(client, deployment, &self.known, log));
         deployment.history = history_at_end;
         read_back::exemptions(log, end)
     }
 }
 
-fn finish_outages(view: &ClusterView<'_>, log: &mut RunLog) -> Vec<Outage> {
-    let JudgedOutages { outages, timeline, never_worked, mut unexpected } = outages::judge(view);
-    timeline.into_iter().for_each(|entry| log.timeline.add(entry));
-    if let Some(differences) = &mut log.differences {
-        differences.extend(unexpected.drain(..).map(|(_, failure)| failure.message));
+/// The rolls that have not ended and the steps that were never executed, if they make the run
+/// inconclusive.
+fn unfinished_steps(
+    plan: &Plan,
+    deployment: &mut Deployment,
+    steps: &StepExecutor,
+    has_recovered: bool,
+) -> Vec<InconclusiveReason> {
+    let mut undecided = Vec::new();
+    for step in &plan.steps {
+        if let Some(status) = deployment.unfinished_rolls.get(&step.id) {
+            let message = format!("the roll `{}` has not ended: it {status}", step.id);
+            if step.is_best_effort {
+                deployment.notices.push(message);
+            } else {
+                undecided.push(InconclusiveKind::RollUnfinished.with(message));
+            }
+        }
+        let may_miss = step.is_best_effort
+            && (has_recovered
+                || matches!(
+                    step.trigger,
+                    Trigger::OnMark { .. } | Trigger::OnRequest { .. } | Trigger::When { .. }
+                ));
+        if !steps.firings.contains_key(&step.id) && !may_miss {
+            let message =
+                format!("step `{}` was never executed: its trigger did not fire", step.id);
+            undecided.push(InconclusiveKind::StepNotExecuted.with(message));
+        }
     }
+    undecided
+}
+
+fn finish_outages(
+    view: &ClusterView<'_>,
+    expectations: &mut Vec<Expectation>,
+    log: &mut RunLog,
+) -> Vec<Outage> {
+    let JudgedOutages { outages, timeline, expectations: results, never_worked, unexpected } =
+        outages::judge(view);
+    expectations.extend(results);
+    timeline.into_iter().for_each(|entry| log.timeline.add(entry));
     for (at, failure) in never_worked.into_iter().chain(unexpected) {
         log.add_violation(failure, at, false);
     }

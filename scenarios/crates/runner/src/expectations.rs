@@ -1,31 +1,39 @@
-//! Evaluates the expectations of a scenario after every state change and at the end of the run.
+//! Evaluates the conditions of a scenario after every state change and at the end of the run. A
+//! condition holds only if it was evaluated, and only for the part of its window that was run.
 
 use invariants::CheckFailure;
 use machine::{Duration, Instant};
 use report::failure_id::FailureReason;
-use report::run::{Expectation, InconclusiveKind, InconclusiveReason};
+use report::run::{Expectation, ExpectationKind, ExpectationStatus};
 use report::time::duration;
-use scenario::Located;
+use scenario::condition::StatedCondition;
 use scenario::plan::{Plan, WindowedCondition};
-use scenario::time::{TimePoint, Window};
+use scenario::time::{Anchor, TimePoint, Window};
 
 use crate::check_list::EXPECT;
 use crate::cluster_view::ClusterView;
 
 #[derive(Debug)]
 pub struct ExpectationTracker {
-    /// When each `eventually` became true.
-    fulfilled: Vec<Option<Instant>>,
-    /// When each `never`, and then each `always`, was violated.
-    violated: Vec<Option<Instant>>,
+    eventually: Vec<Observations>,
+    /// For each `never`, and then each `always`.
+    throughout: Vec<Observations>,
+}
+
+/// What was seen of a condition in its window.
+#[derive(Clone, Debug, Default)]
+struct Observations {
+    was_evaluated: bool,
+    /// When an `eventually` became true, or a `never` or an `always` was violated.
+    decided_at: Option<Instant>,
+    /// The actual values at the violation, or when the window of an `eventually` closed.
+    values: String,
 }
 
 #[derive(Debug, Default)]
 pub struct ExpectationResults {
     pub expectations: Vec<Expectation>,
     pub failed: Vec<CheckFailure>,
-    /// Expectations that could not be judged, with the reason.
-    pub undecided: Vec<InconclusiveReason>,
 }
 
 /// Conditions that must be true or false throughout a window, each with its keyword and the
@@ -38,8 +46,8 @@ fn throughout(plan: &Plan) -> impl Iterator<Item = (&WindowedCondition, &str, bo
 impl ExpectationTracker {
     pub fn new(plan: &Plan) -> Self {
         Self {
-            fulfilled: vec![None; plan.expectations.eventually.len()],
-            violated: vec![None; throughout(plan).count()],
+            eventually: vec![Observations::default(); plan.expectations.eventually.len()],
+            throughout: vec![Observations::default(); throughout(plan).count()],
         }
     }
 
@@ -53,27 +61,28 @@ impl ExpectationTracker {
 
     /// Evaluates all expectations that apply now. Returns new violations.
     pub fn check_now(&mut self, now: Instant, view: &ClusterView<'_>) -> Vec<CheckFailure> {
-        let eventually = &view.plan.expectations.eventually;
-        for (fulfilled, (expected, Located { value: window, .. })) in
-            self.fulfilled.iter_mut().zip(eventually)
-        {
-            if fulfilled.is_none()
-                && is_in_window(now, window, view)
-                && expected.condition.is_true(view)
-            {
-                *fulfilled = Some(now);
+        let eventually = self.eventually.iter_mut().zip(&view.plan.expectations.eventually);
+        for (seen, (expected, window)) in eventually {
+            if seen.decided_at.is_none() && is_in_window(now, window, view) {
+                seen.was_evaluated = true;
+                if expected.condition.is_true(view) {
+                    seen.decided_at = Some(now);
+                } else if time_of(&window.to, view) == Some(now) {
+                    seen.values = actual_values(expected, view);
+                }
             }
         }
         let mut failed = Vec::new();
-        let expected = self.violated.iter_mut().zip(throughout(view.plan));
-        for (violated, ((expected, Located { value: window, .. }), keyword, required)) in expected {
-            if violated.is_none()
-                && is_in_window(now, window, view)
-                && expected.condition.is_true(view) != required
-            {
-                *violated = Some(now);
-                let explanation = format!("it is {} ({window})", !required);
-                failed.push(unmet(keyword, &expected.text, &explanation));
+        let throughout = self.throughout.iter_mut().zip(throughout(view.plan));
+        for (seen, ((expected, window), keyword, required)) in throughout {
+            if seen.decided_at.is_none() && is_in_window(now, window, view) {
+                seen.was_evaluated = true;
+                if expected.condition.is_true(view) != required {
+                    seen.decided_at = Some(now);
+                    seen.values = actual_values(expected, view);
+                    let why = format!("it is {} ({}){}", !required, window.value, seen.values);
+                    failed.push(unmet(keyword, &expected.text, &why));
+                }
             }
         }
         failed
@@ -81,68 +90,100 @@ impl ExpectationTracker {
 
     /// Whether there is anything for [`Self::check_now`] to check.
     pub fn has_conditions(&self) -> bool {
-        !self.fulfilled.is_empty() || !self.violated.is_empty()
+        !self.eventually.is_empty() || !self.throughout.is_empty()
     }
 
-    /// Judges all expectations at the end of the run.
-    pub fn evaluate(&self, view: &ClusterView<'_>) -> ExpectationResults {
+    /// The results at the end of the run. `is_complete`: whether it ended as the scenario says.
+    pub fn evaluate(&self, view: &ClusterView<'_>, is_complete: bool) -> ExpectationResults {
+        use ExpectationStatus::{Held, NotEvaluated, Violated};
         let mut results = ExpectationResults::default();
-        let eventually = &view.plan.expectations.eventually;
-        for (fulfilled, (expected, Located { value: window, .. })) in
-            self.fulfilled.iter().zip(eventually)
-        {
-            let text = &expected.text;
-            let (held, explanation) = match (fulfilled, time_of(&window.from, view)) {
-                (Some(at), Some(from)) => {
-                    let after = Duration::from_millis(at.duration_since(from).as_millis());
-                    (Some(true), format!("true at {at}, {after} into {window}"))
-                }
-                (Some(at), None) => (Some(true), format!("true at {at}")),
-                (None, None) => {
-                    let message = format!("`{text}`: {window} never began");
-                    results.undecided.push(InconclusiveKind::ExpectationNotEvaluated.with(message));
-                    (None, format!("{window} never began"))
-                }
-                (None, Some(_)) => {
-                    let explanation = format!("not true in {window}");
-                    results.failed.push(unmet("eventually", text, &explanation));
-                    (Some(false), explanation)
-                }
+        let expected = &view.plan.expectations;
+        for (seen, (expected, window)) in self.eventually.iter().zip(&expected.eventually) {
+            let window = &window.value;
+            let from = time_of(&window.from, view);
+            let after = seen.decided_at.zip(from).map(|(at, from)| at.duration_since(from));
+            let (status, explanation) = if let Some(at) = seen.decided_at {
+                let after = Duration::from_millis(after.unwrap_or_default().as_millis());
+                (Held, format!("true at {at}, {after} into {window}"))
+            } else if let Some(why) = seen.why_incomplete(window, view, is_complete) {
+                (NotEvaluated, why)
+            } else {
+                let explanation = format!("not true in {window}{}", seen.values);
+                results.failed.push(unmet("eventually", &expected.text, &explanation));
+                (Violated, explanation)
             };
-            let after = fulfilled.zip(time_of(&window.from, view));
-            let after = after.map(|(at, from)| duration(at.duration_since(from).as_micros()));
-            let condition = format!("eventually {text}");
-            let mut expectation = Expectation::new(condition, held, explanation);
-            expectation.is_eventual = true;
-            expectation.after = after;
-            results.expectations.push(expectation);
+            let text = format!("eventually {}", expected.text);
+            let mut result =
+                Expectation::new(ExpectationKind::Eventually, text, status, explanation);
+            result.after = after.map(|after| duration(after.as_micros()));
+            results.expectations.push(result);
         }
-        for (violated, ((expected, Located { value: window, .. }), keyword, _)) in
-            self.violated.iter().zip(throughout(view.plan))
-        {
-            let explanation = match violated {
-                Some(at) => format!("violated at {at}"),
-                None => format!("held ({window})"),
+        let throughout = self.throughout.iter().zip(throughout(view.plan));
+        for (seen, ((expected, window), keyword, _)) in throughout {
+            let (status, explanation) = if let Some(at) = seen.decided_at {
+                (Violated, format!("violated at {at}{}", seen.values))
+            } else if let Some(why) = seen.why_incomplete(window, view, is_complete) {
+                (NotEvaluated, why)
+            } else {
+                (Held, format!("held ({})", window.value))
             };
-            results.push(keyword, &expected.text, Some(violated.is_none()), explanation);
+            results.push(keyword, &expected.text, status, explanation);
         }
-        for expected in &view.plan.expectations.finally {
-            let held = expected.condition.is_true(view);
-            let explanation = format!("{held} at the end");
-            if !held {
+        for expected in &expected.finally {
+            let (status, explanation) = if !is_complete {
+                (NotEvaluated, "the run did not reach its end".to_owned())
+            } else if expected.condition.is_true(view) {
+                (Held, "true at the end".to_owned())
+            } else {
+                let explanation = format!("false at the end{}", actual_values(expected, view));
                 results.failed.push(unmet("finally", &expected.text, &explanation));
-            }
-            results.push("finally", &expected.text, Some(held), explanation);
+                (Violated, explanation)
+            };
+            results.push("finally", &expected.text, status, explanation);
         }
         results
     }
 }
 
-impl ExpectationResults {
-    fn push(&mut self, keyword: &str, text: &str, held: Option<bool>, explanation: String) {
-        let condition = format!("{keyword} {text}");
-        self.expectations.push(Expectation::new(condition, held, explanation));
+impl Observations {
+    /// Why the run did not cover the whole window; `None` if it did.
+    fn why_incomplete(
+        &self,
+        window: &Window,
+        view: &ClusterView<'_>,
+        is_complete: bool,
+    ) -> Option<String> {
+        let end = view.deployment.world.now();
+        let has_closed = time_of(&window.to, view).is_some_and(|to| to <= end)
+            || is_complete && is_end_of_run(&window.to, view.plan);
+        if !self.was_evaluated {
+            Some(format!("no part of the run, which ended at {end}, was in {window}"))
+        } else if !has_closed {
+            Some(format!("the run ended at {end}, before the end of {window}"))
+        } else {
+            None
+        }
     }
+}
+
+/// Whether a time is `end`, which comes before `duration` if a run ends with a recovery.
+fn is_end_of_run(point: &TimePoint, plan: &Plan) -> bool {
+    point.anchor == Anchor::End
+        && plan.time_of(point, |_| None) == Some(Instant::ZERO + plan.duration)
+}
+
+impl ExpectationResults {
+    fn push(&mut self, keyword: &str, text: &str, status: ExpectationStatus, explanation: String) {
+        let text = format!("{keyword} {text}");
+        let expectation = Expectation::new(ExpectationKind::Condition, text, status, explanation);
+        self.expectations.push(expectation);
+    }
+}
+
+/// The values that decide a condition, as the end of a sentence.
+fn actual_values(expected: &StatedCondition, view: &ClusterView<'_>) -> String {
+    let values = expected.condition.deciding_values(view);
+    if values.is_empty() { String::new() } else { format!(": {}", values.join(", ")) }
 }
 
 /// Each expectation of a scenario is a separate reason.

@@ -10,6 +10,7 @@ pub mod deploy;
 mod evaluator;
 mod expectations;
 mod fault_injection;
+mod goal_state;
 pub mod guests;
 pub mod interactive;
 mod metadata_loss;

@@ -5,7 +5,8 @@ use history::{History, Service};
 use invariants::CheckFailure;
 use machine::{Duration, Instant, SortedMap};
 use report::failure_id::FailureReason;
-use report::run::{Outage, Symptom, Work};
+use report::run::ExpectationStatus::{Held, NotEvaluated, Violated};
+use report::run::{Expectation, ExpectationKind, Outage, Symptom, Work};
 use report::time::duration;
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::client::ClientWorkload;
@@ -99,6 +100,8 @@ pub struct JudgedOutages {
     pub outages: Vec<Outage>,
     /// Their beginnings and ends.
     pub timeline: Vec<TimelineEntry>,
+    /// The result of each outage that must happen, or whose length is limited.
+    pub expectations: Vec<Expectation>,
     /// Clients that never succeeded, which fails every scenario.
     pub never_worked: Vec<(Instant, CheckFailure)>,
     /// Interruptions that the scenario does not expect, and expected ones that did not happen.
@@ -121,8 +124,12 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
             let to = interruption.to.map(|to| to.at);
             let mut candidates = expected.iter().enumerate().filter(|(_, one)| one.names(name));
             let found = candidates.clone().find(|(_, one)| one.matches(from, to, history.now));
-            if let Some((index, _)) = found {
-                matched[index].push(name.clone());
+            if let Some((index, one)) = found {
+                let is_open = to.is_none()
+                    && one.outage.lasts.max.is_some()
+                    && one.outage.closes != OutageEnd::Never;
+                let status = if is_open { NotEvaluated } else { Held };
+                matched[index].push((name.clone(), status));
             } else if !has_worked && to.is_none() {
                 let error = history.kafka.client_on(*node).and_then(|client| client.last_error);
                 let error = error.map(|error| error.text(deployment.release));
@@ -133,9 +140,9 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
             } else if plan.expectations.are_given {
                 let until = to.map_or("the end".to_owned(), |to| to.to_string());
                 let near = candidates.find(|(_, one)| one.opens_at(from));
-                if let (true, Some((index, _))) = (plan.is_moved, near) {
-                    // The expected interruption with other times is one difference, not two.
-                    matched[index].push(name.clone());
+                if let Some((index, _)) = near {
+                    // The expected outage with other times is one failure, not two.
+                    matched[index].push((name.clone(), Violated));
                 }
                 let (reason, why) = match near {
                     Some((_, one)) => ("other-times", format!("expected: {}", one.describe())),
@@ -160,14 +167,31 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
         }
     }
     for (one, matched) in expected.iter().zip(&matched) {
-        if !one.outage.must || one.opens.is_empty() {
+        let has = |status| matched.iter().any(|(_, found)| *found == status);
+        let is_missing = |name: &&String| matched.iter().all(|(found, _)| found != *name);
+        let missing: Vec<_> = one.services.iter().filter(is_missing).collect();
+        let (status, explanation) = if has(Violated) {
+            (Violated, "it happened with other times")
+        } else if has(NotEvaluated) {
+            (NotEvaluated, "it had not ended when the run did, so its length is unknown")
+        } else if !one.outage.must {
             continue;
-        }
-        for name in one.services.iter().filter(|name| !matched.contains(name)) {
-            let message = format!("{name} was not interrupted; expected: {}", one.describe());
-            let reason = format!("missing {}", one.outage.work);
-            judged.unexpected.push((history.now, failure(reason, message)));
-        }
+        } else if missing.is_empty() {
+            (Held, "it happened")
+        } else if one.opens.last().is_none_or(|(first, _)| *first >= history.now) {
+            (NotEvaluated, "its window never began")
+        } else {
+            for name in missing {
+                let message = format!("{name} was not interrupted; expected: {}", one.describe());
+                let reason = format!("missing {}", one.outage.work);
+                judged.unexpected.push((history.now, failure(reason, message)));
+            }
+            (Violated, "it did not happen")
+        };
+        let text = format!("outage of {}, {}", one.outage.text, one.describe());
+        let result =
+            Expectation::new(ExpectationKind::Outage, text, status, explanation.to_owned());
+        judged.expectations.push(result);
     }
     judged.outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
     judged.unexpected.sort_by_key(|(at, failure)| (*at, failure.message.clone()));

@@ -4,13 +4,13 @@
 //! The world goes on for that, without further steps and without other checks. Nothing of it enters
 //! the fingerprint, the timeline or the history of the run.
 
-use history::NodeEvent;
-use invariants::{CheckFailure, CheckSet, KnownCauses, OutdatedAnswer};
+use history::{NodeEvent, WorldQuery};
+use invariants::{Anomaly, CheckFailure, CheckSet, KnownCauses, OutdatedAnswer};
 use kafka_client::cluster_contents::Visibility;
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant};
-use report::run::Suspension;
+use report::run::{InconclusiveKind, InconclusiveReason, Suspension};
 use report::time::duration;
 use scenario::plan::Plan;
 use world::{Fault, NodeId, Output};
@@ -35,9 +35,8 @@ pub(crate) struct ReadBack<'a> {
 
 impl ReadBack<'_> {
     /// Advances the world and the history until everything is read, and returns the failures.
-    pub fn run(mut self) -> Vec<CheckFailure> {
+    pub fn run(mut self, client: NodeId) -> Vec<CheckFailure> {
         let end = self.now();
-        let client = self.deployment.add_final_read_back();
         let mut failures = self.read_once(client);
         let limits = &self.deployment.history.kafka.limits;
         let failover_time = limits.max_failover_time();
@@ -152,6 +151,49 @@ impl ReadBack<'_> {
         world.advance_to(until);
         failures
     }
+}
+
+/// The reason why the run is inconclusive, if the read-back has missed something that a healthy
+/// broker should have served. `deployment` is as the read-back has left it.
+pub(crate) fn unexplained_gap(
+    client: NodeId,
+    deployment: &Deployment,
+    known: &KnownCauses,
+    log: &RunLog,
+) -> Option<InconclusiveReason> {
+    let Deployment { history, world, .. } = deployment;
+    let kafka = &history.kafka;
+    let world = SimWorldQuery(world);
+    let quorum_leader = history.quorum_leader(&world)?;
+    let can_serve = |node: NodeId| {
+        world.is_healthy(node)
+            && deployment.is_advertised_to(client, node)
+            && world.has_healthy_connection(client, node)
+            && kafka.is_registered(node)
+            && kafka.broker_on(node).is_some_and(|broker| broker.is_serving)
+            && (node == quorum_leader || world.has_healthy_connection(node, quorum_leader))
+    };
+    let message = match &log.unread {
+        None => {
+            let broker = kafka.brokers.iter().find(|broker| can_serve(broker.node))?;
+            format!("no broker answered the final read-back, although {} is healthy", broker.name)
+        }
+        Some(unread) => unread.iter().find_map(|name| {
+            let partition = kafka.find_partition(&name.topic, name.partition)?;
+            let leader = kafka.broker(partition.confirmed_leader?);
+            let anomaly = Anomaly::NoLeader(name.clone());
+            // A new leader serves no offsets until it has committed a record (KIP-207).
+            let is_readable =
+                partition.isr.iter().all(|member| can_serve(kafka.broker(*member).node))
+                    && partition.isr.len() >= kafka.effective_min_isr(partition)
+                    && !partition.may_be_corrupt
+                    && !kafka.topics_to_be_deleted.contains(&name.topic)
+                    && known.explain(&anomaly, history, &world).is_none();
+            let leader = &leader.name;
+            is_readable.then(|| format!("{name} could not be read back from its leader {leader}"))
+        })?,
+    };
+    Some(InconclusiveKind::ReadBackFailed.with(message))
 }
 
 /// One exemption for each partition that the read-back could not read.

@@ -34,12 +34,10 @@ pub(crate) struct RunLog {
     accepted_behaviours: Vec<KnownBehaviour>,
     /// Whether all nodes behave as their releases do.
     is_faithful: bool,
-    /// Whether a known behaviour has left a server with wrong data.
-    pub is_corrupted: bool,
+    /// The known behaviour that has left a server with wrong data.
+    pub corrupted_by: Option<KnownBehaviour>,
     /// Whether an assertion of a node has failed. That is the last violation of a run.
     has_panicked: bool,
-    /// Unmet expectations, if the scenario is written for another platform.
-    pub differences: Option<Vec<String>>,
     pub marks: SortedSet<&'static str>,
     /// What the read-back at the end has found.
     pub read_back: Option<String>,
@@ -54,7 +52,6 @@ pub(crate) struct RunLog {
 impl RunLog {
     pub(crate) fn new(plan: &Plan) -> Self {
         Self {
-            differences: plan.is_moved.then(Vec::new),
             accepted_behaviours: plan.expectations.known.clone(),
             is_faithful: plan.is_faithful(),
             ..Self::default()
@@ -116,14 +113,6 @@ impl RunLog {
         }
     }
 
-    /// An expectation of the scenario is not met.
-    pub(crate) fn add_unmet(&mut self, failure: CheckFailure, at: Instant, is_event: bool) {
-        match &mut self.differences {
-            Some(differences) => differences.push(failure.message),
-            None => self.add_violation(failure, at, is_event),
-        }
-    }
-
     /// Something that the scenario itself demands or forbids. `is_event`: whether the current step
     /// has violated the rule, and not the passing of time.
     pub(crate) fn add_violation(&mut self, failure: CheckFailure, at: Instant, is_event: bool) {
@@ -140,7 +129,7 @@ impl RunLog {
     ) {
         let kind = match known {
             Some(behaviour) => ViolationKind::Known(check_list::describe_known(behaviour).into()),
-            None if self.is_corrupted => ViolationKind::Consequence,
+            None if self.corrupted_by.is_some() => ViolationKind::Consequence,
             None if self.is_faithful => ViolationKind::Unexplained,
             None => ViolationKind::Scenario,
         };
@@ -168,7 +157,7 @@ impl RunLog {
     ) {
         let CheckDescription { name: check, rule, .. } = *check;
         let all = self.violations.iter().chain(&self.accepted);
-        let alike = all.filter(|one| one.check == check && one.kind.known() == kind.known());
+        let alike = all.filter(|one| one.check == check && one.kind == kind);
         if self.has_panicked || alike.count() >= VIOLATIONS_PER_CHECK {
             return;
         }
@@ -180,8 +169,14 @@ impl RunLog {
         let entry =
             TimelineEntry::new(at.as_micros(), TimelineKind::Violation, check, message.clone());
         self.timeline.add(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
-        let is_accepted = kind.known().is_some_and(|behaviour| self.accepts(&behaviour.name));
-        self.other_violations += usize::from(kind.known().is_none());
+        let is_accepted = match &kind {
+            ViolationKind::Known(behaviour) => self.accepts(&behaviour.name),
+            ViolationKind::Consequence => {
+                self.corrupted_by.is_some_and(|it| self.accepts(it.name()))
+            }
+            _ => false,
+        };
+        self.other_violations += usize::from(kind.known().is_none() && !is_accepted);
         let list = if is_accepted { &mut self.accepted } else { &mut self.violations };
         let at = duration(at.as_micros());
         let mut violation = Violation::new(check.to_owned(), rule.to_owned(), at, message, kind);

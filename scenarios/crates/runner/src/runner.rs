@@ -36,8 +36,8 @@ use crate::run_log::RunLog;
 use crate::schedule::{Schedule, ScheduledAction};
 use crate::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
 use crate::step_executor::{self, PreparedStep, StepExecutor};
+use crate::summary;
 use crate::traffic::TrafficWindow;
-use crate::{summary, verdict};
 
 /// Runs a plan on a cluster until it ends or there are too many violations. Takes the outputs out
 /// of `observer`.
@@ -220,7 +220,7 @@ impl<'w> Runner<'w> {
     pub(crate) fn step(&mut self, until: Instant) -> StepOutcome {
         let is_over = match &self.application {
             Some(application) => self.evaluator.is_cut_short() || application.is_done(),
-            None => self.evaluator.ends_early(&self.plan),
+            None => self.evaluator.ends_early(),
         };
         if self.log.other_violations >= VIOLATIONS_MAX || is_over {
             return StepOutcome::Finished;
@@ -338,7 +338,7 @@ impl<'w> Runner<'w> {
         at: Instant,
         is_event: bool,
     ) {
-        self.evaluator.add_failures(failures, at, is_event, &mut self.deployment, &mut self.log);
+        self.evaluator.add_failures(failures, at, is_event, &self.deployment, &mut self.log);
     }
 
     /// Checks time limits, if one can have passed.
@@ -432,8 +432,7 @@ impl<'w> Runner<'w> {
 
     fn poll_application(&mut self, now: Instant) {
         let story = StoryProgress {
-            is_over: now >= Instant::ZERO + self.plan.duration
-                || self.evaluator.ends_early(&self.plan),
+            is_over: now >= Instant::ZERO + self.plan.duration || self.evaluator.ends_early(),
             has_pending_steps: self.schedule.has_pending_steps(),
             last_step_at: self.log.steps.last().map(|step| Instant::from_micros(step.at.micros())),
         };
@@ -638,12 +637,23 @@ impl<'w> Runner<'w> {
 
     // -- the end
 
+    /// Whether the run has reached the end that its scenario asks for.
+    fn is_complete(&self) -> bool {
+        let is_aborted =
+            self.evaluator.is_cut_short() || self.log.other_violations >= VIOLATIONS_MAX;
+        let is_over = self.now() >= Instant::ZERO + self.plan.duration
+            || self.evaluator.ends_early()
+            || self.application.as_ref().is_some_and(|application| application.is_done());
+        is_over && !is_aborted
+    }
+
     pub(crate) fn finish(mut self, read_back: FinalReadBack) -> (Run, Deployment) {
         let end = self.now();
         self.deployment.history.now = end;
-        let Self { plan, deployment, steps, evaluator, log, application, .. } = &mut self;
-        let Evaluation { expectations, outages, losses, metadata_loss, mut undecided } =
-            evaluator.finish(plan, deployment, steps, log, application.is_some());
+        let is_complete = self.is_complete();
+        let Self { plan, deployment, steps, evaluator, log, .. } = &mut self;
+        let Evaluation { expectations, exemptions, outages, losses, metadata_loss, mut undecided } =
+            evaluator.finish(plan, deployment, steps, log, is_complete);
         if let Err(error) = self.recorder.write_trace() {
             let message = format!("the trace could not be written: {error}");
             undecided.push(InconclusiveKind::TraceNotWritten.with(message));
@@ -653,9 +663,12 @@ impl<'w> Runner<'w> {
         let final_state = summary::final_state(&self.plan, &self.deployment);
         let statistics = summary::statistics(end, self.deployment.world.step_count());
         let unread = match read_back {
-            FinalReadBack::Run => {
-                self.evaluator.read_back(&self.plan, &mut self.deployment, &mut self.log)
-            }
+            FinalReadBack::Run => self.evaluator.read_back(
+                &self.plan,
+                &mut self.deployment,
+                &mut self.log,
+                &mut undecided,
+            ),
             FinalReadBack::Skip => Vec::new(),
         };
         let application = application_run::finish(
@@ -667,18 +680,18 @@ impl<'w> Runner<'w> {
         );
         let view = self.steps.view(&self.plan, &self.deployment);
         let story = self.recorder.finish_story(end, &view, &self.log.timeline);
-        let verdict = verdict::of(&self.log.violations, &undecided);
-        let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed, verdict);
+        let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed);
+        run.is_complete = is_complete;
         run.fingerprint = fingerprint;
         run.violations = self.log.violations;
         run.accepted = self.log.accepted;
         run.inconclusive_reasons = undecided;
         run.not_simulated = self.plan.not_simulated.clone();
-        run.differences = self.log.differences.unwrap_or_default();
         run.outages = outages;
         run.clients = clients;
         run.readers = summary::readers(&self.deployment.history.kafka);
         run.application = application;
+        run.exemptions = exemptions;
         run.suspensions =
             [summary::suspensions(&self.evaluator.checks, &self.deployment), unread].concat();
         run.steps = self.log.steps;
@@ -694,6 +707,7 @@ impl<'w> Runner<'w> {
         run.reproduce = self.recorder.into_reproduce_command();
         *recording::timeline_mut(&mut run) = self.log.timeline;
         *recording::story_mut(&mut run) = story;
+        run.conclude();
         (run, self.deployment)
     }
 }

@@ -1,24 +1,15 @@
 //! Results that are only evaluated at the end of a run: lost records compared with the allowed
-//! losses, the results of admin tools, and the verdict.
+//! losses, and the results of admin tools.
 
 use invariants::{CheckFailure, CheckSet};
 use machine::Instant;
 use report::failure_id::FailureReason;
-use report::run::{AllowedLoss, Expectation, InconclusiveReason, Verdict, Violation};
+use report::run::{AllowedLoss, Expectation, ExpectationKind, ExpectationStatus};
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 
 use crate::check_list::EXPECT;
 use crate::cluster_view::ClusterView;
-
-/// `undecided` has the reasons why the run is inconclusive.
-pub(crate) fn of(violations: &[Violation], undecided: &[InconclusiveReason]) -> Verdict {
-    match (violations.is_empty(), undecided.is_empty()) {
-        (false, _) => Verdict::Fail,
-        (true, false) => Verdict::Inconclusive,
-        (true, true) => Verdict::Pass,
-    }
-}
 
 /// Returns the allowed losses, each with the number of records that were actually lost, and the
 /// losses that the scenario does not allow. Results of the application are left to its own
@@ -58,9 +49,7 @@ pub(crate) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Ve
     for (index, node) in &view.deployment.step_admins {
         let step = &view.plan.steps[*index];
         let ActionKind::Admin(admin) = &step.action.kind else { continue };
-        if !view.firings.contains_key(&step.id) {
-            continue;
-        }
+        let was_executed = view.firings.contains_key(&step.id);
         let name = view.deployment.world.name_of(*node);
         let client = view.deployment.history.kafka.client_on(*node);
         let result = client.and_then(|client| client.admin_results.get(name));
@@ -72,6 +61,7 @@ pub(crate) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Ve
         });
         for (what, held) in exit.into_iter().chain(output) {
             let explanation = match result {
+                None if !was_executed => "the step was never executed".to_owned(),
                 None => "it has not ended".to_owned(),
                 Some(result) => {
                     let first_line = result.output.lines().next().unwrap_or("no output");
@@ -79,12 +69,22 @@ pub(crate) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Ve
                 }
             };
             let condition = format!("{} {what}", step.id);
-            if !held {
+            let status = match (held, was_executed) {
+                (true, _) => ExpectationStatus::Held,
+                (false, true) => ExpectationStatus::Violated,
+                (false, false) => ExpectationStatus::NotEvaluated,
+            };
+            if status == ExpectationStatus::Violated {
                 // The id of the step is left out: a generated id changes when steps are removed.
                 let message = format!("{condition}: {explanation}");
                 failed.push(CheckFailure::new(&EXPECT, FailureReason::named(what), message));
             }
-            expectations.push(Expectation::new(condition, Some(held), explanation));
+            expectations.push(Expectation::new(
+                ExpectationKind::Condition,
+                condition,
+                status,
+                explanation,
+            ));
         }
     }
     (expectations, failed)

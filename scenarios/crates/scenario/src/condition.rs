@@ -233,6 +233,56 @@ impl Condition {
         }
     }
 
+    /// The current values of the parts that make the condition true or false, for a message:
+    /// `acked(p1) is 187`. Empty if they would only repeat the result.
+    pub fn deciding_values(&self, cluster: &dyn ClusterQuery) -> Vec<String> {
+        match self {
+            Self::Not(inner) => inner.deciding_values(cluster),
+            Self::All(parts) | Self::Any(parts) => {
+                let result = self.is_true(cluster);
+                let mut values = Vec::new();
+                for part in parts.iter().filter(|part| part.is_true(cluster) == result) {
+                    let own = part.deciding_values(cluster);
+                    values.extend(own.is_empty().then(|| format!("`{part}` is {result}")));
+                    values.extend(own);
+                }
+                values
+            }
+            Self::Compare { left, right, .. } => {
+                let describe = |number: &NumericExpr| match (number, number.value(cluster)) {
+                    (NumericExpr::Literal(_), _) => None,
+                    (_, Some(value)) => Some(format!("{number} is {value}")),
+                    (_, None) => Some(format!("{number} has no value")),
+                };
+                [left, right].into_iter().filter_map(describe).collect()
+            }
+            Self::Is { selector, predicate, .. } => {
+                let other =
+                    if let Predicate::OneOf(those) = predicate { Some(those) } else { None };
+                let describe = |selector: &Selector| {
+                    let nodes = selector.resolve(cluster);
+                    let nodes = if nodes.is_empty() { "nobody".into() } else { nodes.join(", ") };
+                    let text = selector.to_string();
+                    (text != nodes).then(|| format!("{text} is {nodes}"))
+                };
+                let mut values: Vec<_> =
+                    [selector].into_iter().chain(other).filter_map(describe).collect();
+                if let Predicate::Session(_) = predicate {
+                    let state = |client: &String| {
+                        let state = Predicate::Session(cluster.session_state(client));
+                        format!("session({client}) is {state}")
+                    };
+                    values.extend(selector.resolve(cluster).iter().map(state));
+                }
+                values
+            }
+            Self::Migration(_) => {
+                Vec::from_iter(cluster.migration_phase().map(|it| Self::Migration(it).to_string()))
+            }
+            Self::Quorum(_) | Self::TopicExists(_) | Self::Done(_) => Vec::new(),
+        }
+    }
+
     /// Calls `visit` with a mutable reference to every selector in the condition.
     pub fn visit_selectors(&mut self, visit: &mut dyn FnMut(&mut Selector)) {
         match self {

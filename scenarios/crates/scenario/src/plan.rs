@@ -36,8 +36,7 @@ pub struct Plan {
     pub seed: u64,
     pub duration: Duration,
     pub is_kraft: bool,
-    /// Whether the scenario is written for another platform. Unmet expectations are then reported
-    /// as differences, and do not fail the run.
+    /// Whether the scenario is written for another platform.
     pub is_moved: bool,
     /// The ZooKeeper servers or KRaft controllers, in the order of the cluster. Combined nodes are
     /// also brokers.

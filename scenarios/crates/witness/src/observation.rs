@@ -12,9 +12,10 @@ use kafka_wire::id::{BrokerId, ControllerEpoch, TopicPartition};
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
 use kraft::metadata::{MetadataDelta, MetadataImage};
-use report::run::{Run, Verdict};
+use report::run::{ExpectationStatus, Run, Verdict};
 use report::time::Micros;
 use runner::RunObserver;
+use runner::check_list::{EXPECT, OUTAGE};
 use scenario::action::ActionKind;
 use scenario::admin::AdminToolCommand;
 use scenario::plan::Plan;
@@ -219,6 +220,8 @@ impl Observation {
 pub struct Observer {
     /// The partitions whose replicas the scenario gives, or [`Observation::pin_replicas`] can.
     placed: BTreeSet<TopicPartition>,
+    /// Whether the scenario's expectations are those of another platform.
+    is_moved: bool,
     tool_steps: BTreeSet<String>,
     /// Follows the log record by record. The history has only the result of each batch.
     image: MetadataImage,
@@ -249,6 +252,7 @@ impl Observer {
         };
         Self {
             placed: topics.into_iter().flat_map(partitions).collect(),
+            is_moved: plan.is_moved,
             tool_steps,
             image: MetadataImage::default(),
             partitions: BTreeMap::new(),
@@ -398,12 +402,22 @@ impl Observer {
             known: violation.kind.known().map(|known| known.name.clone()),
         }));
         failures.dedup_by(|one, earlier| one.check == earlier.check && one.is_broken_guarantee());
+        // Only the two runs are compared then, not each with expectations that fit neither.
+        let unmet = failures.extract_if(.., |it| self.is_moved && !it.is_broken_guarantee());
+        let unmet: Vec<_> = unmet.map(|failure| failure.message).collect();
+        let mut run = run.clone();
+        if self.is_moved {
+            run.violations.retain(|it| it.check != EXPECT.name && it.check != OUTAGE.name);
+            run.expectations.retain(|it| it.status != ExpectationStatus::Violated);
+            run.conclude();
+        }
+        let run = &run;
         let clients = run.clients.iter().map(|client| self.books(client, run)).collect();
         Observation {
             verdict: run.verdict,
             failures,
             doubts: run.inconclusive_reasons.iter().map(ToString::to_string).collect(),
-            unmet: run.differences.clone(),
+            unmet,
             end: run.end().micros() / 1_000,
             steps,
             changes: self.changes,

@@ -30,8 +30,6 @@ pub struct RunOutput {
     tables: Vec<(String, PlatformTable)>,
     finished: u64,
     failed: u64,
-    /// The runs that have not met an expectation which was written for another platform.
-    different: u64,
     is_nondeterministic: bool,
     write_errors: Vec<ScenarioError>,
     /// Measured in simulated time, because the runs of one command can differ greatly in length.
@@ -60,7 +58,6 @@ impl RunOutput {
             tables: Vec::new(),
             finished: 0,
             failed: 0,
-            different: 0,
             is_nondeterministic: false,
             write_errors: Vec::new(),
             progress,
@@ -118,7 +115,6 @@ impl RunOutput {
         if let Some(saved) = saved_fingerprint {
             self.compare_with_saved(run, saved);
         }
-        self.different += u64::from(!run.differences.is_empty());
         self.summary.add(&SweptRun::from(run));
         self.tally.add(run, sometimes_marks);
         self.failed += u64::from(run.verdict == Verdict::Fail);
@@ -208,17 +204,6 @@ impl RunOutput {
                 let cost = format!("{seconds:.2} s, {cpu:.2} s of CPU time");
                 terminal::print_to_stderr(&format!("{} runs in {cost}\n", self.finished));
             }
-        }
-        let args = &self.jobs.args;
-        let shows_differences =
-            args.compares_platforms() || args.json || args.total_runs() == 1 && !args.quiet;
-        if self.different > 0 && !shows_differences {
-            let warning = terminal::stderr_style().paint(Paint::Warning, "warning:");
-            let runs = format!("{} of {} runs", self.different, self.finished);
-            terminal::print_to_stderr(&format!(
-                "{warning} {runs} did not meet the scenario's expectations, which is no failure on \
-                 another platform\nhelp: a single run without --quiet shows them\n"
-            ));
         }
         for mark in self.tally.unreached_marks() {
             self.summary.add_unreached_mark(mark);

@@ -9,7 +9,7 @@ use std::thread;
 
 use explore::{diagnosis, parallel};
 use machine::Instant;
-use report::run::{Expectation, Run, Statistics};
+use report::run::{Expectation, ExpectationKind, ExpectationStatus, Run, Statistics};
 use runner::{RunObserver, add_cluster_errors};
 use scenario::{plan, record};
 
@@ -132,21 +132,19 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     if run.verdict == report::run::Verdict::Fail {
         run.confirm = reproduce::confirm_command(&loaded.path, &plan, cluster, args.chaos, &target);
     }
-    let sometimes_marks = if plan.is_moved { Vec::new() } else { plan.expectations.sometimes };
+    let sometimes_marks = plan.expectations.sometimes;
     if args.total_runs() == 1 {
-        let expectation = |mark: &String| {
-            let is_reached = run.marks.contains(mark);
-            let explanation = if is_reached {
-                "reached"
+        // `sometimes` is about a set of runs, so one run cannot violate it.
+        for mark in &sometimes_marks {
+            let text = format!("sometimes {mark}");
+            if run.marks.contains(mark) {
+                let kind = ExpectationKind::Condition;
+                let held = ExpectationStatus::Held;
+                run.expectations.push(Expectation::new(kind, text, held, "reached".to_owned()));
             } else {
-                "not reached by this run; judged over several seeds"
-            };
-            let condition = format!("sometimes {mark}");
-            let explanation = explanation.to_owned();
-            Expectation::new(condition, is_reached.then_some(true), explanation)
-        };
-        let expectations: Vec<_> = sometimes_marks.iter().map(expectation).collect();
-        run.expectations.extend(expectations);
+                run.remarks.push(format!("`{text}` was not reached; it needs several seeds"));
+            }
+        }
     }
     let record =
         args.save.is_some().then(|| record::record(script, cluster, &run, args.target.files()));

@@ -168,12 +168,12 @@ fn platforms_are_columns_and_say_why_they_cannot_play() {
     let both = "--platform=kafka-3.9-zookeeper,kafka-4.1-kraft";
     let last_replica = "scenarios/platforms/10-the-last-in-sync-replica-dies.toml";
     let table = rehearsal(&["run", last_replica, "steady-state", both]);
-    assert_eq!(table.code, Some(0), "{}", table.err);
+    assert_eq!(table.code, Some(1), "{}", table.err);
     assert_has(&table.out, &["eventually leader(orders-0) is up   no", "kafka-4.1-kraft: not run"]);
 
     let runs = json_lines(&rehearsal(&["run", last_replica, both, "--json"]).out);
     assert_eq!(runs[1]["platform"], "kafka-4.1-kraft");
-    assert!(runs[0]["differences"].is_array() && runs[1]["differences"].is_null());
+    assert_eq!([&runs[0]["verdict"], &runs[1]["verdict"]], ["fail", "pass"]);
 
     let unknown = rehearsal(&["run", last_replica, "--platform=kafka-4.1-zookeeper"]);
     assert_has(&unknown.err, &["the platforms are kafka-2.3-zookeeper"]);
@@ -182,7 +182,7 @@ fn platforms_are_columns_and_say_why_they_cannot_play() {
 #[test]
 fn a_gate_cannot_be_green_by_another_platform_or_by_an_old_report() {
     let moved = ["run", "lose-the-leader-broker", "--platform", "kafka-4.1-kraft", "--quiet"];
-    assert_has(&rehearsal(&moved).err, &["1 of 1 runs did not meet"]);
+    assert_eq!(rehearsal(&moved).code, Some(1));
 
     let folder = tempfile::tempdir().expect("a folder");
     let report = folder.path().join("gate.xml").display().to_string();
@@ -191,4 +191,13 @@ fn a_gate_cannot_be_green_by_another_platform_or_by_an_old_report() {
     let refused = rehearsal(&[&moved[..], &["--junit", &report]].concat());
     assert_eq!(refused.code, Some(3));
     assert_eq!(std::fs::read_to_string(report).expect("it is there"), "");
+}
+
+#[test]
+fn a_sweep_that_leaves_seeds_out_is_inconclusive() {
+    let output = rehearsal(&["sweep", "--seeds", "1..1000000", "--time-limit", "1ms"]);
+    assert_eq!(output.code, Some(2), "{}", output.out);
+    assert_has(&output.out, &["INCONCLUSIVE"]);
+    let output = rehearsal(&["sweep", "--seeds", "1..1000000", "--time-limit", "1s"]);
+    assert_eq!(output.code, Some(2), "{}", output.out);
 }

@@ -250,10 +250,10 @@ impl Searcher<'_> {
     fn give_up_on_simulated_clock(self, why: &str, mut trial: Trial) -> Search {
         let reason = format!("{} {why}. {REAL_CLOCK_HINT}", self.application.name);
         let reason = InconclusiveKind::Application.with(reason);
-        trial.run.verdict = trial.run.verdict.max(Verdict::Inconclusive);
         if !trial.run.inconclusive_reasons.contains(&reason) {
             trial.run.inconclusive_reasons.push(reason);
         }
+        trial.run.conclude();
         self.answer(trial, Vec::new())
     }
 

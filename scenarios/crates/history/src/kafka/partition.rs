@@ -47,6 +47,8 @@ pub struct ObservedPartition {
     pub may_be_corrupt: bool,
     /// How many times its topic was deleted.
     pub deletions: u32,
+    /// The highest leader epoch of this topic, and of the deleted topics with its name.
+    highest_epoch: LeaderEpoch,
     /// What was committed when it was deleted last.
     pub(super) committed_before_deletion: Batches,
     /// Acknowledged batches that are not committed yet, by base offset and checksum.
@@ -149,6 +151,7 @@ impl ObservedPartition {
             loss_events: Vec::new(),
             may_be_corrupt: false,
             deletions: 0,
+            highest_epoch: LeaderEpoch::default(),
             committed_before_deletion: Batches::default(),
             acked_uncommitted: BTreeMap::new(),
             lost_batches: BTreeSet::new(),
@@ -185,6 +188,12 @@ impl ObservedPartition {
         self.replica(broker).is_some_and(|replica| replica.contains(leader, end))
     }
 
+    /// Whether a deleted topic of this name had a higher leader epoch than this one has.
+    pub fn is_behind_deleted_topic(&self) -> bool {
+        self.deletions > 0
+            && self.state.as_ref().is_none_or(|it| it.leader_epoch < self.highest_epoch)
+    }
+
     // -- topics and processes
 
     /// Called when the topic is deleted. Acknowledged records no longer matter. Replicas remain
@@ -197,6 +206,7 @@ impl ObservedPartition {
             replicas: std::mem::take(&mut self.replicas),
             max_high_watermark: self.max_high_watermark,
             deletions: self.deletions + 1,
+            highest_epoch: self.highest_epoch,
             committed_before_deletion: std::mem::take(&mut self.committed),
             ..Self::new(self.name.clone())
         };
@@ -237,6 +247,7 @@ impl ObservedPartition {
         is_unclean: bool,
     ) -> Option<Arc<TopicPartitionState>> {
         let was = self.state.replace(now.clone());
+        self.highest_epoch = self.highest_epoch.max(now.leader_epoch);
         if was.as_ref().is_some_and(|was| was.leader_epoch < now.leader_epoch) {
             if let Some(leader) = leader {
                 self.add_lossy_leader(leader, now.leader_epoch);

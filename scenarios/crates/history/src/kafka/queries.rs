@@ -92,10 +92,14 @@ impl KafkaState {
         &self,
         client: &ObservedKafkaClient,
     ) -> Option<&ObservedPartition> {
-        let id = client.transactional_id.as_ref()?;
+        Some(self.partition(self.transaction_state_partition(client.transactional_id.as_ref()?)?))
+    }
+
+    /// The partition of `__transaction_state` that stores a transactional id.
+    pub fn transaction_state_partition(&self, id: &str) -> Option<PartitionKey> {
         let count = self.topics.get(TRANSACTION_STATE)?.assignment.len();
         let count = i32::try_from(count).ok().filter(|count| *count > 0)?;
-        self.find_partition(TRANSACTION_STATE, partition_for(id, count))
+        self.find_partition_key(TRANSACTION_STATE, partition_for(id, count))
     }
 
     /// Whether a reassignment no longer needs this replica. As in Kafka, the leader stops waiting
@@ -256,10 +260,10 @@ impl KafkaState {
 
     // -- logs of confirmed leaders
 
-    /// Whether a topic was deleted while the current process of a client was running.
-    pub fn has_outlived(&self, client: NodeId, topic: &str) -> bool {
-        let deleted_at = self.topics.get(topic).and_then(|topic| topic.deleted_at);
-        self.clients.iter().any(|one| one.node == client && Some(one.started_at) < deleted_at)
+    /// The partitions that the open transaction of an id needs: its own, and that of its state.
+    pub fn partitions_of_transaction(&self, id: &str) -> Vec<PartitionKey> {
+        let stored = self.transactions.partitions.get(id).into_iter().flatten().copied();
+        stored.chain(self.transaction_state_partition(id)).collect()
     }
 
     pub fn high_watermark(&self, topic: &str, partition: i32) -> Option<Offset> {

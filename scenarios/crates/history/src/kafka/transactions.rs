@@ -24,6 +24,8 @@ type ProcessedRecord = (PartitionKey, Offset, Arc<str>);
 #[derive(Clone, Debug, Default)]
 pub struct ObservedTransactions {
     pub ids: SortedMap<Arc<str>, ObservedTransactionalId>,
+    /// By transactional id: the partitions of its latest transaction.
+    pub(super) partitions: SortedMap<Arc<str>, Vec<PartitionKey>>,
     /// Of all producers.
     pub transactions: Vec<ObservedTransaction>,
     producers: SortedMap<ClientKey, ObservedProducer>,
@@ -329,6 +331,10 @@ impl KafkaState {
                     coordinator_epoch: *coordinator_epoch,
                     is_loaded: *is_loaded,
                 };
+                let latest = self.transactions.ids.get(id).map(|latest| latest.coordinator_epoch);
+                if latest <= Some(*coordinator_epoch) {
+                    self.transactions.partitions.insert(id.clone(), stored.partitions.clone());
+                }
                 self.changes.push(StateChange::TransactionStored(Box::new(stored)));
                 if let Some(was) = self.transactions.state_changed(id, known)
                     && was != *producer

@@ -23,7 +23,7 @@ mod zookeeper;
 use std::sync::Arc;
 
 use broker::event::BrokerEvent;
-use history::kafka::StateChange;
+use history::kafka::{ObservedPartition, StateChange};
 use history::{History, NodeEvent, Service, WorldQuery};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::TopicPartition;
@@ -153,6 +153,12 @@ impl KnownCauses {
     pub fn process_exited(&mut self, node: NodeId, history: &History) {
         self.connections.process_exited(node);
         self.producers.process_exited(node, &history.kafka);
+    }
+
+    /// Whether a client's metadata has the actual leader of a partition.
+    pub fn knows_leader(&self, client: NodeId, partition: &ObservedPartition) -> bool {
+        let leader = partition.state.as_ref().map(|state| state.leader);
+        self.connections.believed_leader(client, &partition.name) == leader
     }
 
     /// The known behaviour that has led to an anomaly which is seen now.

@@ -664,6 +664,12 @@ impl Deployment {
         self.add_own_admin("final read-back".to_owned(), AdminToolCommand::ReadBack)
     }
 
+    /// Whether a client finds a broker at the address that the broker advertises.
+    pub(crate) fn is_advertised_to(&self, client: NodeId, broker: NodeId) -> bool {
+        let mut addresses = self.broker_addresses.iter();
+        addresses.any(|it| self.world.listener_at(client, it).is_some_and(|(to, _)| to == broker))
+    }
+
     /// Adds an admin tool that no step has asked for.
     fn add_own_admin(&mut self, name: String, command: AdminToolCommand) -> NodeId {
         let admin = AdminAction {

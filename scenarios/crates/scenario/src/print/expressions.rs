@@ -34,6 +34,8 @@ impl Display for At<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let Self(expected, selector) = self;
         let level = match selector {
+            // A pattern that a plan has resolved to one name.
+            Selector::Nodes(names) if names.len() == 1 => Level::Primary,
             Selector::Union(_) | Selector::Nodes(_) => Level::Union,
             Selector::Any { .. } | Selector::AnyHosts { .. } => Level::Choice,
             Selector::Difference(..)

@@ -32,7 +32,7 @@ use launcher::{
     ClusterEvent, Distribution, EventKind, LaunchError, LaunchOptions, LinkState, RealCluster,
     Sandbox, TOOLS,
 };
-use report::run::{InconclusiveKind, Run, Verdict};
+use report::run::{InconclusiveKind, Run};
 use runner::RunObserver;
 use runner::real_run::RealRun;
 use scenario::action::ActionKind;
@@ -514,9 +514,7 @@ impl Player<'_> {
         let doubts = self.doubts.into_iter().chain(self.files.problems);
         run.inconclusive_reasons
             .extend(doubts.map(|text| InconclusiveKind::RealCluster.with(text)));
-        if !run.inconclusive_reasons.is_empty() {
-            run.verdict = run.verdict.max(Verdict::Inconclusive);
-        }
+        run.conclude();
         run
     }
 }

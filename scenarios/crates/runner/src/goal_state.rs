@@ -1,0 +1,407 @@
+//! The goal state of `recovers`: what a cluster and its clients must have reached after the last
+//! fault, and the few reasons why a part of it is not owed ([`NotOwed`]).
+//!
+//! The quorum has a leader and there is a controller. Every node that takes part serves, and every
+//! such broker is registered. Every partition has a leader and a full ISR. No reassignment or topic
+//! deletion is in progress, no transaction is open beyond its timeout, and no client is waiting.
+
+use broker::event::TransactionState;
+use broker::topic_names::TRANSACTION_STATE;
+use history::MetadataOwner;
+use history::faults::FaultKind;
+use invariants::{Anomaly, KnownCauses};
+use kafka_client::KafkaClientView;
+use kafka_wire::id::{BrokerId, TopicPartition};
+use machine::{Duration, Instant, Machine, SortedSet};
+use scenario::action::{ActionKind, DiskAction};
+use scenario::client::ClientWorkload;
+use scenario::cluster_query::{ClusterQuery, KafkaQuery, NodeState};
+use world::NodeId;
+
+use crate::cluster_view::ClusterView;
+use crate::deploy::{Deployment, NodeView};
+use crate::outages;
+
+/// Why a part of the goal state cannot be reached, by the design of Kafka or ZooKeeper.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NotOwed {
+    TornWrite,
+    LastReplicaLost,
+    ReplicasLost,
+    TopicBeingDeleted,
+    StateOfDeletedTopic,
+    KnownBrokersLost,
+}
+
+impl NotOwed {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::TornWrite => "torn-write",
+            Self::LastReplicaLost => "last-replica-lost",
+            Self::ReplicasLost => "replicas-lost",
+            Self::TopicBeingDeleted => "topic-being-deleted",
+            Self::StateOfDeletedTopic => "state-of-deleted-topic",
+            Self::KnownBrokersLost => "known-brokers-lost",
+        }
+    }
+
+    pub fn reason(self) -> &'static str {
+        match self {
+            Self::TornWrite => "ZooKeeper does not start after a torn write",
+            Self::LastReplicaLost => "it stays offline, because its last in-sync replica is lost",
+            Self::ReplicasLost => "it needs a partition that has lost too many replicas",
+            Self::TopicBeingDeleted => "its topic is being deleted",
+            Self::StateOfDeletedTopic => "it keeps positions or leader epochs of a deleted topic",
+            Self::KnownBrokersLost => "it knows only brokers that are lost (KIP-899)",
+        }
+    }
+}
+
+/// A part of the cluster, or a client, that has not reached the goal state.
+#[derive(Debug)]
+pub(crate) struct Shortfall {
+    /// The name of its [`report::failure_id::FailureReason`].
+    pub reason: &'static str,
+    /// `None` if no known issue can lead to it.
+    pub anomaly: Option<Anomaly>,
+    pub text: String,
+}
+
+/// How a cluster differs from the goal state at one moment.
+#[derive(Debug, Default)]
+pub(crate) struct GoalState {
+    /// The quorum comes before brokers, partitions and clients, whose failures it may cause.
+    pub shortfalls: Vec<Shortfall>,
+    /// Each with the name of its node, partition or client.
+    pub not_owed: Vec<(NotOwed, String)>,
+    /// Why the nodes that take part cannot form a quorum. Nothing else is evaluated then.
+    pub no_quorum: Option<String>,
+    /// A node with a lasting fault that the cluster may not have detected yet.
+    pub undetected_fault: Option<String>,
+    /// Whether a transaction from before the window of `recovers` is still open.
+    pub has_old_transaction: bool,
+}
+
+/// The time in which a coordinator completes a transaction that it has found to be expired.
+const ABORT_TIME: Duration = Duration::from_secs(10);
+
+impl GoalState {
+    /// `nodes` take part, and the others may be lost permanently. The window began at `from`.
+    pub fn compare(
+        view: &ClusterView<'_>,
+        nodes: Vec<String>,
+        from: Instant,
+        causes: &KnownCauses,
+    ) -> Self {
+        let mut goal = Self::default();
+        let mut nodes: SortedSet<String> = nodes.into_iter().collect();
+        for server in view.plan.servers.iter().filter(|server| has_torn_write(server, view)) {
+            goal.not_owed.push((NotOwed::TornWrite, server.clone()));
+            nodes.remove(server);
+        }
+        goal.compare_quorum(view, &nodes);
+        if goal.no_quorum.is_none() {
+            goal.compare_nodes(view, &nodes);
+            let degraded = goal.compare_partitions(view, &nodes);
+            goal.compare_operations(view, &nodes, &degraded);
+            goal.compare_transactions(view, &degraded, from);
+            goal.compare_clients(view, &nodes, &degraded, causes);
+            goal.undetected_fault = undetected_fault(view, &nodes, from);
+        }
+        goal
+    }
+
+    fn add(&mut self, reason: &'static str, anomaly: Option<Anomaly>, text: String) {
+        self.shortfalls.push(Shortfall { reason, anomaly, text });
+    }
+
+    fn compare_quorum(&mut self, view: &ClusterView<'_>, nodes: &SortedSet<String>) {
+        let servers = &view.plan.servers;
+        if view.metadata_owner() == MetadataOwner::KRaft {
+            let Deployment { history, world, .. } = view.deployment;
+            let why = view.why_no_controller();
+            // An only voter that is lost goes on leading, and fences all brokers.
+            let leads_nobody = view.controller().is_some_and(|name| !nodes.contains(&name))
+                && !view.plan.brokers.iter().any(|broker| view.is_registered(broker));
+            let takes_part = |node| nodes.contains(world.name_of(node));
+            if (why.is_some() || leads_nobody)
+                && let Some(obstacle) = history.raft.election_obstacle(&takes_part)
+            {
+                self.no_quorum = Some(format!("no active controller: {obstacle}"));
+            } else if let Some(why) = why {
+                self.add("no-controller", None, format!("no active controller: {why}"));
+            }
+        } else if view.leader().is_none()
+            && (servers.len() > 1 || servers.iter().any(|server| !nodes.contains(server)))
+        {
+            let back = servers.iter().filter(|server| nodes.contains(*server)).count();
+            let all = servers.len();
+            if 2 * back <= all {
+                self.no_quorum = Some(format!("{back} of {all} ZooKeeper servers are no majority"));
+            } else {
+                self.add("no-zookeeper-leader", None, "ZooKeeper has no leader".to_owned());
+            }
+        }
+    }
+
+    fn compare_nodes(&mut self, view: &ClusterView<'_>, nodes: &SortedSet<String>) {
+        let is_kraft = view.metadata_owner() == MetadataOwner::KRaft;
+        for name in view.plan.cluster_nodes().filter(|name| nodes.contains(*name)) {
+            let node = view.deployment.nodes[name];
+            if !view.has_role(name, NodeState::Serving) {
+                let exit = view.exit_reason(name).map(|why| format!(": {why}"));
+                let reason = if exit.is_some() { "node-exited" } else { "node-not-serving" };
+                let text = format!("{name} does not serve{}", exit.unwrap_or_default());
+                self.add(reason, Some(Anomaly::NotServing(node)), text);
+            } else if view.plan.brokers.contains(name) && !view.is_registered(name) {
+                let state = if is_kraft { "fenced" } else { "not registered in ZooKeeper" };
+                let anomaly = Anomaly::NotRegistered(node);
+                self.add("broker-not-registered", Some(anomaly), format!("{name} is {state}"));
+            }
+        }
+        if !is_kraft
+            && !view.plan.brokers.is_empty()
+            && view.controller().is_none_or(|name| !nodes.contains(&name))
+        {
+            self.add("no-controller", None, "Kafka has no controller".to_owned());
+        }
+    }
+
+    /// Returns the partitions that cannot serve all clients, because replicas are lost.
+    fn compare_partitions(
+        &mut self,
+        view: &ClusterView<'_>,
+        nodes: &SortedSet<String>,
+    ) -> SortedSet<TopicPartition> {
+        let mut degraded = SortedSet::new();
+        for partition in view.partitions() {
+            if view.is_being_deleted(&partition.topic) {
+                continue;
+            }
+            let isr = view.isr(&partition);
+            let replicas = view.replicas(&partition);
+            let back: Vec<_> = replicas.iter().filter(|name| nodes.contains(*name)).collect();
+            if back.len() < view.effective_min_isr(&partition).min(replicas.len()) {
+                degraded.insert(partition.clone());
+            }
+            if view.partition_leader(&partition).is_some_and(|leader| nodes.contains(&leader)) {
+                for replica in back.into_iter().filter(|name| !isr.contains(name)) {
+                    let node = view.deployment.nodes[replica];
+                    let text = format!("{replica} is not in sync for {partition}");
+                    let anomaly = Anomaly::NotInIsr(node, partition.clone());
+                    self.add("replica-not-in-sync", Some(anomaly), text);
+                }
+                continue;
+            }
+            degraded.insert(partition.clone());
+            // The first of these that is not empty can lead: any replica a new partition.
+            let mut elr = view.elr(&partition, false);
+            elr.retain(|broker| replicas.contains(broker));
+            let choices = [[isr, elr].concat(), view.elr(&partition, true), replicas];
+            let candidates = choices.into_iter().find(|names| !names.is_empty());
+            if candidates.iter().flatten().any(|name| nodes.contains(name)) {
+                let text = format!("{partition} has no leader");
+                self.add("no-partition-leader", Some(Anomaly::NoLeader(partition)), text);
+            } else {
+                self.not_owed.push((NotOwed::LastReplicaLost, partition.to_string()));
+            }
+        }
+        degraded
+    }
+
+    /// Reassignments and topic deletions.
+    fn compare_operations(
+        &mut self,
+        view: &ClusterView<'_>,
+        nodes: &SortedSet<String>,
+        degraded: &SortedSet<TopicPartition>,
+    ) {
+        let kafka = &view.deployment.history.kafka;
+        let takes_part = |id: &BrokerId| takes_part(*id, view.deployment, nodes);
+        for (name, topic) in kafka.topics.iter().filter(|(_, topic)| topic.exists) {
+            if kafka.topics_to_be_deleted.contains(name) {
+                if topic.assignment.values().flatten().all(takes_part) {
+                    self.add("deletion-unfinished", None, format!("{name} is still being deleted"));
+                } else {
+                    self.not_owed.push((NotOwed::ReplicasLost, name.to_string()));
+                }
+                continue;
+            }
+            for number in topic.reassignments.keys() {
+                let partition = TopicPartition::new(name.clone(), *number);
+                let target = topic.target_replicas(*number);
+                if target.iter().all(takes_part) && !degraded.contains(&partition) {
+                    let text = format!("{partition} is still being reassigned");
+                    let anomaly = Anomaly::ReassignmentUnfinished(partition);
+                    self.add("reassignment-unfinished", Some(anomaly), text);
+                } else {
+                    self.not_owed.push((NotOwed::ReplicasLost, partition.to_string()));
+                }
+            }
+        }
+    }
+
+    fn compare_transactions(
+        &mut self,
+        view: &ClusterView<'_>,
+        degraded: &SortedSet<TopicPartition>,
+        from: Instant,
+    ) {
+        let history = &view.deployment.history;
+        let kafka = &history.kafka;
+        for (id, stored) in &kafka.transactions.ids {
+            if !matches!(stored.state, TransactionState::Ongoing | TransactionState::Prepare(_)) {
+                continue;
+            }
+            let is_overdue = history.now
+                > stored.changed_at
+                    + stored.timeout
+                    + kafka.limits.transaction_abort_interval
+                    + ABORT_TIME;
+            let mut needed = kafka.partitions_of_transaction(id).into_iter();
+            if needed.any(|key| degraded.contains(&kafka.partition(key).name)) {
+                self.not_owed.extend(is_overdue.then(|| (NotOwed::ReplicasLost, id.to_string())));
+            } else if is_overdue {
+                let anomaly = stored.producer.map(|producer| Anomaly::TransactionOpen(producer.id));
+                self.add("transaction-open", anomaly, format!("the transaction of {id} is open"));
+            } else {
+                self.has_old_transaction |= stored.changed_at < from;
+            }
+        }
+    }
+
+    fn compare_clients(
+        &mut self,
+        view: &ClusterView<'_>,
+        nodes: &SortedSet<String>,
+        degraded: &SortedSet<TopicPartition>,
+        causes: &KnownCauses,
+    ) {
+        for (client, service) in outages::interrupted_now(view) {
+            if client_view(client, view.deployment).is_some_and(|client| client.is_finished) {
+                continue;
+            }
+            let node = view.deployment.nodes[client];
+            if is_cut_off(node, view, nodes) {
+                self.add("client-cut-off", None, format!("{service} cannot reach the cluster"));
+            } else if let Some(reason) =
+                why_client_is_not_owed(client, view, nodes, degraded, causes)
+            {
+                self.not_owed.push((reason, service));
+            } else {
+                let text = format!("{service} is interrupted");
+                self.add("client-unavailable", Some(Anomaly::Interrupted(node)), text);
+            }
+        }
+    }
+}
+
+fn takes_part(broker: BrokerId, deployment: &Deployment, nodes: &SortedSet<String>) -> bool {
+    let node = deployment.history.kafka.node_of(broker);
+    node.is_some_and(|node| nodes.contains(deployment.world.name_of(node)))
+}
+
+/// Whether a network partition separates a client from all nodes that take part.
+fn is_cut_off(client: NodeId, view: &ClusterView<'_>, nodes: &SortedSet<String>) -> bool {
+    let world = &view.deployment.world;
+    let own = world.host_of(client);
+    let mut hosts = nodes.iter().map(|name| world.host_of(view.deployment.nodes[name]));
+    !hosts.any(|host| world.reachable(own, host) && world.reachable(host, own))
+}
+
+fn why_client_is_not_owed(
+    client: &str,
+    view: &ClusterView<'_>,
+    nodes: &SortedSet<String>,
+    degraded: &SortedSet<TopicPartition>,
+    causes: &KnownCauses,
+) -> Option<NotOwed> {
+    let deployment = view.deployment;
+    let kafka = &deployment.history.kafka;
+    let work = &view.plan.clients.iter().find(|planned| planned.id == client)?.work;
+    let topic = work.topic()?;
+    // An open transaction holds it up until the coordinator can write the outcome.
+    let reads_committed = matches!(work, ClientWorkload::Consume(work) if work.read_committed);
+    let transactions = reads_committed.then_some(TRANSACTION_STATE);
+    // A batch that cannot be delivered also holds up those for other partitions.
+    let topics: Vec<_> = work.written_topics().chain([topic]).chain(transactions).collect();
+    let offsets = work.group().and_then(|group| kafka.offsets_partition(group));
+    let is_needed = |partition: &TopicPartition| {
+        topics.contains(&&*partition.topic) || offsets.is_some_and(|own| own.name == *partition)
+    };
+    let known = client_view(client, deployment).map(|view| view.known_brokers).unwrap_or_default();
+    let node = deployment.nodes[client];
+    let knows_leader = |partition: &_| causes.knows_leader(node, partition);
+    if degraded.iter().any(is_needed) {
+        Some(NotOwed::ReplicasLost)
+    } else if view.is_being_deleted(topic) {
+        Some(NotOwed::TopicBeingDeleted)
+    } else if deployment.history.keeps_state_of_deleted_topic(node, topic, knows_leader) {
+        Some(NotOwed::StateOfDeletedTopic)
+    } else if !known.is_empty()
+        && !known.iter().any(|id| takes_part(BrokerId(*id), deployment, nodes))
+    {
+        Some(NotOwed::KnownBrokersLost)
+    } else {
+        None
+    }
+}
+
+fn client_view(client: &str, deployment: &Deployment) -> Option<KafkaClientView> {
+    match deployment.world.machine(deployment.nodes[client])?.view() {
+        NodeView::KafkaClient(view) => Some(*view),
+        _ => None,
+    }
+}
+
+/// Whether a ZooKeeper server fails to start after it has lost power with a disk that tears writes.
+fn has_torn_write(server: &String, view: &ClusterView<'_>) -> bool {
+    let node = view.deployment.nodes.get(server);
+    let observed = node.and_then(|node| view.deployment.history.servers.get(node));
+    if !observed.is_some_and(|server| server.has_lost_power && server.startup_failure.is_some()) {
+        return false;
+    }
+    let tears = ActionKind::Disk(DiskAction::TornTail { on: true });
+    let steps = view.plan.steps.iter().filter(|step| step.action.kind == tears);
+    let mut firings = steps.filter_map(|step| view.firings.get(&step.id)).flatten();
+    firings.any(|firing| firing.targets.contains(server))
+}
+
+/// A cluster looks healthy until its timeouts have detected a fault. Returns a node whose fault
+/// lasts, and is younger than the longest of these timeouts.
+fn undetected_fault(
+    view: &ClusterView<'_>,
+    nodes: &SortedSet<String>,
+    from: Instant,
+) -> Option<String> {
+    let Deployment { history, world, clients, .. } = view.deployment;
+    let limits = &history.kafka.limits;
+    let lag_time = limits.replica_lag_max.1.saturating_mul(3).divided_by(2);
+    let detection_time = limits.max_failover_time().max(lag_time);
+    let is_recent = |since: Instant| history.now < since + detection_time;
+    let servers: Vec<NodeId> = nodes.iter().map(|name| view.deployment.nodes[name]).collect();
+    let involved = || servers.iter().chain(clients).copied();
+    let severs_link = |node: NodeId, kind: FaultKind| match kind {
+        FaultKind::Cut(host) | FaultKind::Latency(host, _) | FaultKind::BadLink(host) => {
+            involved().any(|other| other == node)
+                && involved().any(|other| world.host_of(other) == host)
+                && !world.has_good_link(world.host_of(node), host)
+        }
+        _ => false,
+    };
+    for fault in history.faults.active().filter(|fault| is_recent(fault.from)) {
+        let name = world.name_of(fault.node);
+        let is_lost_broker = !nodes.contains(name)
+            && history.kafka.is_registered(fault.node)
+            && matches!(
+                fault.kind,
+                FaultKind::Down | FaultKind::PowerLoss | FaultKind::Paused | FaultKind::Cut(_)
+            );
+        if is_lost_broker || severs_link(fault.node, fault.kind) {
+            return Some(name.to_owned());
+        }
+    }
+    // The history has no interval for a stalled or failing disk.
+    let unhealthy = servers.iter().find(|node| is_recent(from) && !world.is_healthy(**node));
+    unhealthy.map(|node| world.name_of(*node).to_owned())
+}

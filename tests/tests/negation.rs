@@ -1,0 +1,105 @@
+//! PASS needs evidence: no library scenario passes with the opposite of an expectation, or with an
+//! expectation whose window lies after the end of the run.
+//!
+//! Expectations do not influence a run, so one run evaluates all changed expectations at once.
+
+use cluster::Cluster;
+use machine::Duration;
+use report::run::{ExpectationKind, Run, Verdict};
+use runner::RunObserver;
+use scenario::action::ActionKind;
+use scenario::build::START;
+use scenario::condition::StatedCondition;
+use scenario::plan::{self, Plan, WindowedCondition};
+use scenario::time::Window;
+use tests::{library_sample, load, stem};
+
+fn negated(stated: &StatedCondition) -> StatedCondition {
+    stated.condition.clone().negated().into()
+}
+
+/// Replaces conditions and exit codes by their opposites, and removes all other expectations.
+fn negate(plan: &mut Plan) {
+    let expected = &mut plan.expectations;
+    let opposite = |(stated, window): &WindowedCondition| (negated(stated), window.clone());
+    let never = std::mem::take(&mut expected.never);
+    expected.never = std::mem::replace(&mut expected.eventually, never);
+    expected.eventually.extend(expected.always.drain(..).map(|always| opposite(&always)));
+    expected.finally = expected.finally.iter().map(negated).collect();
+    for step in &mut plan.steps {
+        if let ActionKind::Admin(admin) = &mut step.action.kind {
+            admin.expect_exit = admin.expect_exit.map(|code| i32::from(code == 0));
+            admin.expected_output.clear();
+        }
+    }
+}
+
+/// Moves every window past the end of the run. Outages that are left stay allowed.
+fn postpone(plan: &mut Plan) {
+    let after = |seconds| START + (plan.duration + Duration::from_secs(seconds));
+    let late = Window { from: after(1), to: after(10) };
+    let expected = &mut plan.expectations;
+    let conditions = [&mut expected.eventually, &mut expected.always, &mut expected.never];
+    for (_, window) in conditions.into_iter().flatten() {
+        window.value = late.clone();
+    }
+    for recovery in &mut expected.recovery {
+        recovery.within.value = late.clone();
+    }
+    for mut outage in expected.outages.clone().into_iter().filter(|outage| outage.must) {
+        outage.opens.value = late.clone();
+        expected.outages.push(outage);
+    }
+    let added = expected.outages.iter().filter(|outage| outage.opens.value == late).count();
+    let kept = expected.outages.len() - added;
+    expected.outages[..kept].iter_mut().for_each(|outage| outage.must = false);
+    expected.finally.clear();
+    for step in &mut plan.steps {
+        if let ActionKind::Admin(admin) = &mut step.action.kind {
+            admin.expect_exit = admin.expect_exit.filter(|code| *code != 0);
+            admin.expected_output.clear();
+        }
+    }
+}
+
+fn run_changed(plan: &Plan, cluster: &Cluster, change: impl Fn(&mut Plan)) -> Run {
+    let mut plan = plan.clone();
+    change(&mut plan);
+    runner::run(&plan, cluster, &mut RunObserver::default())
+}
+
+/// Asserts that none of these expectations held, and that each alone keeps the run from passing.
+fn assert_none_held(run: &Run, is_changed: impl Fn(&report::run::Expectation) -> bool) -> usize {
+    let changed: Vec<_> = run.expectations.iter().filter(|it| is_changed(it)).collect();
+    for expectation in &changed {
+        assert!(!expectation.has_held(), "{}: {expectation:?}", run.scenario);
+        let mut alone = Run::new(run.scenario.clone(), run.seed);
+        alone.is_complete = true;
+        alone.expectations = vec![(*expectation).clone()];
+        alone.conclude();
+        assert!(alone.verdict != Verdict::Pass && run.verdict != Verdict::Pass, "{expectation:?}");
+    }
+    changed.len()
+}
+
+#[test]
+fn no_opposite_and_no_window_after_the_end_passes() {
+    let mut changed = 0;
+    for path in library_sample().iter().filter(|path| !stem(path).contains("reference-load")) {
+        let (script, cluster) = load(path);
+        let plan = plan::make_plan(&script, &cluster, script.seed.unwrap_or(1));
+
+        let has_outage = plan.expectations.outages.iter().any(|outage| outage.must);
+        let opposite = run_changed(&plan, &cluster, |plan| {
+            negate(plan);
+            plan.expectations.outages.clear();
+        });
+        changed += assert_none_held(&opposite, |it| it.kind != ExpectationKind::Recovery);
+        let is_unexpected = opposite.violations.iter().any(|it| it.is_about_outages());
+        assert!(is_unexpected || !has_outage, "{}", opposite.scenario);
+
+        let postponed = run_changed(&plan, &cluster, postpone);
+        changed += assert_none_held(&postponed, |it| !it.condition.contains(" exits "));
+    }
+    assert!(changed > 100, "only {changed} expectations were changed");
+}

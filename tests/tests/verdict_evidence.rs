@@ -1,0 +1,166 @@
+//! Runs in which nothing objects, and which still must not pass; and what their messages say.
+
+use report::run::{ExpectationStatus, InconclusiveKind, Run, Verdict};
+use tests::{problems, run_source};
+
+/// Three brokers, a topic on all of them, and a producer.
+fn run(seconds: u32, cluster: &str, steps: &str, expect: &str) -> Run {
+    let source = format!(
+        "name = 'test'\nduration = '{seconds}s'\n\
+         [cluster]\nbrokers = 3\ntopics = [{{ name = 't', replicas = [[1, 2, 3]] }}]\n{cluster}\n\
+         [[clients]]\nid = 'p'\nproduce = {{ topic = 't', rate = '2/s', acks = 1 }}\n\
+         [timeline]\nsteps = [{steps}]\n[expect]\n{expect}"
+    );
+    run_source(&source, "test", 1)
+}
+
+const KRAFT: &str = "controllers = 1";
+const ANY_OUTAGE: &str = "outage = [{ operation = 'produce(p)', may-begin = '0s..end' }]";
+
+fn recovery(seconds: u32, cluster: &str, steps: &str, recovers: &str) -> Run {
+    run(seconds, cluster, steps, &format!("{ANY_OUTAGE}\nrecovers = {{ {recovers} }}"))
+}
+
+#[track_caller]
+fn assert_verdict(run: &Run, verdict: Verdict, part: &str) {
+    let problems = problems(run);
+    assert!(run.verdict == verdict && problems.contains(part), "{:?}: {problems}", run.verdict);
+}
+
+#[test]
+fn a_run_that_ends_inside_the_window_of_a_broken_cluster_is_inconclusive() {
+    let steps = "{ id = 'x', when = 'acked(p) > 9', do = 'kill', nodes = 'brokers' }";
+    let run = recovery(30, KRAFT, steps, "within = '60s after x'");
+    assert_verdict(&run, Verdict::Inconclusive, "kafka-1 does not serve");
+}
+
+#[test]
+fn a_cluster_has_not_recovered_before_it_has_detected_a_fault() {
+    let steps = "{ id = 'x', at = '10s', do = 'isolate', nodes = 'kafka-3' }";
+    for ends_run in [false, true] {
+        for within in ["3s", "30s"] {
+            let recovers = format!("within = '{within} after x', ends-run = {ends_run}");
+            let run = recovery(45, KRAFT, steps, &recovers);
+            assert_verdict(&run, Verdict::Fail, "kafka-3 is");
+        }
+    }
+    let run = recovery(15, KRAFT, steps, "within = '4s after x'");
+    assert_verdict(&run, Verdict::Inconclusive, "before a timeout could detect");
+}
+
+#[test]
+fn a_harmless_lasting_fault_and_a_later_step_do_not_prevent_a_recovery() {
+    let cut = "{ id = 'x', at = '10s', do = 'cut', from = 'kafka-2', to = 'kafka-3' }";
+    assert_verdict(&recovery(60, KRAFT, cut, "within = '5s after x'"), Verdict::Pass, "");
+    let steps = "{ id = 'x', at = '10s', do = 'pause', nodes = 'kafka-2', for = '1s' }, \
+                 { at = '20s', do = 'kill', nodes = 'kafka-3' }";
+    assert_verdict(&recovery(45, KRAFT, steps, "within = '30s after x'"), Verdict::Pass, "");
+}
+
+#[test]
+fn a_minority_of_the_voters_does_not_recover() {
+    let steps = "{ id = 'x', at = '10s', do = 'kill', nodes = 'controller-1, controller-2' }";
+    let recovers = "within = '10s after x', nodes = 'controller-3, brokers'";
+    let run = recovery(25, "controllers = 3", steps, recovers);
+    assert_verdict(&run, Verdict::Inconclusive, "cannot recover");
+}
+
+#[test]
+fn a_recreated_topic_exempts_its_producer_only_until_that_has_used_it() {
+    let cluster = "zookeeper = 1\nkafka-config = { 'auto.create.topics.enable' = false }";
+    let steps = "{ at = '10s', do = 'delete-topic', topic = 't' }, \
+                 { at = '13s', do = 'create-topic', topic = 't', replicas = [[1, 2, 3]] }, \
+                 { id = 'x', at = '60s', do = 'cut', from = 'p', to = 'kafka-1' }";
+    let run = recovery(85, cluster, steps, "within = '20s after x'");
+    assert_verdict(&run, Verdict::Fail, "produce(p) is interrupted");
+}
+
+#[test]
+fn a_client_without_a_network_is_no_known_issue() {
+    let steps = "{ id = 'x', at = '10s', do = 'isolate', nodes = 'p' }";
+    let expect = format!("{ANY_OUTAGE}\nrecovers = {{ within = '90s after x' }}\nknown = ['*']");
+    let run = run(105, KRAFT, steps, &expect);
+    assert_verdict(&run, Verdict::Fail, "produce(p) cannot reach the cluster");
+    assert_eq!(run.accepted, []);
+}
+
+#[test]
+fn a_reassignment_that_does_not_finish_is_no_recovery() {
+    let steps = "{ at = '10s', do = 'cut', from = 'kafka-1', to = 'kafka-3' }, \
+                 { id = 'x', at = '11s', do = 'reassign-partitions', topic = 't', \
+                 replicas = [[1, 2]] }, \
+                 { id = 'y', at = '15s', do = 'reassign-partitions', topic = 't', \
+                 replicas = [[1, 3]] }";
+    let run = recovery(30, KRAFT, steps, "within = '10s after y'");
+    assert_verdict(&run, Verdict::Fail, "t-0 is still being reassigned");
+}
+
+#[test]
+fn a_window_that_the_run_covers_in_part_is_not_evaluated() {
+    let steps = "{ id = 'x', when = 'acked(p) > 9', do = 'nothing' }";
+    let expect = "always = [{ condition = 'kafka-1 is up', during = 'x..x + 60s' }]\n\
+                  eventually = [{ condition = 'kafka-1 is down', within = '60s after x' }]";
+    let run = run(20, KRAFT, steps, expect);
+    assert_verdict(&run, Verdict::Inconclusive, "before the end of");
+    assert!(run.expectations.iter().all(|it| it.status == ExpectationStatus::NotEvaluated));
+}
+
+#[test]
+fn an_outage_with_a_limit_must_end_and_a_long_one_is_one_failure() {
+    let steps = "{ id = 'x', at = '10s', do = 'kill', nodes = 'kafka-1' }";
+    let expect =
+        |rest| format!("outage = [{{ operation = 'produce(p)', begins = 'x..x + 1s', {rest} }}]");
+    let open = run(14, KRAFT, steps, &expect("lasts = '<= 5s'"));
+    assert_verdict(&open, Verdict::Inconclusive, "its length is unknown");
+    let long = run(30, KRAFT, steps, &expect("ends = '<= x + 3s'"));
+    assert_eq!(long.violations.len(), 1, "{}", problems(&long));
+}
+
+#[test]
+fn a_failed_condition_shows_the_values_of_its_false_parts() {
+    let expect =
+        "finally = ['acked(p) > 5000 and offline-partitions = 0', 'leader(t-0) is kafka-2']";
+    let run = run(12, KRAFT, "", expect);
+    let acknowledged = run.clients[0].acknowledged;
+    assert!(run.violations[0].message.ends_with(&format!("end: acked(p) is {acknowledged}")));
+    assert!(run.violations[1].message.ends_with("end: leader(t-0) is kafka-1"));
+}
+
+#[test]
+fn a_run_that_ends_with_its_recovery_does_not_skip_steps_silently() {
+    let steps = "{ id = 'x', at = '10s', do = 'nothing' }, \
+                 { at = '50s', do = 'kill', nodes = 'kafka-1' }";
+    let run = recovery(60, KRAFT, steps, "within = '20s after x', ends-run = true");
+    assert_eq!(run.inconclusive_reasons[0].kind, InconclusiveKind::StepNotExecuted);
+}
+
+/// The known issue costs `scratch` its records at 22 s.
+#[test]
+fn a_run_continues_after_a_known_issue_that_loses_data() {
+    let source = r#"
+        name = "test"
+        duration = "45s"
+        [cluster]
+        controllers = 1
+        brokers = 4
+        kafka-version = "4.1"
+        topics = [{ name = "scratch", replicas = [[1, 2, 3]], min-insync-replicas = 3 }]
+        [[clients]]
+        id = "p"
+        produce = { topic = "scratch", rate = "2/s" }
+        [timeline]
+        steps = [
+          { at = "10s", do = "reassign-partitions", topic = "scratch", replicas = [[1, 2]] },
+          { at = "14s", do = "stop", nodes = "kafka-2" },
+          { at = "17s", do = "stop", nodes = "kafka-1" },
+          { at = "22s", do = "reassign-partitions", topic = "scratch", replicas = [[1, 3]], admin-client = true },
+          { at = "40s", do = "kill", nodes = "kafka-4" },
+        ]
+        [expect]
+        known = ["eligible-without-log"]
+        outage = [{ operation = "produce(p)", may-begin = "0s..end" }]
+        always = ["kafka-4 is up"]"#;
+    let run = run_source(source, "test", 1);
+    assert_verdict(&run, Verdict::Fail, "expect at 40.000 s");
+    assert!(run.is_complete && run.violations.len() == 1 && !run.accepted.is_empty());
+}
