@@ -22,11 +22,18 @@ fn the_page_lists_every_check() {
          Every run is judged by all of these. `rehearsal explain NAME` prints one of them.\n\
          This page is generated from their declarations in `scenarios/crates/invariants`.\n",
     );
-    page += "\nA check does not apply to a node, a partition or the cluster while one of its exemptions does.\n\
-        Reports say when that was.\n\n| exemption | reason |\n|---|---|\n";
+    page += "\nA violation is exempted if a fault has affected its subject. Reports list the exemptions that\n\
+        were used.\n\n| exemption | reason |\n|---|---|\n";
     let exemptions: BTreeSet<_> = check_list::all().flat_map(|check| check.exemptions).collect();
     for exemption in exemptions {
         page += &format!("| `{}` | {} |\n", exemption.name(), exemption.reason());
+    }
+    page += "\nA time limit pauses while a node that it needs has a brief fault. It restarts if\n\
+        that process does, or the fault lasts for a quarter of a session timeout. Reports list\n\
+        when an invariant was suspended.\n\n| suspended by | reason |\n|---|---|\n";
+    let causes: BTreeSet<_> = check_list::all().flat_map(|check| check.suspended_by).collect();
+    for cause in causes {
+        page += &format!("| `{}` | {} |\n", cause.name(), cause.reason());
     }
     for check in check_list::all() {
         page += &format!("\n## {}\n\n", check.name);
@@ -34,13 +41,13 @@ fn the_page_lists_every_check() {
         for paragraph in check.paragraphs() {
             page += &format!("\n{}", style.wrap_after("", &paragraph));
         }
-        if !check.exemptions.is_empty() {
-            let names: Vec<_> =
-                check.exemptions.iter().map(|it| format!("`{}`", it.name())).collect();
-            page += &format!(
-                "\n{}",
-                style.wrap_after("", &format!("Exemptions: {}.", names.join(", ")))
-            );
+        let exemptions: Vec<_> = check.exemptions.iter().map(|it| it.name()).collect();
+        let causes: Vec<_> = check.suspended_by.iter().map(|it| it.name()).collect();
+        for (label, names) in [("Exemptions", exemptions), ("Suspended by", causes)] {
+            if !names.is_empty() {
+                let text = format!("{label}: `{}`.", names.join("`, `"));
+                page += &format!("\n{}", style.wrap_after("", &text));
+            }
         }
         let mut names = failing.iter().map(|path| stem(path));
         if let Some(name) = names.find(|name| check_named(name) == check.name) {

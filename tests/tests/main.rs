@@ -2,6 +2,7 @@
 //! process.
 
 mod applications;
+mod bystanders;
 mod check_list;
 mod data_and_limits;
 mod determinism;

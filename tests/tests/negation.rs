@@ -43,7 +43,7 @@ fn postpone(plan: &mut Plan) {
     for (_, window) in conditions.into_iter().flatten() {
         window.value = late.clone();
     }
-    for recovery in &mut expected.recovery {
+    if let Some(recovery) = &mut expected.recovery {
         recovery.within.value = late.clone();
     }
     for mut outage in expected.outages.clone().into_iter().filter(|outage| outage.must) {

@@ -27,12 +27,14 @@ pub const LOST: CheckDescription = CheckDescription {
         line `rehearsal: done ID`. Without an input, every record that it has announced or that \
         was acknowledged to it must be in its output.",
     exemptions: &[],
+    suspended_by: &[],
 };
 pub const DUPLICATED: CheckDescription = CheckDescription {
     name: "result-duplicated",
     rule: "No input of the application has a second result.",
     explanation: "Only if it promises exactly once.",
     exemptions: &[],
+    suspended_by: &[],
 };
 pub const REORDERED: CheckDescription = CheckDescription {
     name: "result-reordered",
@@ -40,12 +42,14 @@ pub const REORDERED: CheckDescription = CheckDescription {
     explanation: "Only if it promises that. It applies to the first results of inputs from one \
         partition that are in one partition of the output.",
     exemptions: &[],
+    suspended_by: &[],
 };
 pub const ABORTED: CheckDescription = CheckDescription {
     name: "result-of-aborted-input",
     rule: "No record of an aborted transaction has a result.",
     explanation: "With `transactional-input`, one transaction in four is aborted.",
     exemptions: &[],
+    suspended_by: &[],
 };
 pub const AT_RISK: CheckDescription = CheckDescription {
     name: "result-at-risk",
@@ -53,6 +57,7 @@ pub const AT_RISK: CheckDescription = CheckDescription {
     explanation: "A crash at that moment would lose them. It is only a note with `allow-at-risk`, \
         or if the program also writes to other topics, where the records may be safe.",
     exemptions: &[],
+    suspended_by: &[],
 };
 pub const RECOVERS: CheckDescription = CheckDescription {
     name: "application-recovers",
@@ -61,6 +66,7 @@ pub const RECOVERS: CheckDescription = CheckDescription {
         results, it must have a new one within `recovers-within`, and five minutes more if its \
         input has got new partitions.",
     exemptions: &[],
+    suspended_by: &[],
 };
 
 pub const CHECKS: [&CheckDescription; 6] =

@@ -67,7 +67,9 @@ impl Entry {
             Self::Check(check) => {
                 let explanation = check.paragraphs().collect::<Vec<_>>().join("\n\n");
                 let exemptions: Vec<_> = check.exemptions.iter().map(|it| it.name()).collect();
-                ("check", json!({ "explanation": explanation, "exemptions": exemptions }))
+                let causes: Vec<_> = check.suspended_by.iter().map(|it| it.name()).collect();
+                let details = json!({ "explanation": explanation, "exemptions": exemptions, "suspended_by": causes });
+                ("check", details)
             }
             Self::Known(behaviour) => {
                 ("known-behaviour", json!(check_list::describe_known(behaviour)))
@@ -128,11 +130,14 @@ fn render_check(check: &CheckDescription, style: &Style) -> String {
     for paragraph in check.paragraphs() {
         text.push_str(&format!("\n{}", style.wrap_after("", &paragraph)));
     }
-    if !check.exemptions.is_empty() {
-        text.push_str("\nIt does not apply to a node, a partition or the cluster if\n");
-    }
-    for exemption in check.exemptions {
-        text.push_str(&style.wrap_after("  - ", exemption.reason()));
+    let exemptions: Vec<_> = check.exemptions.iter().map(|it| it.reason()).collect();
+    let causes: Vec<_> = check.suspended_by.iter().map(|it| it.reason()).collect();
+    for (heading, reasons) in [
+        ("A violation is exempted for a node, a partition or the cluster if", exemptions),
+        ("It is not evaluated for a node or the cluster while", causes),
+    ] {
+        text.extend(reasons.first().map(|_| format!("\n{heading}\n")));
+        text.extend(reasons.iter().map(|reason| style.wrap_after("  - ", reason)));
     }
     text
 }

@@ -50,6 +50,10 @@ pub struct Finding {
     pub may_be_outdated: bool,
     /// Whether it is about a record of acks=1, which a change of the leader may lose.
     pub is_about_acks_one: bool,
+    /// Whether it is about records that no client which the model knows has sent.
+    pub is_about_unknown_records: bool,
+    /// The input and the outputs of a pipeline that it is about.
+    pub records: Vec<(TopicPartition, Offset)>,
     /// If something has happened before its time: by how much clocks would have to be wrong.
     pub early_by: Option<Duration>,
     /// If two members have one partition: its topic, and from whose generation to whose.
@@ -66,6 +70,8 @@ impl Finding {
             detected_at: Location::caller(),
             may_be_outdated: false,
             is_about_acks_one: false,
+            is_about_unknown_records: false,
+            records: Vec::new(),
             early_by: None,
             contested: None,
         }

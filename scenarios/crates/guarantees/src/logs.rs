@@ -208,7 +208,8 @@ impl LogComparison<'_> {
             let alike = by_crc[first..].iter().take_while(|sent| sent.crc == batch.crc);
             let attempts: u32 = alike.map(|sent| sent.attempts).sum();
             if attempts == 0 {
-                return finding("has records that nobody has sent to this partition");
+                return finding("has records that nobody has sent to this partition")
+                    .map(|finding| Finding { is_about_unknown_records: true, ..finding });
             }
             copies[first] += 1;
             if copies[first] > attempts {

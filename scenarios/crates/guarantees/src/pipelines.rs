@@ -167,7 +167,11 @@ impl Pipelines {
                     _ => return None,
                 };
                 let message = format!("in group {group}, the input {partition}:{offset} {what}");
-                Some(Finding::new(Guarantee::ExactlyOnce, Subject::Group(group.clone()), message))
+                let finding =
+                    Finding::new(Guarantee::ExactlyOnce, Subject::Group(group.clone()), message);
+                let outputs = outputs.iter().map(|it| (it.partition.clone(), it.offset));
+                let records = outputs.chain([(partition.clone(), *offset)]).collect();
+                Some(Finding { records, ..finding })
             }));
         }
         findings

@@ -49,8 +49,6 @@ pub enum Anomaly {
     // -- of a client
     Duplicate(ClientBatchId),
     OutOfOrder(ClientBatchId),
-    /// A batch is neither acknowledged nor given up.
-    BatchUnanswered(NodeId, TopicPartition),
     /// A healthy leader does not answer a request.
     LeaderSilent(NodeId, TopicPartition),
     /// The transaction of this producer id does not end.
@@ -98,7 +96,6 @@ impl Anomaly {
             | Self::JoinsInOldEpoch(_, name)
             | Self::ElectableWithoutRecords(_, name)
             | Self::LeaderLacksRecords(_, name)
-            | Self::BatchUnanswered(_, name)
             | Self::LeaderSilent(_, name) => Some(name),
             _ => None,
         }

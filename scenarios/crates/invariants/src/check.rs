@@ -1,6 +1,5 @@
 //! The interface of invariant checks: the methods they implement and the state they can read.
 
-use std::panic::Location;
 use std::sync::Arc;
 
 use guarantees::{Finding, KafkaModel};
@@ -8,7 +7,7 @@ use history::kafka::StateChange;
 use history::raft::RaftReplica;
 use history::{CommittedState, History, ObservedZkClient, ObservedZkServer, WorldQuery};
 use kraft::raft::RaftEvent;
-use machine::{Duration, Instant};
+use machine::Instant;
 use report::failure_id::FailureReason;
 use scenario::expect::LossCause;
 use world::NodeId;
@@ -16,8 +15,10 @@ use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerE
 use zookeeper::id::{SessionId, Zxid};
 
 use crate::anomaly::Anomaly;
-use crate::exemption::{Exemption, Scope, Suspension};
+use crate::detection::{Detection, Subject};
+use crate::exemption::{self, Exemption, UsedExemption};
 use crate::stability::{StabilityTracker, UnsettledPartitions};
+use crate::suspension::SuspensionCause;
 
 /// What reports and documents say about a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,8 +29,10 @@ pub struct CheckDescription {
     pub rule: &'static str,
     /// Why it matters, how to break it, and its limits. Paragraphs end with an empty line.
     pub explanation: &'static str,
-    /// When it does not apply.
+    /// The faults that can explain a violation.
     pub exemptions: &'static [Exemption],
+    /// When it is not evaluated.
+    pub suspended_by: &'static [SuspensionCause],
 }
 
 impl CheckDescription {
@@ -64,8 +67,8 @@ pub(crate) enum Subscription {
     Ticks,
 }
 
-/// Declares a type as a check, with its name, its rule, its [`Subscription`] and the [`Exemption`]s
-/// that it honours. The documentation becomes the explanation that users read.
+/// Declares a type as a check, with its name, its rule, its [`Subscription`], its [`Exemption`]s
+/// and its [`SuspensionCause`]s. The documentation becomes the explanation that users read.
 macro_rules! declare_check {
     (
         $(#[doc = $line:literal])+
@@ -74,6 +77,7 @@ macro_rules! declare_check {
             rule: $rule:literal,
             subscription: $subscription:ident $(($changes:pat $(,)?))?,
             $(exemptions: [$($exemption:ident),+],)?
+            $(suspended_by: [$($cause:ident),+],)?
         }
     ) => {
         impl $check {
@@ -84,6 +88,7 @@ macro_rules! declare_check {
                     rule: $rule,
                     explanation: concat!($($line, "\n"),+),
                     exemptions: &[$($($crate::exemption::Exemption::$exemption),+)?],
+                    suspended_by: &[$($($crate::suspension::SuspensionCause::$cause),+)?],
                 },
                 subscription: $crate::check::Subscription::$subscription $((|change| {
                     use ::history::kafka::StateChange::*;
@@ -157,79 +162,50 @@ pub struct CheckContext<'a> {
     pub(crate) failures: Vec<CheckFailure>,
     /// The check that is being called.
     pub(crate) check: &'static CheckDescription,
-    pub(crate) excuses: Vec<Suspension>,
+    /// The change that it is being called for, if the event has caused several.
+    pub(crate) change: Option<&'a StateChange>,
+    pub(crate) used_exemptions: &'a mut Vec<UsedExemption>,
 }
 
 impl CheckContext<'_> {
-    /// Whether the check does not apply now. It must have declared the exemption.
-    #[inline]
-    pub fn is_exempt(&self, exemption: Exemption, scope: Scope) -> bool {
-        let applies = exemption.applies(scope, self.state, self.world);
-        if applies {
-            self.assert_declared(exemption);
-        }
-        applies
-    }
-
-    #[inline]
-    pub fn is_metadata_lost(&self) -> bool {
-        self.is_exempt(Exemption::LostMetadata, Scope::Cluster)
-    }
-
-    /// Whether the wall clocks of these nodes have together been changed by `difference` or more
-    /// since then. Ask only about what would otherwise be a violation: the excuse is reported.
-    pub fn do_clocks_explain(
-        &mut self,
-        nodes: &[NodeId],
-        since: Instant,
-        difference: Duration,
-    ) -> bool {
-        self.assert_declared(Exemption::ClockMoved);
-        let now = self.state.now;
-        let shifts =
-            nodes.iter().map(|node| (self.state.faults.clock_shift(*node, since, now), *node));
-        let sum = shifts.clone().fold(Duration::ZERO, |sum, (shift, _)| sum + shift);
-        if sum == Duration::ZERO || sum < difference {
-            return false;
-        }
-        let (_, node) = shifts.max().expect("some clock has moved");
-        self.excuses.push(Suspension {
-            exemption: Exemption::ClockMoved,
-            scope: Scope::Node(node),
-            from: now,
-            to: Some(now),
-            only: Some(self.check.name),
-        });
-        true
-    }
-
-    #[cold]
-    fn assert_declared(&self, exemption: Exemption) {
-        let CheckDescription { name, exemptions, .. } = self.check;
-        assert!(exemptions.contains(&exemption), "{name} does not declare {exemption:?}");
-    }
-
     /// Reports a violation, if `message` is `Some`. Each call site is a separate
     /// [`FailureReason`], so report different ways to violate an invariant in different statements.
     #[inline]
     #[track_caller]
     pub fn fail(&mut self, message: impl Into<Option<String>>) {
         if let Some(message) = message.into() {
-            self.fail_at(Location::caller(), None, message);
+            self.report(Detection::new(message));
         }
     }
 
     /// Reports a violation that a known behaviour of Kafka may explain.
     #[track_caller]
     pub fn fail_with(&mut self, anomaly: Anomaly, message: String) {
-        self.fail_at(Location::caller(), Some(anomaly), message);
+        self.report(Detection::new(message).with(anomaly));
     }
 
-    /// Reports a violation that was detected at `location`.
+    /// Reports a violation. Returns `false` if it is exempted.
     #[cold]
-    pub fn fail_at(&mut self, location: &Location<'_>, anomaly: Option<Anomaly>, message: String) {
+    pub(crate) fn report(&mut self, mut detection: Detection) -> bool {
+        let kafka = &self.state.kafka;
+        if detection.subjects.is_empty() {
+            let named = detection.anomaly.as_ref().and_then(Anomaly::partition);
+            let changed = || Subject::of_change(self.change.or(kafka.changes.first())?, kafka);
+            detection.subjects.extend(named.map_or_else(changed, |it| Subject::named(it, kafka)));
+        }
+        let check = self.check;
+        if let Some((exemption, scope)) = exemption::find(check.exemptions, &detection, self.state)
+        {
+            let now = self.state.now;
+            let used =
+                UsedExemption { exemption, scope, check: check.name, first_at: now, last_at: now };
+            exemption::record(self.used_exemptions, used);
+            return false;
+        }
+        let Detection { message, location, anomaly, subjects, .. } = detection;
         let reason = FailureReason::detected_at(location);
-        self.failures.push(CheckFailure { check: self.check, reason, message, anomaly });
+        self.failures.push(CheckFailure { check, reason, message, anomaly, subjects });
+        true
     }
 }
 
@@ -241,12 +217,13 @@ pub struct CheckFailure {
     pub message: String,
     /// `None` if no known behaviour leads to a violation of this kind.
     pub anomaly: Option<Anomaly>,
+    pub subjects: Vec<Subject>,
 }
 
 impl CheckFailure {
     /// A failure that no known behaviour explains.
     pub fn new(check: &'static CheckDescription, reason: FailureReason, message: String) -> Self {
-        Self { check, reason, message, anomaly: None }
+        Self { check, reason, message, anomaly: None, subjects: Vec::new() }
     }
 }
 

@@ -17,10 +17,11 @@ use crate::check::{
     Check, CheckContext, CheckDefinition, CheckFailure, ClientEvent, ClientReply, PermissibleLoss,
     RaftReplicaEvent, ServerEvent, Subscription,
 };
-use crate::exemption::{Suspension, SuspensionLog};
+use crate::exemption::UsedExemption;
 use crate::metadata_loss;
 use crate::registry::ALL_CHECKS;
 use crate::stability::{StabilityTracker, UnsettledPartitions};
+use crate::suspension::{Suspension, SuspensionCause, SuspensionLog};
 
 /// A check with the state that it has in one run.
 struct RunningCheck {
@@ -59,6 +60,9 @@ pub struct CheckSet {
     outdated_answers: Vec<OutdatedAnswer>,
     unsettled: UnsettledPartitions,
     suspensions: SuspensionLog,
+    used_exemptions: Vec<UsedExemption>,
+    /// The checks that are no longer called once metadata is lost.
+    need_metadata: CheckIndexSet,
     next_tick_at: Instant,
     /// How many replacements of the committed history the checks know of.
     replacements: u64,
@@ -85,6 +89,10 @@ impl FromIterator<usize> for CheckIndexSet {
 impl CheckIndexSet {
     fn union(self, other: Self) -> Self {
         Self(std::array::from_fn(|word| self.0[word] | other.0[word]))
+    }
+
+    fn without(self, other: Self) -> Self {
+        Self(std::array::from_fn(|word| self.0[word] & !other.0[word]))
     }
 
     /// Visits the indices in order.
@@ -119,6 +127,13 @@ impl CheckSet {
                 matches!(sees, Subscription::Clients | Subscription::ZooKeeper)
             }),
             on_raft_event: indices(&checks, |sees| matches!(sees, Subscription::Raft)),
+            need_metadata: (0..checks.len())
+                .filter(|index| {
+                    let causes = checks[*index].definition.description.suspended_by;
+                    causes.contains(&SuspensionCause::LostMetadata)
+                })
+                .collect(),
+            used_exemptions: Vec::new(),
             checks,
             on_change: Vec::new(),
             stability: StabilityTracker::default(),
@@ -252,7 +267,10 @@ impl CheckSet {
             if let Some(reply) = &reply {
                 check.on_reply(reply, cx);
             }
-            state.kafka.changes.iter().for_each(|change| check.on_change(change, cx));
+            for change in &cx.state.kafka.changes {
+                cx.change = Some(change);
+                check.on_change(change, cx);
+            }
         })
     }
 
@@ -350,6 +368,11 @@ impl CheckSet {
         world: &dyn WorldQuery,
         call: impl Fn(&mut dyn Check, &mut CheckContext<'_>),
     ) -> Vec<CheckFailure> {
+        let wanted = if state.kafka.may_have_lost_metadata {
+            wanted.without(self.need_metadata)
+        } else {
+            wanted
+        };
         let stability = &self.stability;
         let unsettled = &self.unsettled;
         let mut cx = CheckContext {
@@ -360,7 +383,8 @@ impl CheckSet {
             unsettled,
             failures: Vec::new(),
             check: &ALL_CHECKS[0].description,
-            excuses: Vec::new(),
+            change: None,
+            used_exemptions: &mut self.used_exemptions,
         };
         let checks = &mut self.checks[..];
         wanted.for_each(|index| {
@@ -368,20 +392,19 @@ impl CheckSet {
             cx.check = &registered.definition.description;
             call(&mut *registered.check, &mut cx);
         });
-        if !cx.excuses.is_empty() {
-            self.suspensions.add_excuses(cx.excuses);
-        }
         cx.failures
+    }
+
+    /// The exemptions that have kept violations from being reported, in order.
+    pub fn used_exemptions(&self) -> &[UsedExemption] {
+        &self.used_exemptions
     }
 
     /// When checks did not apply, in order, each with the names of these checks.
     pub fn suspensions(&self) -> Vec<(Suspension, Vec<&'static str>)> {
         let with_checks = |suspension: Suspension| {
             let checks = self.checks.iter().map(|one| &one.definition.description);
-            let checks = checks.filter(|check| {
-                check.exemptions.contains(&suspension.exemption)
-                    && suspension.only.is_none_or(|only| only == check.name)
-            });
+            let checks = checks.filter(|check| check.suspended_by.contains(&suspension.cause));
             let names = checks.map(|check| check.name).collect();
             (suspension, names)
         };

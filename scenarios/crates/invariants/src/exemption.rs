@@ -1,193 +1,154 @@
-//! When a check does not apply. A fault excuses only what it can explain: on its nodes, while it
-//! lasts, and by its size. Each check declares the exemptions that it honours, and every report
-//! says when they applied.
+//! The one place that exempts a violation. Invariants only detect, and report a [`Detection`].
+//!
+//! An exemption applies only if its invariant declares it, and if an injected fault has affected
+//! one of the violation's subjects within its interval. Reports list the exemptions that were used.
 
-use history::faults::{FaultKind, Work};
-use history::kafka::PartitionKey;
-use history::{History, WorldQuery};
+use broker::topic_names::CONSUMER_OFFSETS;
+use history::History;
+use history::faults::FaultKind;
+use history::kafka::{KafkaState, PartitionKey};
 use machine::{Duration, Instant};
+use scenario::expect::LossCause;
 use world::NodeId;
+
+use crate::detection::{ClockError, Detection, Scope, Subject};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exemption {
-    /// Time limits count only for nodes that are healthy and connected. Checks ask the world and
-    /// the stability tracker which these are.
-    Disturbed,
-    SlowQuorum,
-    CatchingUp,
-    /// This one suspends no check for any time: it excuses single deviations that are no larger
-    /// than the change of a clock.
     ClockMoved,
     IgnoredSyncs,
     CorruptDisk,
     LostRecords,
-    LostMetadata,
     ForeignBrokers,
     Guests,
-}
-
-/// To what an exemption applies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Scope {
-    Cluster,
-    Node(NodeId),
-    Partition(PartitionKey),
-}
-
-/// One controller's share of an election: it opens a connection, asks for the versions and for a
-/// vote, and writes its state and the state's directory twice.
-const ELECTION_WORK: Work = Work { inputs: 20, syncs: 4, packets: 6 };
-
-impl Exemption {
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Disturbed => "disturbed",
-            Self::SlowQuorum => "slow-quorum",
-            Self::CatchingUp => "catching-up",
-            Self::ClockMoved => "clock-moved",
-            Self::IgnoredSyncs => "ignored-syncs",
-            Self::CorruptDisk => "corrupt-disk",
-            Self::LostRecords => "lost-records",
-            Self::LostMetadata => "lost-metadata",
-            Self::ForeignBrokers => "foreign-brokers",
-            Self::Guests => "guests",
-        }
-    }
-
-    /// Why it excuses, as a clause about its node or partition.
-    pub fn reason(self) -> &'static str {
-        match self {
-            Self::Disturbed => {
-                "it was down, paused, cut off or very slow, so no time limit applies"
-            }
-            Self::SlowQuorum => "it was so slow that elections can time out",
-            Self::CatchingUp => "it was copying old data, or a throttle held it back",
-            Self::ClockMoved => "its clock had been changed by enough to explain the difference",
-            Self::IgnoredSyncs => "its disk ignored syncs",
-            Self::CorruptDisk => "a replica was on a disk that has corrupted data",
-            Self::LostRecords => "it had a leader that may lack committed records",
-            Self::LostMetadata => "committed metadata was lost, or the disks of a majority",
-            Self::ForeignBrokers => "clients may reach the brokers of another cluster",
-            Self::Guests => "a test's own programs may send requests that no model has seen",
-        }
-    }
-
-    #[inline]
-    pub(crate) fn applies(self, scope: Scope, history: &History, world: &dyn WorldQuery) -> bool {
-        let kafka = &history.kafka;
-        match (self, scope) {
-            (Self::LostMetadata, Scope::Cluster) => kafka.may_have_lost_metadata,
-            (Self::ForeignBrokers, Scope::Cluster) => kafka.has_foreign_brokers,
-            (Self::Guests, Scope::Cluster) => history.has_guests,
-            (Self::CorruptDisk, Scope::Partition(key)) => kafka.partition(key).may_be_corrupt,
-            (Self::LostRecords, Scope::Partition(key)) => {
-                !kafka.partition(key).loss_events.is_empty()
-            }
-            (Self::IgnoredSyncs, Scope::Node(node)) => ignores_syncs(node, history),
-            (Self::SlowQuorum, Scope::Node(node)) => is_too_slow_to_vote(node, history),
-            (Self::CatchingUp, Scope::Node(node)) => {
-                history.transfers.is_catching_up(node, history.now)
-            }
-            (Self::Disturbed, Scope::Node(node)) => is_disturbed(node, history, world),
-            _ => panic!("{self:?} never applies to {scope:?}"),
-        }
-    }
 }
 
 /// A sync that was ignored may complete up to this long after the fault has ended.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(1);
 
-fn ignores_syncs(node: NodeId, history: &History) -> bool {
-    let mut recent = history.faults.between(history.now - SYNC_TIME_MAX, history.now);
+impl Exemption {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::ClockMoved => "clock-moved",
+            Self::IgnoredSyncs => "ignored-syncs",
+            Self::CorruptDisk => "corrupt-disk",
+            Self::LostRecords => "lost-records",
+            Self::ForeignBrokers => "foreign-brokers",
+            Self::Guests => "guests",
+        }
+    }
+
+    /// Why it applies, as a clause about its node or partition.
+    pub fn reason(self) -> &'static str {
+        match self {
+            Self::ClockMoved => "its clock had been changed by enough to explain the difference",
+            Self::IgnoredSyncs => "its disk ignored syncs",
+            Self::CorruptDisk => "a replica was on a disk that has corrupted data",
+            Self::LostRecords => "it had lost records on which the invariant depends",
+            Self::ForeignBrokers => "clients may reach the brokers of another cluster",
+            Self::Guests => {
+                "a request of a test's own program, which no model sees, may explain it"
+            }
+        }
+    }
+
+    /// The node or partition whose fault explains a violation.
+    fn explains(self, detection: &Detection, history: &History) -> Option<Scope> {
+        let kafka = &history.kafka;
+        let mut subjects = detection.subjects.iter();
+        match self {
+            Self::ClockMoved => moved_clock(detection.clock_error.as_ref()?, history),
+            Self::IgnoredSyncs => subjects.find_map(|subject| match *subject {
+                Subject::Disk { node, at } if ignored_syncs(node, at, history) => {
+                    Some(Scope::Node(node))
+                }
+                _ => None,
+            }),
+            Self::CorruptDisk => {
+                let mut partitions = subjects.filter_map(Subject::partition);
+                partitions.find(|key| kafka.partition(*key).may_be_corrupt).map(Scope::Partition)
+            }
+            Self::LostRecords => subjects
+                .find(|subject| is_tainted(subject, kafka))?
+                .partition()
+                .map(Scope::Partition),
+            Self::ForeignBrokers => kafka.has_foreign_brokers.then_some(Scope::Cluster),
+            Self::Guests => {
+                let applies = history.has_guests && subjects.any(|it| *it == Subject::Requests);
+                applies.then_some(Scope::Cluster)
+            }
+        }
+    }
+}
+
+/// The first of `declared` that applies to a violation, with the node or partition whose fault
+/// explains it.
+pub(crate) fn find(
+    declared: &[Exemption],
+    detection: &Detection,
+    history: &History,
+) -> Option<(Exemption, Scope)> {
+    declared.iter().find_map(|it| Some((*it, it.explains(detection, history)?)))
+}
+
+/// The clock that has moved most, if all together have moved by at least the error.
+fn moved_clock(error: &ClockError, history: &History) -> Option<Scope> {
+    let shift =
+        |node: &NodeId| (history.faults.clock_shift(*node, error.since, history.now), *node);
+    let shifts = error.clocks.iter().map(shift);
+    let sum = shifts.clone().fold(Duration::ZERO, |sum, (shift, _)| sum + shift);
+    let (_, node) = shifts.max()?;
+    (sum > Duration::ZERO && sum >= error.size).then_some(Scope::Node(node))
+}
+
+fn ignored_syncs(node: NodeId, at: Instant, history: &History) -> bool {
+    let mut recent = history.faults.between(at - SYNC_TIME_MAX, at);
     recent.any(|fault| fault.node == node && fault.kind == FaultKind::IgnoredSyncs)
 }
 
-/// A candidate and a voter together must be faster than the shortest timeout of the quorum.
-fn is_too_slow_to_vote(node: NodeId, history: &History) -> bool {
-    let Some(replica) = history.raft.replica(node).filter(|it| it.config.is_controller) else {
-        return false;
-    };
-    if history.faults.active_on(node).next().is_none() {
-        return false;
+/// Whether a loss that Kafka's rules allow overlaps the subject.
+fn is_tainted(subject: &Subject, kafka: &KafkaState) -> bool {
+    match subject {
+        Subject::Records { partition, offsets } => {
+            let mut taints = kafka.partition(*partition).taints();
+            taints.any(|it| it.offsets.start < offsets.end && offsets.start < it.offsets.end)
+        }
+        Subject::Log { partition, since } => {
+            kafka.partition(*partition).taints().any(|taint| taint.until >= *since)
+                || has_lost_unreplicated_commits(*partition, *since, kafka)
+        }
+        Subject::Disk { .. } | Subject::Requests => false,
     }
-    let config = &replica.config.quorum;
-    let timeout = config.election_timeout.min(config.request_timeout).min(config.fetch_timeout);
-    let peers: Vec<_> = history.raft.controllers().map(|(peer, _)| peer).collect();
-    history.faults.delay(node, &peers, ELECTION_WORK) >= timeout.divided_by(2)
 }
 
-fn is_disturbed(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool {
-    let has_bad_link = || {
-        let mut others = history.faults.cluster_nodes().iter().filter(|other| **other != node);
-        others.any(|other| !world.has_healthy_link(node, *other))
-    };
-    !world.is_healthy(node)
-        || history.kafka.migration.as_ref().is_some_and(|it| it.neglects_zk_brokers(history.now))
-        || history.kafka.broker_on(node).is_some_and(|it| history.now < it.catches_up_until)
-        || history.transfers.is_recovering(node)
-        || history.raft.replica(node).is_some_and(|it| it.is_timer_stalled)
-        || history.faults.active_on(node).next().is_some() && has_bad_link()
+/// With `offsets.commit.required.acks=1`, a clean election can lose commits.
+fn has_lost_unreplicated_commits(key: PartitionKey, since: Instant, kafka: &KafkaState) -> bool {
+    let name = &kafka.partition(key).name;
+    !kafka.limits.replicates_commits
+        && *name.topic == *CONSUMER_OFFSETS
+        && kafka.losses().iter().any(|loss| {
+            (&loss.topic, loss.partition) == (&name.topic, name.partition)
+                && loss.cause == Some(LossCause::AcksOne)
+                && loss.detected_at >= since
+        })
 }
 
-/// A time in which an exemption applied.
+/// The violations of one invariant that one fault has explained.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Suspension {
+pub struct UsedExemption {
     pub exemption: Exemption,
     pub scope: Scope,
-    pub from: Instant,
-    /// `None` if it lasts.
-    pub to: Option<Instant>,
-    /// The one check that was excused, at one moment. Otherwise all that honour the exemption.
-    pub only: Option<&'static str>,
+    pub check: &'static str,
+    /// When the first and the last of them were detected.
+    pub first_at: Instant,
+    pub last_at: Instant,
 }
 
-/// When exemptions applied, as seen at the ticks of the checks.
-#[derive(Debug, Default)]
-pub(crate) struct SuspensionLog {
-    ended: Vec<Suspension>,
-    active: Vec<Suspension>,
-}
-
-impl SuspensionLog {
-    pub fn update(&mut self, history: &History, world: &dyn WorldQuery) {
-        use Exemption::*;
-        let mut applying = Vec::new();
-        let mut add = |exemptions: &[Exemption], scope| {
-            let found = exemptions.iter().filter(|it| it.applies(scope, history, world));
-            applying.extend(found.map(|exemption| (*exemption, scope)));
-        };
-        add(&[LostMetadata, ForeignBrokers, Guests], Scope::Cluster);
-        for node in history.faults.cluster_nodes() {
-            add(&[Disturbed, SlowQuorum, CatchingUp, IgnoredSyncs], Scope::Node(*node));
-        }
-        for key in history.kafka.partition_keys() {
-            add(&[CorruptDisk, LostRecords], Scope::Partition(key));
-        }
-
-        let now = history.now;
-        let ended = self.active.extract_if(.., |it| !applying.contains(&(it.exemption, it.scope)));
-        self.ended.extend(ended.map(|suspension| Suspension { to: Some(now), ..suspension }));
-        for (exemption, scope) in applying {
-            if !self.active.iter().any(|it| it.exemption == exemption && it.scope == scope) {
-                self.active.push(Suspension { exemption, scope, from: now, to: None, only: None });
-            }
-        }
-    }
-
-    /// Adds single excuses. Those of one check and scope are told as one time.
-    pub fn add_excuses(&mut self, excuses: Vec<Suspension>) {
-        for new in excuses {
-            let mut known = self.ended.iter_mut();
-            match known.find(|it| it.only == new.only && it.scope == new.scope) {
-                Some(known) => known.to = new.to,
-                None => self.ended.push(new),
-            }
-        }
-    }
-
-    pub fn all(&self) -> Vec<Suspension> {
-        let mut all = [&self.ended[..], &self.active].concat();
-        all.sort_by_key(|suspension| (suspension.from, suspension.exemption, suspension.scope));
-        all
+/// Records a use, together with earlier ones for the same invariant and scope.
+pub(crate) fn record(used: &mut Vec<UsedExemption>, new: UsedExemption) {
+    let key = |it: &UsedExemption| (it.exemption, it.scope, it.check);
+    match used.iter_mut().find(|earlier| key(earlier) == key(&new)) {
+        Some(earlier) => earlier.last_at = new.last_at,
+        None => used.push(new),
     }
 }

@@ -8,8 +8,9 @@
 //!   invariant its name, rule, subscription and exemptions.
 //! - `outside.rs` reports the findings of the black-box model in the crate `guarantees`, which
 //!   compares a final read-back with all requests and responses and knows nothing about faults.
-//! - `exemption.rs` lists the conditions under which a fault exempts an invariant. Reports show
-//!   when they applied.
+//! - An invariant only detects, and reports a `Detection` with its subjects. `exemption.rs` is the
+//!   one place that decides whether a fault explains it.
+//! - `stability.rs` has the clocks of time limits, and `suspension.rs` records when they paused.
 //! - `known` recognises a violation that follows from a known issue of the release. It labels the
 //!   violation and never suppresses it.
 //! - `obstacles.rs` records what blocked a waiting client, for the diagnosis.
@@ -17,6 +18,7 @@
 mod anomaly;
 mod check;
 mod check_set;
+mod detection;
 mod exemption;
 mod kafka;
 mod known;
@@ -27,6 +29,7 @@ mod outside;
 mod raft;
 mod registry;
 mod stability;
+mod suspension;
 #[cfg(test)]
 mod tests;
 mod zk;
@@ -34,6 +37,8 @@ mod zk;
 pub use anomaly::Anomaly;
 pub use check::{CheckDefinition, CheckDescription, CheckFailure, PermissibleLoss};
 pub use check_set::{CheckSet, OutdatedAnswer};
-pub use exemption::{Exemption, Scope, Suspension};
+pub use detection::{Scope, Subject};
+pub use exemption::{Exemption, UsedExemption};
 pub use known::KnownCauses;
 pub use registry::{ALL_CHECKS, CHECKS_OF_REAL_RUNS};
+pub use suspension::{Suspension, SuspensionCause};

@@ -2,9 +2,9 @@
 //! limit once nothing prevents them. The limits are derived from the configuration of servers and
 //! brokers.
 
-use broker::event::TransactionState;
 use history::kafka::{
-    BrokerKey, ObservedPartition, ObservedReplica, PartitionKey, PendingBatch, ReplicaRole,
+    BrokerKey, KafkaState, ObservedBroker, ObservedPartition, ObservedReplica, PartitionKey,
+    PendingBatch, ReplicaRole,
 };
 use history::{History, ObservedServerState, ObservedZkServer, WorldQuery};
 use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
@@ -14,8 +14,6 @@ use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
-use crate::exemption::{Exemption, Scope};
-use crate::kafka::transactions::can_write_markers;
 use crate::stability::ConditionTimers;
 
 declare_check! {
@@ -33,7 +31,7 @@ declare_check! {
         name: "zookeeper-elects-leader",
         rule: "A connected quorum of ZooKeeper servers elects a leader in time.",
         subscription: Ticks,
-        exemptions: [Disturbed],
+        suspended_by: [Disturbed],
     }
 }
 
@@ -138,7 +136,7 @@ declare_check! {
         name: "partition-gets-leader",
         rule: "A partition with a living in-sync replica gets a leader in time.",
         subscription: Ticks,
-        exemptions: [Disturbed, LostMetadata],
+        suspended_by: [Disturbed, LostMetadata],
     }
 }
 
@@ -172,6 +170,7 @@ impl Check for PartitionLeader {
                 partition.isr.iter().chain(partition.elr.iter().filter(is_replica));
             // The time before an unclean election does not count.
             if candidates.clone().all(|key| stability.broker_stable_for(*key, state).is_none()) {
+                self.overdue.pause((index, 0), kafka.limits.brief_fault_time(), state.now);
                 continue;
             }
             let elected = partition.state.as_ref().map_or(BrokerId::NONE, |state| state.leader);
@@ -179,10 +178,12 @@ impl Check for PartitionLeader {
             let is_cut_off = |key| is_up(key) && stability.broker_stable_for(key, state).is_none();
             let mut involved = kafka.controller().into_iter().chain([elected]);
             if involved.any(|id| kafka.broker_by_id(id).is_some_and(is_cut_off)) {
+                self.overdue.pause((index, 0), kafka.limits.brief_fault_time(), state.now);
                 continue;
             }
             let applies = kafka.controller().is_none_or(is_stable_or_down)
                 && is_stable_or_down(elected)
+                && stability.partition_stable_for(partition, state) > Some(limit)
                 && candidates.any(|member| is_stable(*member));
             if self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
                 let name = &partition.name;
@@ -241,111 +242,14 @@ fn awaited_partitions(cx: &CheckContext<'_>) -> SortedSet<(usize, NodeId, Partit
     pending_batches(cx).map(|(index, client, batch)| (index, client, batch.partition)).collect()
 }
 
-declare_check! {
-    /// A batch that was sent is acknowledged or finally rejected if all replicas of its partition
-    /// are healthy.
-    ///
-    /// To break it: lose a response, or forget to refresh the metadata.
-    ///
-    /// The limit: the time of a failover, one request timeout between brokers, one of the producer,
-    /// and 10 s. It starts when the batch was first sent or when the producer could reach all
-    /// replicas, whichever is later.
-    ///
-    /// A leader adds its partition to a transaction before the first append (KIP-890). The time
-    /// does not count while the coordinator cannot store that, or still ends the one before in a
-    /// cluster that is not healthy.
-    BatchCompletion {
-        name: "batch-gets-answer",
-        rule: "Producers get an answer for every batch in time.",
-        subscription: Ticks,
-        exemptions: [Disturbed, CatchingUp, LostMetadata],
-    }
-}
-
-#[derive(Default)]
-pub struct BatchCompletion {
-    overdue: ConditionTimers,
-    healthy_pairs: HealthyPairs,
-}
-
-/// The `request.timeout.ms` of a producer, and some time to find the leader.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
-
 fn is_catching_up(broker: NodeId, cx: &CheckContext<'_>) -> bool {
-    cx.is_exempt(Exemption::CatchingUp, Scope::Node(broker))
+    cx.state.transfers.is_catching_up(broker, cx.state.now)
 }
 
-/// Whether a client has transactions, and their coordinator cannot add a partition.
-fn is_transaction_blocked(client: usize, cx: &CheckContext<'_>) -> bool {
-    let kafka = &cx.state.kafka;
-    let client = &kafka.clients[client];
-    let Some(partition) = kafka.transaction_partition(client) else { return false };
-    let stored = client.transactional_id.as_ref().and_then(|id| kafka.transactions.ids.get(id));
-    partition.isr.len() < kafka.effective_min_isr(partition)
-        || stored.is_some_and(|it| matches!(it.state, TransactionState::Prepare(_)))
-            && !can_write_markers(cx)
-}
-
-impl Check for BatchCompletion {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let state = cx.state;
-        let kafka = &cx.state.kafka;
-        let limits = &kafka.limits;
-        let limit = limits.max_failover_time() + limits.socket_timeout + REQUEST_TIMEOUT;
-        let stability = cx.stability;
-        let world = cx.world;
-        let stable_for = |id: &BrokerId| {
-            let key = kafka.broker_by_id(*id);
-            key.and_then(|key| stability.broker_stable_for(key, state))
-        };
-        let is_reached = |client: NodeId, id: &BrokerId| {
-            let Some(node) = kafka.node_of(*id) else { return false };
-            stable_for(id).is_some() && world.has_healthy_connection(client, node)
-        };
-        let pairs = awaited_partitions(cx).into_iter().filter_map(|(index, client, key)| {
-            let partition = kafka.partition(key);
-            let all = partition.assigned_replicas.iter().all(|id| is_reached(client, id));
-            // It may ignore the new topic for the higher epochs of the old one (KAFKA-12257).
-            let is_outdated =
-                state.keeps_state_of_deleted_topic(client, &partition.name.topic, |_| false);
-            // Before Kafka 4.0, it does not return to its bootstrap servers (KIP-899).
-            let known = kafka.clients[index].known_brokers.as_ref();
-            let can_ask = known.is_none_or(|ids| ids.iter().any(|id| is_reached(client, id)));
-            let mut replicas = partition.assigned_replicas.iter().flat_map(|id| kafka.node_of(*id));
-            let awaits_replica = partition.isr.len() < kafka.effective_min_isr(partition)
-                && replicas.any(|node| is_catching_up(node, cx));
-            let is_judged = all
-                && partition.state.is_some()
-                && !is_outdated
-                && can_ask
-                && !awaits_replica
-                && !is_transaction_blocked(index, cx);
-            is_judged.then_some((index, key.index(), 0))
-        });
-        self.healthy_pairs.update(state.now, pairs);
-        for (index, client) in kafka.clients.iter().enumerate() {
-            let stuck = client.pending_batches().filter(|batch| {
-                let replicas = &kafka.partition(batch.partition).assigned_replicas;
-                let pair = (index, batch.partition.index(), 0);
-                batch.first_sent_at.is_some_and(|sent| {
-                    self.healthy_pairs.has_waited(pair, sent, limit, state.now)
-                        && replicas.iter().all(|id| stable_for(id).is_some_and(|one| one >= limit))
-                })
-            });
-            for batch in stuck {
-                let condition = (index, batch.partition.index());
-                if self.overdue.has_exceeded(condition, Duration::ZERO, true, state.now) {
-                    let who = &client.name;
-                    let name = &kafka.partition(batch.partition).name;
-                    cx.fail_with(
-                        Anomaly::BatchUnanswered(client.node, name.clone()),
-                        format!("{who} has had no answer for a batch of {name} for {limit}"),
-                    );
-                }
-            }
-        }
-        self.overdue.end_tick(state.now);
-    }
+/// Whether a broker cannot register, because its release does not support `metadata.version`.
+fn is_too_old(broker: &ObservedBroker, kafka: &KafkaState) -> bool {
+    let version = kafka.metadata.features.get(METADATA_VERSION);
+    broker.metadata_version_max.is_some_and(|max| version > Some(&max))
 }
 
 declare_check! {
@@ -363,7 +267,7 @@ declare_check! {
         name: "broker-rejoins",
         rule: "A restarted broker registers and takes part again in time.",
         subscription: Ticks,
-        exemptions: [Disturbed, LostMetadata],
+        suspended_by: [Disturbed, LostMetadata],
     }
 }
 
@@ -388,8 +292,7 @@ impl Check for BrokerRejoin {
             }
         }
         for (index, broker) in kafka.brokers.iter().enumerate() {
-            let is_too_old = |max| kafka.metadata.features.get(METADATA_VERSION) > Some(&max);
-            if broker.metadata_version_max.is_some_and(is_too_old) {
+            if is_too_old(broker, kafka) {
                 continue;
             }
             let name = &broker.name;
@@ -454,7 +357,7 @@ declare_check! {
         name: "isr-follows-replicas",
         rule: "Followers join the ISR when they have caught up, and leave it when dead.",
         subscription: Ticks,
-        exemptions: [Disturbed, CatchingUp, LostMetadata],
+        suspended_by: [Disturbed, CatchingUp, LostMetadata],
     }
 }
 
@@ -479,8 +382,7 @@ impl Check for IsrMembership {
             + limits.replica_fetch_wait_max.saturating_mul(2)
             + CATCH_UP_SLACK;
         let leave_limit = limits.max_failover_time() + limits.socket_timeout;
-        let controlled = stability.has_stable_controller(leave_limit, state)
-            && stability.cluster_stable_for(state) > leave_limit;
+        let controlled = stability.has_stable_controller(leave_limit, state);
         self.tenure.take_if(|(epoch, _)| *epoch != kafka.controller_epoch());
         let (_, since) = *self.tenure.get_or_insert((kafka.controller_epoch(), state.now));
         // A leader has one AlterPartition in flight. With the former controller it may time out.
@@ -503,6 +405,7 @@ impl Check for IsrMembership {
                     matches!(replica.role, ReplicaRole::Following(_))
                         && replica.epoch == leader.epoch
                         && is_assigned
+                        && !is_too_old(broker, kafka)
                         && !is_catching_up(broker.node, cx)
                 });
                 let has_caught_up = leader.is_some_and(|leader| end >= leader.high_watermark);
@@ -538,7 +441,9 @@ impl Check for IsrMembership {
                 }
                 if in_sync && !cx.world.is_up(broker.node) && partition.isr.len() > 1 {
                     let condition = (place, 3 * index + 1);
-                    if self.overdue.has_exceeded(condition, leave_limit, controlled, state.now) {
+                    let applies = controlled
+                        && stability.partition_stable_for(partition, state) > Some(leave_limit);
+                    if self.overdue.has_exceeded(condition, leave_limit, applies, state.now) {
                         cx.fail_with(
                             Anomaly::DeadInIsr(name.clone()),
                             format!("{who} is dead but still in the ISR of {name}"),
@@ -560,7 +465,8 @@ declare_check! {
     /// be serving. To break it: lose a request in purgatory.
     ///
     /// The limit: the maximum wait of a follower's fetch, and 5 s. It starts when the request was
-    /// sent or when all conditions were met, whichever is later.
+    /// sent, when the leader answered the one before it, or when all conditions were met, whichever
+    /// is last.
     ///
     /// A producer's requests to a leader are not judged while one of them needs an in-sync replica
     /// that copies the backlog of another partition from that leader, as in a reassignment. It
@@ -573,7 +479,7 @@ declare_check! {
         name: "leader-answers-producer",
         rule: "A leader with enough in-sync replicas answers producers at once.",
         subscription: Ticks,
-        exemptions: [Disturbed, CatchingUp, LostMetadata],
+        suspended_by: [Disturbed, CatchingUp, LostMetadata],
     }
 }
 
@@ -581,11 +487,29 @@ declare_check! {
 pub struct ProduceResponse {
     /// By client and leader: when that leader last could not reach the client's coordinator.
     coordinator_missed_at: SortedMap<(usize, BrokerKey), Instant>,
+    /// By client and broker: when the oldest unanswered request was sent, and since when it is the
+    /// oldest.
+    oldest_requests: SortedMap<(usize, BrokerId), (Instant, Instant)>,
     overdue: ConditionTimers,
     healthy_pairs: HealthyPairs,
 }
 
 const RESPONSE_SLACK: Duration = Duration::from_secs(5);
+
+impl ProduceResponse {
+    fn update_oldest_requests(&mut self, cx: &CheckContext<'_>) {
+        let before = std::mem::take(&mut self.oldest_requests);
+        for (client, _, batch) in pending_batches(cx) {
+            let Some((sent, to)) = batch.last_sent else { continue };
+            let oldest = self.oldest_requests.entry((client, to)).or_insert((sent, cx.state.now));
+            oldest.0 = oldest.0.min(sent);
+        }
+        for (key, oldest) in &mut self.oldest_requests {
+            *oldest =
+                before.get(key).copied().filter(|(sent, _)| *sent == oldest.0).unwrap_or(*oldest);
+        }
+    }
+}
 
 impl Check for ProduceResponse {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
@@ -595,13 +519,13 @@ impl Check for ProduceResponse {
         let world = cx.world;
         let limit = kafka.limits.replica_fetch_wait_max + RESPONSE_SLACK;
         let failover = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
-        let is_stable = |member: &BrokerKey| {
-            stability.broker_stable_for(*member, state).is_some_and(|one| one > failover)
-                && !is_catching_up(kafka.broker(*member).node, cx)
-        };
         let mut held_up = producers_behind_backlogs(cx);
         for (index, _, batch) in pending_batches(cx) {
             let partition = kafka.partition(batch.partition);
+            let is_stable = |member: &BrokerKey| {
+                stability.replica_stable_for(*member, partition, state) > Some(failover)
+                    && !is_catching_up(kafka.broker(*member).node, cx)
+            };
             let is_below_minimum = partition.isr.len() < kafka.effective_min_isr(partition);
             if is_below_minimum || !partition.isr.iter().all(is_stable) {
                 held_up.extend(partition.confirmed_leader.map(|leader| (index, leader)));
@@ -627,14 +551,18 @@ impl Check for ProduceResponse {
             in_order.then_some((index, key.index(), leader.index()))
         });
         self.healthy_pairs.update(state.now, pairs);
+        self.update_oldest_requests(cx);
         for (index, client) in kafka.clients.iter().enumerate() {
             let stuck = client.pending_batches().filter(|batch| {
                 let Some((sent, to)) = batch.last_sent else { return false };
+                let Some(&(_, since)) = self.oldest_requests.get(&(index, to)) else {
+                    return false;
+                };
                 let Some(leader) = kafka.broker_by_id(to) else { return false };
                 let pair = (index, batch.partition.index(), leader.index());
                 // What a broker had received before a power loss can only time out.
                 sent >= kafka.broker(leader).registered_at
-                    && self.healthy_pairs.has_waited(pair, sent, limit, state.now)
+                    && self.healthy_pairs.has_waited(pair, sent.max(since), limit, state.now)
             });
             for batch in stuck {
                 let condition = (index, batch.partition.index());
@@ -716,7 +644,7 @@ declare_check! {
         name: "preferred-leader-returns",
         rule: "Preferred replicas become leaders again in time.",
         subscription: Ticks,
-        exemptions: [Disturbed, LostMetadata],
+        suspended_by: [Disturbed, LostMetadata],
     }
 }
 
@@ -784,7 +712,7 @@ declare_check! {
         name: "isolated-zookeeper-steps-down",
         rule: "A ZooKeeper server without a quorum gives up its role in time.",
         subscription: Ticks,
-        exemptions: [Disturbed],
+        suspended_by: [Disturbed],
     }
 }
 

@@ -1,71 +1,85 @@
 //! The checks from outside. The model of the crate `guarantees` finds what contradicts Kafka's
-//! promises, and knows nothing of faults. These checks give its findings their names, and leave
-//! out those that a fault excuses.
+//! promises, and knows nothing of faults. These checks give its findings their names and
+//! subjects.
 
 use std::sync::Arc;
 
 use broker::event::GroupEvent;
-use broker::topic_names::TRANSACTION_STATE;
 use guarantees::{Finding, Guarantee, Subject};
-use history::kafka::{BatchInfo, BrokerKey, ClientKey, ReplicaRole, StateChange};
+use history::kafka::{BatchInfo, BrokerKey, ClientKey, KafkaState, ReplicaRole, StateChange};
 use kafka_client::Command;
+use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
-use crate::exemption::{Exemption, Scope};
-use crate::kafka::groups::intact_partition;
+use crate::detection::{self, Detection};
+use crate::kafka::groups::durable_partition;
 
-/// Whether the model has not seen all requests, or the cluster has forgotten what it was asked.
-fn is_model_incomplete(cx: &CheckContext<'_>) -> bool {
-    cx.is_metadata_lost()
-        || cx.is_exempt(Exemption::ForeignBrokers, Scope::Cluster)
-        || cx.is_exempt(Exemption::Guests, Scope::Cluster)
-}
-
-/// Whether one of the partitions that `is_involved` names by topic and number has lost records.
-fn is_damaged(is_involved: impl Fn(&str, i32) -> bool, cx: &CheckContext<'_>) -> bool {
-    let kafka = &cx.state.kafka;
-    kafka.partition_keys().any(|key| {
-        let name = &kafka.partition(key).name;
-        is_involved(&name.topic, name.partition)
-            && (cx.is_exempt(Exemption::LostRecords, Scope::Partition(key))
-                || cx.is_exempt(Exemption::CorruptDisk, Scope::Partition(key)))
-    })
-}
-
-fn is_log_damaged(finding: &Finding, cx: &CheckContext<'_>) -> bool {
-    let Subject::Record(name, _) = &finding.subject else { return false };
-    // `acks-one-record-lost` judges what a new leader lacks.
-    let has_changed_leader =
-        cx.state.kafka.leader_epoch(&name.topic, name.partition).is_none_or(|epoch| epoch.0 > 0);
-    finding.is_about_acks_one && has_changed_leader
-        || is_damaged(|topic, number| topic == &*name.topic && number == name.partition, cx)
-}
-
-fn is_transaction_log_damaged(cx: &CheckContext<'_>) -> bool {
-    is_damaged(|topic, _| topic == TRANSACTION_STATE, cx)
-}
-
-/// The group of a finding, if the partition that stores it has kept all its records.
-fn intact_group<'a>(finding: &'a Finding, cx: &CheckContext<'_>) -> Option<&'a Arc<str>> {
+/// The group of a finding, if its state is stored durably.
+fn durable_group<'a>(finding: &'a Finding, cx: &CheckContext<'_>) -> Option<&'a Arc<str>> {
     let Subject::Group(group) = &finding.subject else { return None };
-    intact_partition(group, cx).map(|_| group)
+    durable_partition(group, cx).map(|_| group)
+}
+
+/// What a finding depends on.
+fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<detection::Subject> {
+    use detection::Subject as Needed;
+    let key = |name: &TopicPartition| kafka.find_partition_key(&name.topic, name.partition);
+    let mut subjects = Vec::new();
+    // Whether a client that the model does not see could have caused it.
+    let needs_all_requests = match &finding.subject {
+        Subject::Record(name, offset) if finding.guarantee == Guarantee::Records => {
+            subjects.extend(key(name).map(|key| Needed::record(key, *offset)));
+            finding.is_about_unknown_records
+        }
+        Subject::Record(name, offset) => {
+            subjects.extend(key(name).map(|key| Needed::records_from(key, *offset)));
+            finding.guarantee != Guarantee::Transactions
+        }
+        Subject::Group(group) => {
+            let state = Needed::group(group, kafka);
+            // A lost commit has lasting effects on the output.
+            let whole = state.as_ref().and_then(Needed::partition).map(Needed::whole_log);
+            subjects.extend(if finding.guarantee == Guarantee::ExactlyOnce {
+                whole
+            } else {
+                state
+            });
+            !kafka.readers.iter().any(|reader| reader.is_group && reader.name == *group)
+        }
+        Subject::Topic(_) | Subject::Config(..) | Subject::Partition(_) => {
+            return vec![Needed::Requests];
+        }
+    };
+    subjects.extend(needs_all_requests.then_some(Needed::Requests));
+    for (name, offset) in &finding.records {
+        subjects.extend(key(name).map(|key| Needed::records_from(key, *offset)));
+    }
+    if !matches!(finding.guarantee, Guarantee::Records | Guarantee::Membership) {
+        subjects.extend(Needed::all_transactional_ids(kafka));
+    }
+    subjects
 }
 
 fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut CheckContext<'_>) {
-    if is_model_incomplete(cx) {
+    let kafka = &cx.state.kafka;
+    // acks=1 guarantees nothing across a change of the leader. `acks-one-record-lost` covers that.
+    if let Subject::Record(name, _) = &finding.subject
+        && finding.is_about_acks_one
+        && kafka.leader_epoch(&name.topic, name.partition).is_none_or(|epoch| epoch.0 > 0)
+    {
         return;
     }
+    let detection = Detection::new(finding.message.clone()).about(subjects(finding, kafka));
+    let mut detection = Detection { location: finding.detected_at, ..detection.with(anomaly) };
     if let Some(early) = finding.early_by {
-        let kafka = &cx.state.kafka;
-        let brokers = kafka.brokers.iter().map(|broker| broker.node);
-        let nodes: Vec<_> = brokers.chain(kafka.clients.iter().map(|client| client.node)).collect();
-        if cx.do_clocks_explain(&nodes, Instant::ZERO, early) {
-            return;
-        }
+        let partitions = detection.subjects.iter().filter_map(detection::Subject::partition);
+        let mut clocks = detection::clocks_of(partitions, kafka);
+        clocks.extend(kafka.clients.iter().map(|client| client.node));
+        detection = detection.off_by(early, clocks, Instant::ZERO);
     }
-    cx.fail_at(finding.detected_at, anomaly, finding.message.clone());
+    cx.report(detection);
 }
 
 declare_check! {
@@ -82,7 +96,8 @@ declare_check! {
         name: "replication-factor",
         rule: "Every partition has as many replicas as were asked for.",
         subscription: Kafka(AssignmentChanged { .. }),
-        exemptions: [LostMetadata, ForeignBrokers, Guests],
+        exemptions: [ForeignBrokers, Guests],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -122,7 +137,8 @@ declare_check! {
         name: "topics-as-requested",
         rule: "Clients find the topics as operators have asked for them.",
         subscription: Ticks,
-        exemptions: [LostMetadata, ForeignBrokers, Guests],
+        exemptions: [ForeignBrokers, Guests],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -155,7 +171,8 @@ declare_check! {
         name: "log-has-what-was-written",
         rule: "A log has the acknowledged records, and only records that were sent to it.",
         subscription: Ticks,
-        exemptions: [ClockMoved, CorruptDisk, LostRecords, LostMetadata, ForeignBrokers, Guests],
+        exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -164,7 +181,7 @@ pub struct LogHasWhatWasWritten;
 
 impl Check for LogHasWhatWasWritten {
     fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
-        if finding.guarantee == Guarantee::Records && !is_log_damaged(finding, cx) {
+        if finding.guarantee == Guarantee::Records {
             report(finding, None, cx);
         }
     }
@@ -182,7 +199,8 @@ declare_check! {
         name: "compaction-keeps-latest",
         rule: "Compaction keeps the latest value of each key, and a tombstone for its time.",
         subscription: Ticks,
-        exemptions: [ClockMoved, CorruptDisk, LostRecords, LostMetadata, ForeignBrokers, Guests],
+        exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -198,9 +216,7 @@ impl Check for CompactionKeepsLatest {
             }
             _ => return,
         };
-        if !is_log_damaged(finding, cx) && !is_transaction_log_damaged(cx) {
-            report(finding, anomaly, cx);
-        }
+        report(finding, anomaly, cx);
     }
 }
 
@@ -217,7 +233,8 @@ declare_check! {
         name: "exactly-once",
         rule: "With transactions, every input has exactly one committed output.",
         subscription: Ticks,
-        exemptions: [CorruptDisk, LostRecords, LostMetadata, ForeignBrokers, Guests],
+        exemptions: [CorruptDisk, LostRecords, ForeignBrokers, Guests],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -227,12 +244,8 @@ pub struct ExactlyOnce;
 impl Check for ExactlyOnce {
     fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
         let applies = match finding.guarantee {
-            Guarantee::Transactions => {
-                !is_log_damaged(finding, cx) && !is_transaction_log_damaged(cx)
-            }
-            Guarantee::ExactlyOnce => {
-                intact_group(finding, cx).is_some() && !is_damaged(|_, _| true, cx)
-            }
+            Guarantee::Transactions => true,
+            Guarantee::ExactlyOnce => durable_group(finding, cx).is_some(),
             _ => false,
         };
         if applies {
@@ -254,7 +267,8 @@ declare_check! {
         name: "group-offsets-as-committed",
         rule: "A group has the offsets that it has committed last, and none once it is deleted.",
         subscription: Kafka(GroupChanged { .. } | CommandStarted(..) | CommandSucceeded(_)),
-        exemptions: [ClockMoved, CorruptDisk, LostRecords, LostMetadata, ForeignBrokers, Guests],
+        exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -298,17 +312,15 @@ impl Check for GroupOffsetsAsCommitted {
         if !matches!(finding.guarantee, Guarantee::GroupOffsets | Guarantee::DeletedOffsets) {
             return;
         }
-        let Some(group) = intact_group(finding, cx) else { return };
-        let partition = cx.state.kafka.offsets_partition(group).expect("it is intact");
+        let Some(group) = durable_group(finding, cx) else { return };
+        let partition = cx.state.kafka.offsets_partition(group).expect("it is durable");
         let leaders = partition.replicas.iter().filter(|it| it.role == ReplicaRole::Leading);
         let may_be_undeleted = leaders.count() > 1
             || self.tombstones.get(group).is_some_and(|it| !partition.committed.has_records(it));
         if finding.guarantee == Guarantee::DeletedOffsets && may_be_undeleted {
             return;
         }
-        if !is_transaction_log_damaged(cx) {
-            report(finding, None, cx);
-        }
+        report(finding, None, cx);
     }
 }
 
@@ -327,7 +339,8 @@ declare_check! {
         name: "healthy-member-stays",
         rule: "A member whose heartbeats are accepted keeps its place and its partitions.",
         subscription: Kafka(GroupChanged { .. } | TopicRemoved(_)),
-        exemptions: [ClockMoved, CorruptDisk, LostRecords, LostMetadata, ForeignBrokers, Guests],
+        exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -374,7 +387,7 @@ impl Check for HealthyMemberStays {
         if finding.guarantee != Guarantee::Membership {
             return;
         }
-        let Some(group) = intact_group(finding, cx) else { return };
+        let Some(group) = durable_group(finding, cx) else { return };
         if let Some((topic, generations)) = &finding.contested
             && let Some(epochs) = self.epochs_at_deletion.get(topic)
             && epochs.get(group).is_some_and(|epoch| generations.contains(epoch))

@@ -131,7 +131,6 @@ pub const ALL_CHECKS: &[CheckDefinition] = &[
     kafka::admin::LeadershipHandover::DEFINITION,
     liveness::EnsembleLeader::DEFINITION,
     liveness::PartitionLeader::DEFINITION,
-    liveness::BatchCompletion::DEFINITION,
     liveness::BrokerRejoin::DEFINITION,
     liveness::IsrMembership::DEFINITION,
     liveness::ProduceResponse::DEFINITION,

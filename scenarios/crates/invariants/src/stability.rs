@@ -1,63 +1,158 @@
-//! Determines when time limits apply: how long a Kafka cluster has been undisturbed, how long a
-//! condition has been true, and which partitions need to be checked.
+//! The clocks of time limits: how long a node and the nodes that a subject needs have been
+//! available, how long a condition has been true, and which partitions need to be checked.
 
 use history::kafka::{BrokerKey, KafkaState, ObservedPartition, ObservedReplica};
 use history::{History, WorldQuery};
 use machine::{Duration, Instant, SortedMap};
 use world::NodeId;
 
-/// Nodes that have been healthy and connected to each other without a restart, and since when.
+/// For how long each node has been available: healthy, and connected to the quorum and to the
+/// controller.
 ///
-/// When one of them fails or ZooKeeper elects a new leader, the time of all others restarts,
-/// because they first have to recover from that. If ZooKeeper has lost committed data, no node
-/// counts.
+/// A fault affects only the time of its own node or link, and of the partitions with a replica
+/// there. A brief fault pauses that time. It restarts only if Kafka's own timeouts do: after a
+/// restart of the process, a fault that can cost a session, or a new quorum leader or controller.
 #[derive(Debug, Default)]
 pub struct StabilityTracker {
+    nodes: SortedMap<NodeId, AvailabilityClock>,
+    /// The links between available brokers that have ever had a fault.
+    links: SortedMap<(NodeId, NodeId), AvailabilityClock>,
     quorum_leader: Option<NodeId>,
-    stable_since: Instant,
-    /// By node and incarnation.
-    stable_nodes: SortedMap<(NodeId, u64), Instant>,
+    controller: Option<NodeId>,
+    /// When one of those two last changed.
+    led_since: Instant,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct AvailabilityClock {
+    incarnation: u64,
+    /// The start of its available time, moved forward by every pause.
+    since: Instant,
+    /// The start of the current fault.
+    faulted_at: Option<Instant>,
+    /// The start of the last fault that was not brief.
+    failed_at: Instant,
+}
+
+impl AvailabilityClock {
+    fn update(&mut self, is_available: bool, incarnation: u64, brief: Duration, now: Instant) {
+        let is_new = std::mem::replace(&mut self.incarnation, incarnation) != incarnation;
+        if is_available && !is_new && self.faulted_at.is_none() {
+            return;
+        }
+        let faulted_at = *self.faulted_at.get_or_insert(now);
+        let length = now.duration_since(faulted_at);
+        if is_new || length > brief {
+            self.failed_at = faulted_at;
+            self.since = now;
+        }
+        if is_available {
+            // TCP backs off, so a connection can stay silent for as long again.
+            self.since = (self.since + length.saturating_mul(2)).min(now);
+            self.faulted_at = None;
+        }
+    }
+
+    fn available_for(&self, now: Instant) -> Option<Duration> {
+        self.faulted_at.is_none().then(|| now.duration_since(self.since))
+    }
+
+    /// The time since a fault last began that others may have to recover from.
+    fn since_failure(&self, now: Instant) -> Duration {
+        now.duration_since(self.faulted_at.unwrap_or(self.failed_at))
+    }
 }
 
 impl StabilityTracker {
     pub(crate) fn update(&mut self, state: &History, world: &dyn WorldQuery) {
-        if state.kafka.brokers.is_empty() {
+        let kafka = &state.kafka;
+        if kafka.brokers.is_empty() {
             return;
         }
+        let now = state.now;
         let leader = state.quorum_leader(world);
-        let connected = if let Some(leader) = leader
-            && !state.kafka.may_have_lost_metadata
-            && !state.kafka.migration.as_ref().is_some_and(|it| it.neglects_zk_brokers(state.now))
+        let controller = kafka.controller_node();
+        for (known, current) in
+            [(&mut self.quorum_leader, leader), (&mut self.controller, controller)]
         {
-            healthy_connected_nodes(leader, state, world)
-        } else {
-            Vec::new()
-        };
-        if leader != self.quorum_leader
-            || self.stable_nodes.keys().any(|one| !connected.contains(one))
-        {
-            self.stable_since = state.now;
-            self.stable_nodes.clear();
+            if current.is_some() && std::mem::replace(known, current) != current {
+                self.led_since = now;
+            }
         }
-        self.quorum_leader = leader;
-        for node in connected {
-            self.stable_nodes.entry(node).or_insert(state.now);
+        let is_neglected = kafka.migration.as_ref().is_some_and(|it| it.neglects_zk_brokers(now));
+        let available = match leader {
+            Some(leader) if !is_neglected => available_nodes(leader, state, world),
+            _ => Vec::new(),
+        };
+        let brief = kafka.limits.brief_fault_time();
+        let servers = state.members(kafka.ensemble).map(|(node, it)| (node, it.incarnation));
+        let controllers = kafka.controllers.iter().filter(|it| kafka.broker_on(it.node).is_none());
+        let controllers = controllers.map(|it| (it.node, it.incarnation));
+        let brokers = kafka.brokers.iter().map(|it| (it.node, it.incarnation));
+        for (node, incarnation) in servers.chain(controllers).chain(brokers) {
+            let clock = self.nodes.entry(node).or_default();
+            clock.update(available.contains(&node), incarnation, brief, now);
+        }
+        let brokers = || kafka.brokers.iter().map(|it| it.node).filter(|it| available.contains(it));
+        for first in brokers() {
+            for second in brokers().filter(|second| first < *second) {
+                if !world.has_healthy_connection(first, second) {
+                    self.links.entry((first, second)).or_default();
+                }
+            }
+        }
+        for (&(first, second), clock) in &mut self.links {
+            clock.update(world.has_healthy_connection(first, second), 0, brief, now);
         }
     }
 
-    /// `None` if the node is not healthy or not connected.
+    /// For how long a node has been available under one controller; `None` if it is not now.
     pub fn stable_for(&self, node: NodeId, state: &History) -> Option<Duration> {
-        let (_, since) = self.stable_nodes.range((node, 0)..=(node, u64::MAX)).next()?;
-        Some(state.now.duration_since(*since))
+        let own = self.nodes.get(&node)?.available_for(state.now)?;
+        let controller = self.controller.and_then(|controller| self.nodes.get(&controller));
+        let controller = controller.map_or(own, |clock| clock.since_failure(state.now));
+        Some(own.min(controller).min(state.now.duration_since(self.led_since)))
     }
 
     pub fn broker_stable_for(&self, broker: BrokerKey, state: &History) -> Option<Duration> {
         self.stable_for(state.kafka.broker(broker).node, state)
     }
 
-    /// The time since the last failure of a node.
-    pub fn cluster_stable_for(&self, state: &History) -> Duration {
-        state.now.duration_since(self.stable_since)
+    /// The time since a replica of a partition last failed. `None` while two available replicas
+    /// cannot reach each other.
+    pub fn partition_stable_for(
+        &self,
+        partition: &ObservedPartition,
+        state: &History,
+    ) -> Option<Duration> {
+        let now = state.now;
+        let replicas =
+            || partition.assigned_replicas.iter().filter_map(|id| state.kafka.node_of(*id));
+        let mut stable = now.duration_since(self.led_since);
+        for clock in replicas().filter_map(|node| self.nodes.get(&node)) {
+            stable = stable.min(clock.since_failure(now));
+        }
+        for (ends, clock) in &self.links {
+            let is_used =
+                |end| replicas().any(|it| it == end) && self.stable_for(end, state).is_some();
+            if is_used(ends.0) && is_used(ends.1) {
+                stable = stable.min(clock.available_for(now)?);
+            }
+        }
+        Some(stable)
+    }
+
+    /// The shorter one of [`Self::broker_stable_for`] and [`Self::partition_stable_for`].
+    pub fn replica_stable_for(
+        &self,
+        broker: BrokerKey,
+        partition: &ObservedPartition,
+        state: &History,
+    ) -> Option<Duration> {
+        Some(
+            self.broker_stable_for(broker, state)?
+                .min(self.partition_stable_for(partition, state)?),
+        )
     }
 
     /// The confirmed leader of a partition, if it has been stable for longer than this.
@@ -68,7 +163,7 @@ impl StabilityTracker {
         state: &History,
     ) -> Option<(BrokerKey, &'a ObservedReplica)> {
         let leader = partition.confirmed_leader?;
-        self.broker_stable_for(leader, state).filter(|stable| *stable > limit)?;
+        self.replica_stable_for(leader, partition, state).filter(|stable| *stable > limit)?;
         Some((leader, partition.replica(leader)?))
     }
 
@@ -80,42 +175,37 @@ impl StabilityTracker {
 }
 
 /// The healthy ZooKeeper servers or controllers connected to this leader, and the healthy brokers
-/// connected to all of them and to each other.
-fn healthy_connected_nodes(
-    leader: NodeId,
-    state: &History,
-    world: &dyn WorldQuery,
-) -> Vec<(NodeId, u64)> {
+/// connected to all of them and to the controller.
+fn available_nodes(leader: NodeId, state: &History, world: &dyn WorldQuery) -> Vec<NodeId> {
+    let kafka = &state.kafka;
     let connected = |a: NodeId, b: NodeId| a == b || world.has_healthy_connection(a, b);
-    let mut group: Vec<(NodeId, u64)> = Vec::new();
-    if !world.is_healthy(leader) || state.raft.replica(leader).is_some_and(|it| it.is_timer_stalled)
-    {
-        return group;
+    // After its clock was set back, a Raft client may do nothing for a long time.
+    let is_stalled = |node| state.raft.replica(node).is_some_and(|it| it.is_timer_stalled);
+    let is_usable = |node: NodeId| world.is_healthy(node) && connected(node, leader);
+    if !world.is_healthy(leader) || is_stalled(leader) {
+        return Vec::new();
     }
-    for (node, server) in state.members(state.kafka.ensemble) {
-        if world.is_healthy(node) && connected(node, leader) {
-            group.push((node, server.incarnation));
-        }
-    }
-    let controllers = state.kafka.controllers.iter();
-    let controllers =
-        controllers.filter(|it| world.is_healthy(it.node) && connected(it.node, leader));
+    let servers = state.members(kafka.ensemble).map(|(node, _)| node);
     // A combined node must also meet the conditions for brokers.
-    let dedicated = controllers.filter(|it| state.kafka.broker_on(it.node).is_none());
-    group.extend(dedicated.map(|controller| (controller.node, controller.incarnation)));
-    for broker in state.kafka.brokers.iter().filter(|broker| connected(broker.node, leader)) {
-        let stays = broker.is_alive
+    let controllers = kafka.controllers.iter().map(|it| it.node);
+    let dedicated = controllers.filter(|node| kafka.broker_on(*node).is_none());
+    let mut available: Vec<_> = servers.chain(dedicated).filter(|node| is_usable(*node)).collect();
+    let quorum = available.len();
+    let controller = kafka.controller_node().filter(|node| is_usable(*node));
+    for broker in &kafka.brokers {
+        let node = broker.node;
+        if broker.is_alive
             && !broker.is_stopping
             && broker.catches_up_until <= state.now
-            && world.is_healthy(broker.node)
-            && !state.transfers.is_recovering(broker.node);
-        // After its clock was set back, a Raft client may do nothing for a long time.
-        let is_stalled = state.raft.replica(broker.node).is_some_and(|it| it.is_timer_stalled);
-        if stays && !is_stalled && group.iter().all(|(other, _)| connected(broker.node, *other)) {
-            group.push((broker.node, broker.incarnation));
+            && is_usable(node)
+            && !state.transfers.is_recovering(node)
+            && !is_stalled(node)
+            && available[..quorum].iter().chain(&controller).all(|other| connected(node, *other))
+        {
+            available.push(node);
         }
     }
-    group
+    available
 }
 
 /// Existing partitions, without those that are fully replicated and led by their preferred replica
@@ -165,6 +255,8 @@ struct HeldCondition {
     since: Instant,
     last_seen: Instant,
     is_reported: bool,
+    /// The start of the current pause.
+    paused_at: Option<Instant>,
 }
 
 impl ConditionTimers {
@@ -177,12 +269,31 @@ impl ConditionTimers {
         applies: bool,
         now: Instant,
     ) -> bool {
-        let fresh = HeldCondition { since: now, last_seen: now, is_reported: false };
+        let fresh =
+            HeldCondition { since: now, last_seen: now, is_reported: false, paused_at: None };
         let held = self.0.entry(condition).or_insert(fresh);
         held.last_seen = now;
+        if let Some(paused_at) = held.paused_at.take() {
+            held.since = (held.since + now.duration_since(paused_at).saturating_mul(2)).min(now);
+        }
         let exceeded = applies && !held.is_reported && now.duration_since(held.since) >= limit;
         held.is_reported |= exceeded;
         exceeded
+    }
+
+    /// Must be called instead of [`Self::has_exceeded`] while a node that the condition needs has a
+    /// fault. Its time restarts if that lasts for longer than `brief`.
+    pub fn pause(&mut self, condition: (usize, usize), brief: Duration, now: Instant) {
+        if let Some(held) = self.0.get_mut(&condition)
+            && now.duration_since(*held.paused_at.get_or_insert(now)) <= brief
+        {
+            held.last_seen = now;
+        }
+    }
+
+    /// The violation of a condition was exempted, so it is reported again at the next tick.
+    pub fn rearm(&mut self, condition: (usize, usize)) {
+        self.0.get_mut(&condition).into_iter().for_each(|held| held.is_reported = false);
     }
 
     /// For how long a condition has been true, if it is now.

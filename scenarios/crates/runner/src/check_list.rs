@@ -12,6 +12,7 @@ pub const EXPECT: CheckDescription = CheckDescription {
     explanation: "These are `eventually`, `always`, `never` and `finally` in the `[expect]` table, \
         and what a step expects of an admin tool.",
     exemptions: &[],
+    suspended_by: &[],
 };
 
 /// The check of `[expect]`'s `outage`.
@@ -22,6 +23,7 @@ pub const OUTAGE: CheckDescription = CheckDescription {
         `outage`, and each listed one must happen. `rehearsal accept` writes these entries. A \
         client that never succeeds fails every scenario.",
     exemptions: &[],
+    suspended_by: &[],
 };
 
 /// The check of `[expect]`'s `recovers`.
@@ -32,6 +34,7 @@ pub const RECOVERY: CheckDescription = CheckDescription {
         a full ISR, and no client is interrupted. What cannot recover by design is named in the \
         report: for example, a partition whose last in-sync replica is lost for good.",
     exemptions: &[],
+    suspended_by: &[],
 };
 
 /// The check of a test's own programs.
@@ -41,6 +44,7 @@ pub const GUEST: CheckDescription = CheckDescription {
     explanation: "A guest is a test's own async code in the simulation. It fails the run if it \
         returns an error or panics.",
     exemptions: &[],
+    suspended_by: &[],
 };
 
 /// The check of the simulated nodes themselves.
@@ -53,6 +57,7 @@ pub const PANIC: CheckDescription = CheckDescription {
         and names the file and the line. A node with an injected defect asserts less, so that the \
         other checks can show what they catch.",
     exemptions: &[],
+    suspended_by: &[],
 };
 
 /// The invariants, in the order in which they are evaluated.

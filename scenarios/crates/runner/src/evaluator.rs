@@ -4,7 +4,7 @@
 use cluster::Cluster;
 use guarantees::{KafkaModel, ServerProperties};
 use history::{History, NodeEvent};
-use invariants::{ALL_CHECKS, Anomaly, CHECKS_OF_REAL_RUNS, CheckFailure, CheckSet, KnownCauses};
+use invariants::{ALL_CHECKS, CHECKS_OF_REAL_RUNS, CheckFailure, CheckSet, KnownCauses};
 use machine::{Duration, Instant, SortedSet};
 use report::run::{
     AllowedLoss, AllowedMetadataLoss, Expectation, InconclusiveKind, InconclusiveReason, Outage,
@@ -23,7 +23,7 @@ use crate::metadata_loss::MetadataLoss;
 use crate::outages::{self, JudgedOutages};
 use crate::read_back::{self, ReadBack};
 use crate::recovery::RecoveryTracker;
-use crate::run_log::{RunLog, panic_failure};
+use crate::run_log::{Attribution, RunLog, panic_failure};
 use crate::step_executor::StepExecutor;
 use crate::verdict;
 
@@ -117,19 +117,19 @@ impl Evaluator {
             if self.is_cut_short {
                 return;
             }
-            let Deployment { history, world, .. } = deployment;
+            let history = &deployment.history;
             let Some(failure) = self.metadata_loss.judge(failure, at, history) else { continue };
             if invariants::metadata_loss::explains(failure.check, at, history) {
                 log.add_violation(failure, at, is_event);
                 continue;
             }
-            let explain = |anomaly| self.known.explain(anomaly, history, &SimWorldQuery(world));
-            let known = failure.anomaly.as_ref().and_then(explain);
-            let corrupts_data = failure.anomaly.as_ref().is_some_and(Anomaly::corrupts_data);
-            log.add_broken_invariant(failure, known, at, is_event);
-            if corrupts_data && let Some(behaviour) = known {
-                log.corrupted_by.get_or_insert(behaviour);
+            let anomaly = failure.anomaly.as_ref();
+            let attribution =
+                Attribution::find(anomaly, &failure.subjects, &self.known, deployment);
+            if let Some(Attribution::Known(issue)) = attribution {
+                self.known.note_violation(issue, &failure, history);
             }
+            log.add_broken_invariant(failure, attribution, at, is_event);
         }
     }
 
@@ -174,8 +174,8 @@ impl Evaluator {
     }
 
     fn check_recovery(&mut self, now: Instant, view: &ClusterView<'_>, log: &mut RunLog) {
-        for (behaviour, failure) in self.recovery.check(now, view, &self.known) {
-            log.add_broken_invariant(failure, behaviour, now, false);
+        for (attribution, failure) in self.recovery.check(now, view, &self.known) {
+            log.add_broken_invariant(failure, attribution, now, false);
         }
     }
 
@@ -356,7 +356,7 @@ impl Evaluator {
         self.add_failures(failures, end, false, deployment, log);
         undecided.extend(read_back::unexplained_gap(client, deployment, &self.known, log));
         deployment.history = history_at_end;
-        read_back::exemptions(log, end)
+        read_back::suspensions(log, end)
     }
 }
 

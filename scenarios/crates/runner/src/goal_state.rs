@@ -28,6 +28,7 @@ pub(crate) enum NotOwed {
     TornWrite,
     LastReplicaLost,
     ReplicasLost,
+    TransactionStateLost,
     TopicBeingDeleted,
     StateOfDeletedTopic,
     KnownBrokersLost,
@@ -39,6 +40,7 @@ impl NotOwed {
             Self::TornWrite => "torn-write",
             Self::LastReplicaLost => "last-replica-lost",
             Self::ReplicasLost => "replicas-lost",
+            Self::TransactionStateLost => "transaction-state-lost",
             Self::TopicBeingDeleted => "topic-being-deleted",
             Self::StateOfDeletedTopic => "state-of-deleted-topic",
             Self::KnownBrokersLost => "known-brokers-lost",
@@ -50,6 +52,7 @@ impl NotOwed {
             Self::TornWrite => "ZooKeeper does not start after a torn write",
             Self::LastReplicaLost => "it stays offline, because its last in-sync replica is lost",
             Self::ReplicasLost => "it needs a partition that has lost too many replicas",
+            Self::TransactionStateLost => "the log of its coordinator has lost the transaction",
             Self::TopicBeingDeleted => "its topic is being deleted",
             Self::StateOfDeletedTopic => "it keeps positions or leader epochs of a deleted topic",
             Self::KnownBrokersLost => "it knows only brokers that are lost (KIP-899)",
@@ -259,7 +262,10 @@ impl GoalState {
                     + kafka.limits.transaction_abort_interval
                     + ABORT_TIME;
             let mut needed = kafka.partitions_of_transaction(id).into_iter();
-            if needed.any(|key| degraded.contains(&kafka.partition(key).name)) {
+            let log = kafka.transaction_state_partition(id).map(|key| kafka.partition(key));
+            if log.is_some_and(|log| log.taints().any(|taint| taint.until >= stored.changed_at)) {
+                self.not_owed.push((NotOwed::TransactionStateLost, id.to_string()));
+            } else if needed.any(|key| degraded.contains(&kafka.partition(key).name)) {
                 self.not_owed.extend(is_overdue.then(|| (NotOwed::ReplicasLost, id.to_string())));
             } else if is_overdue {
                 let anomaly = stored.producer.map(|producer| Anomaly::TransactionOpen(producer.id));

@@ -55,10 +55,13 @@ impl ReadBack<'_> {
         while failures.is_empty() && !outdated.is_empty() {
             let history = &self.deployment.history;
             let world = SimWorldQuery(&self.deployment.world);
-            let Some(stable) = self.checks.read_brokers_stable_for(history, &world) else { break };
+            let stable = self.checks.read_brokers_stable_for(history, &world);
             if self.now() > end + limit {
-                if stable > limit {
-                    failures.extend(outdated.into_iter().map(|answer| answer.failure));
+                let outdated = outdated.into_iter().map(|answer| answer.failure);
+                if stable > Some(limit) {
+                    failures.extend(outdated);
+                } else {
+                    self.log.undecided_checks.extend(outdated.map(|failure| failure.check.name));
                 }
                 break;
             }
@@ -196,12 +199,18 @@ pub(crate) fn unexplained_gap(
     Some(InconclusiveKind::ReadBackFailed.with(message))
 }
 
-/// One exemption for each partition that the read-back could not read.
-pub(crate) fn exemptions(log: &RunLog, end: Instant) -> Vec<Suspension> {
-    match &log.unread {
+/// What the read-back could not evaluate.
+pub(crate) fn suspensions(log: &RunLog, end: Instant) -> Vec<Suspension> {
+    let mut all = match &log.unread {
         Some(partitions) => partitions.iter().map(|name| not_read(Some(name), end)).collect(),
         None => vec![not_read(None, end)],
+    };
+    if !log.undecided_checks.is_empty() {
+        let reason = "a broker with a fault took part in the read-back, and may only be behind";
+        let checks = log.undecided_checks.iter().copied().collect();
+        all.push(Suspension::new("outdated-response", reason, duration(end.as_micros()), checks));
     }
+    all
 }
 
 /// Says that the log of a partition, or of all partitions, was not judged from outside.

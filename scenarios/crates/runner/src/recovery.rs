@@ -4,18 +4,18 @@
 //! The goal state is stable once it has held for [`STABLE_TIME`] and no lasting fault can still be
 //! undetected. After that it is watched until the window closes or the next step is executed.
 
-use invariants::{CheckFailure, KnownCauses};
+use invariants::{CheckFailure, KnownCauses, Subject};
 use machine::{Duration, Instant, SortedMap};
 use report::failure_id::FailureReason;
 use report::run::{Expectation, ExpectationKind, ExpectationStatus, Suspension};
 use report::time::duration;
-use scenario::known_behaviour::KnownBehaviour;
 use scenario::plan::Plan;
 
 use crate::check_list::RECOVERY;
-use crate::cluster_view::{ClusterView, SimWorldQuery};
+use crate::cluster_view::ClusterView;
 use crate::deploy::Deployment;
 use crate::goal_state::{GoalState, Shortfall};
+use crate::run_log::Attribution;
 
 const STABLE_TIME: Duration = Duration::from_secs(2);
 /// A cluster that has recovered may leave the goal state for this long, as in a leader rebalance.
@@ -76,7 +76,7 @@ impl RecoveryTracker {
         now: Instant,
         view: &ClusterView<'_>,
         known: &KnownCauses,
-    ) -> Vec<(Option<KnownBehaviour>, CheckFailure)> {
+    ) -> Vec<(Option<Attribution>, CheckFailure)> {
         let is_open = self.next_check_at != Instant::NEVER;
         let Some(recovery) = view.plan.expectations.recovery.as_ref().filter(|_| is_open) else {
             return Vec::new();
@@ -214,12 +214,15 @@ fn violations(
     within: Duration,
     deployment: &Deployment,
     known: &KnownCauses,
-) -> Vec<(Option<KnownBehaviour>, CheckFailure)> {
-    let Deployment { history, world, .. } = deployment;
+) -> Vec<(Option<Attribution>, CheckFailure)> {
     let mut by_cause: SortedMap<_, Vec<&Shortfall>> = SortedMap::new();
     for shortfall in shortfalls {
-        let explain = |anomaly| known.explain(anomaly, history, &SimWorldQuery(world));
-        by_cause.entry(shortfall.anomaly.as_ref().and_then(explain)).or_default().push(shortfall);
+        let anomaly = shortfall.anomaly.as_ref();
+        let subjects =
+            anomaly.map(|anomaly| Subject::of_anomaly(anomaly, &deployment.history.kafka));
+        let attribution =
+            Attribution::find(anomaly, &subjects.unwrap_or_default(), known, deployment);
+        by_cause.entry(attribution).or_default().push(shortfall);
     }
     let failure = |(cause, shortfalls): (_, Vec<&Shortfall>)| {
         let reason = FailureReason::named(shortfalls[0].reason);

@@ -2,7 +2,7 @@
 //! marks.
 
 use history::MetadataOwner;
-use invariants::{Anomaly, CheckFailure};
+use invariants::{Anomaly, CheckFailure, KnownCauses, Subject};
 use kafka_client::cluster_contents::FetchedLog;
 use kafka_wire::id::TopicPartition;
 use machine::{Instant, SortedMap, SortedSet};
@@ -15,12 +15,35 @@ use scenario::plan::Plan;
 use world::Panic;
 
 use crate::check_list::{self, CheckDescription, KnownBehaviour};
-use crate::cluster_view::ClusterView;
+use crate::cluster_view::{ClusterView, SimWorldQuery};
+use crate::deploy::Deployment;
 
 /// The number of timeline entries that are shown with a violation.
 const TRAIL_LENGTH: usize = 12;
 /// The maximum number of reported violations per check. Those of each known behaviour count apart.
 const VIOLATIONS_PER_CHECK: usize = 3;
+
+/// The known issue that accounts for a violation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Attribution {
+    Known(KnownBehaviour),
+    /// The violation depends on wrong data that the issue has left.
+    Consequence(KnownBehaviour),
+}
+
+impl Attribution {
+    pub fn find(
+        anomaly: Option<&Anomaly>,
+        subjects: &[Subject],
+        causes: &KnownCauses,
+        deployment: &Deployment,
+    ) -> Option<Self> {
+        let world = SimWorldQuery(&deployment.world);
+        let known =
+            anomaly.and_then(|anomaly| causes.explain(anomaly, &deployment.history, &world));
+        known.map(Self::Known).or_else(|| causes.corruption_of(subjects).map(Self::Consequence))
+    }
+}
 
 #[derive(Default)]
 pub(crate) struct RunLog {
@@ -34,8 +57,6 @@ pub(crate) struct RunLog {
     accepted_behaviours: Vec<KnownBehaviour>,
     /// Whether all nodes behave as their releases do.
     is_faithful: bool,
-    /// The known behaviour that has left a server with wrong data.
-    pub corrupted_by: Option<KnownBehaviour>,
     /// Whether an assertion of a node has failed. That is the last violation of a run.
     has_panicked: bool,
     pub marks: SortedSet<&'static str>,
@@ -43,6 +64,8 @@ pub(crate) struct RunLog {
     pub read_back: Option<String>,
     /// The partitions that it could not read in any attempt; `None` if no broker has answered.
     pub unread: Option<Vec<TopicPartition>>,
+    /// The invariants that its responses violate, unless they come from a broker that is behind.
+    pub undecided_checks: SortedSet<&'static str>,
     /// What it has last read of the topics of the application.
     pub application_logs: SortedMap<TopicPartition, FetchedLog>,
     /// Why a KRaft cluster last had no active controller; `None` before it had one.
@@ -116,42 +139,51 @@ impl RunLog {
     /// Something that the scenario itself demands or forbids. `is_event`: whether the current step
     /// has violated the rule, and not the passing of time.
     pub(crate) fn add_violation(&mut self, failure: CheckFailure, at: Instant, is_event: bool) {
-        self.add(CheckFailure { anomaly: None, ..failure }, ViolationKind::Scenario, at, is_event);
+        self.add(
+            CheckFailure { anomaly: None, ..failure },
+            ViolationKind::Scenario,
+            false,
+            at,
+            is_event,
+        );
     }
 
     /// An invariant is broken, by this known behaviour or by something else.
     pub(crate) fn add_broken_invariant(
         &mut self,
         failure: CheckFailure,
-        known: Option<KnownBehaviour>,
+        attribution: Option<Attribution>,
         at: Instant,
         is_event: bool,
     ) {
-        let kind = match known {
-            Some(behaviour) => ViolationKind::Known(check_list::describe_known(behaviour).into()),
-            None if self.corrupted_by.is_some() => ViolationKind::Consequence,
+        let is_accepted = attribution.is_some_and(|attribution| {
+            let (Attribution::Known(issue) | Attribution::Consequence(issue)) = attribution;
+            self.accepted_behaviours.contains(&issue)
+        });
+        let kind = match attribution {
+            Some(Attribution::Known(issue)) => {
+                ViolationKind::Known(check_list::describe_known(issue).into())
+            }
+            Some(Attribution::Consequence(_)) => ViolationKind::Consequence,
             None if self.is_faithful => ViolationKind::Unexplained,
             None => ViolationKind::Scenario,
         };
-        self.add(failure, kind, at, is_event);
+        self.add(failure, kind, is_accepted, at, is_event);
     }
 
     /// No behaviour of a real release explains that an assertion of ours has failed.
     pub(crate) fn add_panic(&mut self, failure: CheckFailure, at: Instant) {
         let kind =
             if self.is_faithful { ViolationKind::Unexplained } else { ViolationKind::Scenario };
-        self.add(failure, kind, at, true);
+        self.add(failure, kind, false, at, true);
         self.has_panicked = true;
-    }
-
-    pub(crate) fn accepts(&self, name: &str) -> bool {
-        self.accepted_behaviours.iter().any(|behaviour| behaviour.name() == name)
     }
 
     fn add(
         &mut self,
-        CheckFailure { check, reason, message, anomaly }: CheckFailure,
+        CheckFailure { check, reason, message, anomaly, .. }: CheckFailure,
         kind: ViolationKind,
+        is_accepted: bool,
         at: Instant,
         is_event: bool,
     ) {
@@ -169,13 +201,6 @@ impl RunLog {
         let entry =
             TimelineEntry::new(at.as_micros(), TimelineKind::Violation, check, message.clone());
         self.timeline.add(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
-        let is_accepted = match &kind {
-            ViolationKind::Known(behaviour) => self.accepts(&behaviour.name),
-            ViolationKind::Consequence => {
-                self.corrupted_by.is_some_and(|it| self.accepts(it.name()))
-            }
-            _ => false,
-        };
         self.other_violations += usize::from(kind.known().is_none() && !is_accepted);
         let list = if is_accepted { &mut self.accepted } else { &mut self.violations };
         let at = duration(at.as_micros());

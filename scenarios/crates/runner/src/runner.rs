@@ -691,7 +691,8 @@ impl<'w> Runner<'w> {
         run.clients = clients;
         run.readers = summary::readers(&self.deployment.history.kafka);
         run.application = application;
-        run.exemptions = exemptions;
+        run.exemptions =
+            [summary::exemptions(&self.evaluator.checks, &self.deployment), exemptions].concat();
         run.suspensions =
             [summary::suspensions(&self.evaluator.checks, &self.deployment), unread].concat();
         run.steps = self.log.steps;

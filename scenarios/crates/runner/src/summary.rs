@@ -2,7 +2,7 @@
 
 use history::MetadataOwner;
 use history::kafka::{KafkaState, PartitionSummary, Reader, ReaderCounts};
-use invariants::{CheckSet, Exemption, Scope};
+use invariants::{CheckSet, Scope, SuspensionCause, UsedExemption};
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::BrokerId;
 use machine::{Instant, Machine};
@@ -195,18 +195,37 @@ pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
     kafka.readers.iter().filter(|reader| reader.has_started).map(summary).collect()
 }
 
+fn name_of(scope: Scope, deployment: &Deployment) -> Option<String> {
+    match scope {
+        Scope::Cluster => None,
+        Scope::Node(node) => Some(deployment.world.name_of(node).to_owned()),
+        Scope::Partition(key) => Some(deployment.history.kafka.partition(key).name.to_string()),
+    }
+}
+
+/// The exemptions of invariants that were used.
+pub fn exemptions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension> {
+    let summary = |used: &UsedExemption| {
+        let from = duration(used.first_at.as_micros());
+        let exemption = used.exemption;
+        let mut summary =
+            Suspension::new(exemption.name(), exemption.reason(), from, vec![used.check]);
+        summary.subject = name_of(used.scope, deployment);
+        summary.to = Some(duration(used.last_at.as_micros()));
+        summary
+    };
+    checks.used_exemptions().iter().map(summary).collect()
+}
+
+/// The times in which invariants were not evaluated.
 pub fn suspensions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension> {
     let summary = |(suspension, checks): (invariants::Suspension, _)| {
-        let invariants::Suspension { exemption, from, to, .. } = suspension;
+        let invariants::Suspension { cause, scope, from, to } = suspension;
         let from = duration(from.as_micros());
-        let mut summary = Suspension::new(exemption.name(), exemption.reason(), from, checks);
-        summary.subject = match suspension.scope {
-            Scope::Cluster => None,
-            Scope::Node(node) => Some(deployment.world.name_of(node).to_owned()),
-            Scope::Partition(key) => Some(deployment.history.kafka.partition(key).name.to_string()),
-        };
+        let mut summary = Suspension::new(cause.name(), cause.reason(), from, checks);
+        summary.subject = name_of(scope, deployment);
         summary.to = to.map(|to| duration(to.as_micros()));
-        summary.is_routine = exemption == Exemption::Disturbed;
+        summary.is_routine = cause == SuspensionCause::Disturbed;
         summary
     };
     checks.suspensions().into_iter().map(summary).collect()

@@ -158,4 +158,9 @@ impl ClusterLimits {
     pub fn max_failover_time(&self) -> Duration {
         self.session_timeout + self.tick_time.saturating_mul(2) + Duration::from_secs(5)
     }
+
+    /// A fault of at most this length costs no session, so it delays the cluster only by itself.
+    pub fn brief_fault_time(&self) -> Duration {
+        self.session_timeout.divided_by(4)
+    }
 }

@@ -14,6 +14,8 @@ use super::{BrokerKey, ClientKey, KafkaState, PartitionKey, StateChange};
 
 #[derive(Clone, Debug, Default)]
 pub struct ObservedGroups {
+    /// By group and partition: when the last commit but one, and the last, were acknowledged.
+    commit_times: SortedMap<(Arc<str>, TopicPartition), [Instant; 2]>,
     groups: SortedMap<Arc<str>, ObservedGroup>,
     group_of_client: SortedMap<ClientKey, Arc<str>>,
 }
@@ -34,6 +36,20 @@ struct ObservedGroup {
 }
 
 impl ObservedGroups {
+    /// No earlier loss of the group's state matters any more: since then, it has twice committed
+    /// every partition that it ever has.
+    pub fn rewritten_at(&self, group: &str) -> Instant {
+        let own = self.commit_times.iter().filter(|((id, _), _)| **id == *group);
+        own.map(|(_, [before_last, _])| *before_last).min().unwrap_or_default()
+    }
+
+    fn note_commit(&mut self, group: &Arc<str>, event: &GroupEvent, now: Instant) {
+        if let GroupEvent::CommitAcknowledged(partition, _) = event {
+            let times = self.commit_times.entry((group.clone(), partition.clone())).or_default();
+            *times = [times[1], now];
+        }
+    }
+
     /// A partition without a committed offset lags by its whole log.
     pub(super) fn metric(
         &self,
@@ -179,6 +195,7 @@ impl KafkaState {
                 let state = self.offsets_partition(group).and_then(|it| it.state.as_ref());
                 if state.is_some_and(|state| state.leader == self.broker(by).id) {
                     self.groups.apply(group, event);
+                    self.groups.note_commit(group, event, self.now);
                 }
                 let group = group.clone();
                 let event = Box::new(event.clone());

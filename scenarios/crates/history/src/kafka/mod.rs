@@ -523,6 +523,7 @@ impl KafkaState {
         {
             let committed_before = partition.committed.end();
             let lost = partition.leader_confirmed(leader);
+            partition.taint(partition.replicas[leader.index()].epoch, &lost, self.now);
             let committed = partition.committed.end();
             let log_end = partition.replicas[leader.index()].log.end();
             if committed < committed_before {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use broker::event::RecoveredLog;
 use broker::zk::znode::TopicPartitionState;
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
-use machine::SortedSet;
+use machine::{Instant, SortedSet};
 use scenario::expect::LossCause;
 
 use super::batches::{AckLevel, BatchInfo, Batches};
@@ -38,11 +38,16 @@ pub struct ObservedPartition {
     pub reassignment_target: Option<Arc<[BrokerId]>>,
     /// The broker that is the leader both in its own view and in ZooKeeper, in the same epoch.
     pub confirmed_leader: Option<BrokerKey>,
+    /// The brokers that have ever led it.
+    pub leaders: SortedSet<BrokerKey>,
     /// The committed batches, without lost ones.
     pub committed: Batches,
     /// The highest high watermark of any leader so far.
     pub max_high_watermark: Offset,
     pub loss_events: Vec<LossEvent>,
+    /// What `loss_events` have cost, and how many of them a confirmed leader has followed.
+    taints: Vec<Taint>,
+    confirmed_loss_events: usize,
     /// Whether a replica was on a disk when that corrupted data. Other replicas may have copied it.
     pub may_be_corrupt: bool,
     /// How many times its topic was deleted.
@@ -74,6 +79,17 @@ pub struct LossEvent {
     pub before_epoch: LeaderEpoch,
     pub from_offset: Offset,
     pub is_disk_replaced: bool,
+}
+
+/// Offsets that some leader has committed, and at which a later one has other records or none,
+/// after a [`LossEvent`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Taint {
+    pub offsets: Range<Offset>,
+    /// When it last grew. A replaced leader commits more until it learns of its successor.
+    pub until: Instant,
+    /// The epoch of the leader that lacks the records.
+    epoch: LeaderEpoch,
 }
 
 /// An acknowledged batch that is missing on a confirmed leader.
@@ -146,9 +162,12 @@ impl ObservedPartition {
             assigned_replicas: Vec::new(),
             reassignment_target: None,
             confirmed_leader: None,
+            leaders: SortedSet::new(),
             committed: Batches::default(),
             max_high_watermark: Offset::ZERO,
             loss_events: Vec::new(),
+            taints: Vec::new(),
+            confirmed_loss_events: 0,
             may_be_corrupt: false,
             deletions: 0,
             highest_epoch: LeaderEpoch::default(),
@@ -247,6 +266,7 @@ impl ObservedPartition {
         is_unclean: bool,
     ) -> Option<Arc<TopicPartitionState>> {
         let was = self.state.replace(now.clone());
+        self.leaders.extend(leader);
         self.highest_epoch = self.highest_epoch.max(now.leader_epoch);
         if was.as_ref().is_some_and(|was| was.leader_epoch < now.leader_epoch) {
             if let Some(leader) = leader {
@@ -312,6 +332,43 @@ impl ObservedPartition {
         lost.extend(self.batches_lost(acked, false));
         self.deleted_before = self.deleted_before.max(start);
         lost
+    }
+
+    /// Records what the loss events have cost, after [`Self::leader_confirmed`].
+    pub(super) fn taint(&mut self, epoch: LeaderEpoch, lost: &[LostBatch], now: Instant) {
+        let explained = lost.iter().filter(|it| it.is_committed && it.cause.is_some());
+        let first_lost = explained.map(|it| it.batch.base_offset).min();
+        let seen = std::mem::replace(&mut self.confirmed_loss_events, self.loss_events.len());
+        if seen < self.loss_events.len() || first_lost.is_some() {
+            let from = self.committed.end().min(first_lost.unwrap_or(Offset(i64::MAX)));
+            let offsets = from..self.max_high_watermark.max(from);
+            self.taints.push(Taint { offsets, until: now, epoch });
+        }
+    }
+
+    /// A leader that is not the confirmed one has committed records up to this offset.
+    pub(super) fn stale_leader_committed(&mut self, epoch: LeaderEpoch, to: Offset, now: Instant) {
+        for taint in self.taints.iter_mut().filter(|taint| epoch < taint.epoch) {
+            taint.offsets.end = taint.offsets.end.max(to);
+            taint.until = now;
+        }
+    }
+
+    /// The offsets that allowed losses have affected. Until a leader is confirmed after a loss
+    /// event, those are all that the event can affect.
+    pub fn taints(&self) -> impl Iterator<Item = Taint> {
+        let unconfirmed =
+            self.loss_events[self.confirmed_loss_events..].iter().map(|event| Taint {
+                offsets: event.from_offset..self.max_high_watermark,
+                until: Instant::NEVER,
+                epoch: event.before_epoch,
+            });
+        self.taints.iter().cloned().chain(unconfirmed).filter(|taint| !taint.offsets.is_empty())
+    }
+
+    /// Whether a batch is one of this topic, and not of a deleted one with the same name.
+    pub fn is_of_this_topic(&self, base: Offset, crc: u32) -> bool {
+        self.deletions == 0 || self.committed.containing(base).is_some_and(|batch| batch.crc == crc)
     }
 
     /// The committed batches before the start of a replica's log, except those deleted by

@@ -260,6 +260,15 @@ impl KafkaState {
 
     // -- logs of confirmed leaders
 
+    /// Whether a client's process may have used a deleted topic of this name. Brokers that have not
+    /// heard of a deletion go on serving the topic.
+    pub fn may_know_deleted_topic(&self, client: &ObservedKafkaClient, topic: &str) -> bool {
+        let deleted_at = self.topics.get(topic).and_then(|topic| topic.deleted_at);
+        let mut retired = self.retired_replicas.keys().map(|(_, key)| self.partition(*key));
+        deleted_at.is_some_and(|at| client.started_at < at + self.limits.max_failover_time())
+            || retired.any(|partition| *partition.name.topic == *topic)
+    }
+
     /// The partitions that the open transaction of an id needs: its own, and that of its state.
     pub fn partitions_of_transaction(&self, id: &str) -> Vec<PartitionKey> {
         let stored = self.transactions.partitions.get(id).into_iter().flatten().copied();

@@ -170,6 +170,9 @@ impl KafkaState {
             if partition.confirmed_leader == Some(at.broker) {
                 let lost = partition.advance_committed(at.broker, to);
                 self.record_losses(at.partition, at.broker, lost);
+            } else {
+                let epoch = partition.replicas[at.broker.index()].epoch;
+                partition.stale_leader_committed(epoch, to, self.now);
             }
         }
         let partition = &mut self.partitions[at.partition.index()];

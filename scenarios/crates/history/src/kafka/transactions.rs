@@ -26,6 +26,9 @@ pub struct ObservedTransactions {
     pub ids: SortedMap<Arc<str>, ObservedTransactionalId>,
     /// By transactional id: the partitions of its latest transaction.
     pub(super) partitions: SortedMap<Arc<str>, Vec<PartitionKey>>,
+    /// By transactional id: the highest producer that was ever stored, and when the one before it
+    /// and it were first stored.
+    highest: SortedMap<Arc<str>, (ProducerIdAndEpoch, [Instant; 2])>,
     /// Of all producers.
     pub transactions: Vec<ObservedTransaction>,
     producers: SortedMap<ClientKey, ObservedProducer>,
@@ -159,6 +162,12 @@ impl ObservedTransactions {
         later.find_map(|&(_, (_, base, crc))| (log.containing(base)?.crc == crc).then_some(base))
     }
 
+    /// No earlier loss of the id's state matters any more: since then, two producer epochs were
+    /// stored that are higher than all before them.
+    pub fn rewritten_at(&self, id: &str) -> Instant {
+        self.highest.get(id).map_or(Instant::ZERO, |(_, [before_last, _])| *before_last)
+    }
+
     /// The number of records for which a pipeline has written output although there was some.
     pub fn reprocessed(&self, client: ClientKey) -> u64 {
         self.producers.get(&client).map_or(0, |producer| producer.reprocessed)
@@ -202,6 +211,14 @@ impl ObservedTransactions {
         id: &Arc<str>,
         now: ObservedTransactionalId,
     ) -> Option<ProducerIdAndEpoch> {
+        if let Some(producer) = now.producer {
+            let first = (producer, [now.changed_at; 2]);
+            let (highest, times) = self.highest.entry(id.clone()).or_insert(first);
+            if (producer.id, producer.epoch) > (highest.id, highest.epoch) {
+                *highest = producer;
+                *times = [times[1], now.changed_at];
+            }
+        }
         let known = self.ids.entry(id.clone()).or_insert(now);
         let was = (known.coordinator_epoch <= now.coordinator_epoch).then_some(known.producer)?;
         *known = ObservedTransactionalId { producer: now.producer.or(was), ..now };

@@ -16,7 +16,6 @@ use machine::{Duration, Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
-use crate::exemption::{Exemption, Scope};
 use crate::stability::ConditionTimers;
 
 /// The limit of the checks in this file: a failover and one request timeout between brokers.
@@ -50,7 +49,8 @@ declare_check! {
         name: "admin-command-takes-effect",
         rule: "An admin command that succeeds has its effect on the metadata.",
         subscription: Kafka(CommandStarted(..) | CommandSucceeded(_)),
-        exemptions: [LostMetadata, ForeignBrokers],
+        exemptions: [ForeignBrokers],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -72,9 +72,8 @@ impl Check for CommandEffects {
         match change {
             StateChange::CommandStarted(client, command) => {
                 let Some(topic) = changed_topic(command) else { return };
-                let is_checked = !cx.is_exempt(Exemption::ForeignBrokers, Scope::Cluster)
-                    && !has_stale_controller(kafka)
-                    && !kafka.topics_to_be_deleted.contains(topic);
+                let is_checked =
+                    !has_stale_controller(kafka) && !kafka.topics_to_be_deleted.contains(topic);
                 let mut before =
                     is_checked.then(|| kafka.topics.get(topic).cloned().unwrap_or_default());
                 for other in &mut self.unacknowledged {
@@ -87,7 +86,7 @@ impl Check for CommandEffects {
                 let command = command.clone();
                 self.unacknowledged.push(StartedCommand { client, command, before });
             }
-            StateChange::CommandSucceeded(client) if !cx.is_metadata_lost() => {
+            StateChange::CommandSucceeded(client) => {
                 let index = self.unacknowledged.iter().rposition(|it| it.client == *client);
                 let Some(started) = index.map(|it| self.unacknowledged.remove(it)) else { return };
                 let Some((what, anomaly)) = started.missing_effect(kafka) else { return };
@@ -176,7 +175,7 @@ declare_check! {
         name: "admin-operation-completes",
         rule: "Reassignments and deletions of topics complete in time.",
         subscription: Ticks,
-        exemptions: [Disturbed, LostMetadata],
+        suspended_by: [Disturbed, LostMetadata],
     }
 }
 

@@ -2,18 +2,18 @@
 //! consumed records do not change.
 
 use history::kafka::{
-    BrokerKey, ClientBatch, ClientKey, ConsumedBatch, KafkaState, ObservedBroker, PartitionKey,
-    ReceivedAck, StateChange,
+    BrokerKey, ClientBatch, ClientKey, ConsumedBatch, KafkaState, PartitionKey, ReceivedAck,
+    StateChange,
 };
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::Offset;
-use machine::{Duration, Instant, SortedMap};
+use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
 
 use super::committed_records::PermissibleLosses;
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
-use crate::exemption::{Exemption, Scope};
+use crate::detection::{Detection, Subject};
 
 declare_check! {
     /// Applications store offsets in databases and other topics. To break it: return the offset
@@ -26,7 +26,11 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct AckedOffset;
+pub struct AckedOffset {
+    /// The producers that have had an acknowledgement from a recreated topic, with its deletions.
+    /// Before that, a response may be from the deleted topic.
+    on_new_topic: SortedSet<(ClientKey, PartitionKey, u32)>,
+}
 
 impl Check for AckedOffset {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
@@ -34,8 +38,13 @@ impl Check for AckedOffset {
         match change {
             StateChange::AckReceived(ReceivedAck { batch, crc, .. }) => {
                 let partition = kafka.partition(batch.partition);
-                let is_known = partition.deletions == 0 && partition.state.is_some();
-                if !is_known || partition.was_acked(batch.base, *crc) {
+                let key = (batch.client, batch.partition, partition.deletions);
+                let is_recreated = partition.deletions > 0;
+                if partition.was_acked(batch.base, *crc) {
+                    self.on_new_topic.extend(is_recreated.then_some(key));
+                    return;
+                }
+                if partition.state.is_none() || is_recreated && !self.on_new_topic.contains(&key) {
                     return;
                 }
                 let (who, number, at) = describe(batch, kafka);
@@ -118,7 +127,7 @@ fn is_in_order(ReceivedAck { batch, previous, .. }: &ReceivedAck, kafka: &KafkaS
     let Some((number, base, crc)) = *previous else { return true };
     let partition = kafka.partition(batch.partition);
     (batch.number > number) == (batch.base > base)
-        || partition.deletions > 0
+        || !partition.is_of_this_topic(base, crc)
         || base < partition.deleted_before
         || partition.was_lost(base, crc)
 }
@@ -233,16 +242,15 @@ impl Check for RefusalReasons {
             .limits
             .producer_expiration
             .saturating_sub(cx.state.now.duration_since(batch.offered_at));
+        let mut may_have_expired = false;
         let although = match *error {
             ErrorCode::NOT_ENOUGH_REPLICAS | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND
                 if client.needs_only_leader =>
             {
                 "it does not ask for acks=all"
             }
-            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
-                if is_remembered()
-                    && !cx.do_clocks_explain(&clocks, Instant::ZERO, until_expiry) =>
-            {
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_remembered() => {
+                may_have_expired = true;
                 "it repeats one of its last five batches"
             }
             ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_next() => "its batch is the next one",
@@ -250,7 +258,12 @@ impl Check for RefusalReasons {
         };
         let who = &client.name;
         let leader = kafka.describe_replica(*by);
-        cx.fail(format!("{who} gets {error} from {leader}, although {although}"));
+        let mut detection =
+            Detection::new(format!("{who} gets {error} from {leader}, although {although}"));
+        if may_have_expired {
+            detection = detection.off_by(until_expiry, clocks, Instant::ZERO);
+        }
+        cx.report(detection);
     }
 }
 
@@ -362,7 +375,8 @@ declare_check! {
         name: "consumer-position",
         rule: "Consumers start at an end of the log, and keep a position that exists.",
         subscription: Kafka(PositionSet { .. } | PositionRejected { .. }),
-        exemptions: [LostRecords, LostMetadata],
+        exemptions: [LostRecords],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -379,9 +393,7 @@ impl Check for ConsumerPositions {
         let kafka = &cx.state.kafka;
         let client = kafka.client(client);
         let partition = kafka.partition(key);
-        let may_have_changed = cx.is_exempt(Exemption::LostRecords, Scope::Partition(key))
-            || partition.deletions > 0
-            || cx.is_metadata_lost()
+        let may_have_changed = kafka.may_know_deleted_topic(client, &partition.name.topic)
             || partition.replicas.iter().any(|replica| replica.lost_range.is_some());
         let is_retained = partition.replicas.iter().all(|replica| replica.log_start < offset);
         if may_have_changed || !is_retained || client.assigned_partitions > 0 {
@@ -391,10 +403,13 @@ impl Check for ConsumerPositions {
         let name = &partition.name;
         let end = client.committed_at_start.get(&key).copied().unwrap_or_default();
         if matches!(change, StateChange::PositionRejected { .. }) {
-            cx.fail(format!("{who} must give up its position {name}:{offset}, which exists"));
+            let message = format!("{who} must give up its position {name}:{offset}, which exists");
+            cx.report(Detection::new(message).about([Subject::record(key, Offset(offset.0 - 1))]));
         } else if offset < end && !kafka.topic_exists("__transaction_state") {
             // With transactions, the end may be the last stable offset.
-            cx.fail(format!("{who} starts at {name}:{offset}, but the end was already {end}"));
+            let message = format!("{who} starts at {name}:{offset}, but the end was already {end}");
+            let skipped = Subject::Records { partition: key, offsets: offset..end };
+            cx.report(Detection::new(message).about([skipped]));
         }
     }
 }
@@ -407,19 +422,19 @@ declare_check! {
     /// in the purgatory.
     ///
     /// A consumer is watched from its first timeout on. A later one is a violation if the consumer
-    /// has read everything, and all brokers had been healthy for a failover when it sent the
+    /// has read everything, and its partitions had been stable for a failover when it sent the
     /// request.
     FetchWait {
         name: "fetch-answered-in-time",
         rule: "A healthy broker answers a fetch in time, also without records.",
         subscription: Kafka(FetchTimedOut(_)),
-        exemptions: [Disturbed, LostMetadata],
+        suspended_by: [Disturbed, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct FetchWait {
-    /// Since when each watched consumer has been healthy and connected to all brokers.
+    /// Since when each watched consumer has been healthy and connected to its replicas.
     connected_since: SortedMap<ClientKey, Instant>,
 }
 
@@ -435,11 +450,14 @@ impl Check for FetchWait {
         let who = &client.name;
         let timeout = client.request_timeout;
         let limit = timeout + kafka.limits.max_failover_time();
-        let is_stable = |it: &ObservedBroker| cx.stability.stable_for(it.node, state) > Some(limit);
+        let is_stable = |(key, _): (PartitionKey, Offset)| {
+            cx.stability.stable_leader(kafka.partition(key), limit, state).is_some()
+        };
         let since = self.connected_since.entry(key).or_insert(state.now);
         if timeout >= FETCH_TIMEOUT_MIN
             && state.now.duration_since(*since) > timeout + FETCH_TIMEOUT_MIN
-            && kafka.brokers.iter().all(is_stable)
+            && client.positions().next().is_some()
+            && client.positions().all(is_stable)
             && client.positions().all(|(of, offset)| offset >= kafka.partition(of).committed.end())
         {
             *since = state.now;
@@ -451,9 +469,13 @@ impl Check for FetchWait {
         let kafka = &cx.state.kafka;
         let world = cx.world;
         self.connected_since.retain(|client, _| {
-            let node = kafka.client(*client).node;
-            world.is_healthy(node)
-                && kafka.brokers.iter().all(|it| world.has_healthy_connection(node, it.node))
+            let client = kafka.client(*client);
+            let replicas =
+                client.positions().flat_map(|(key, _)| &kafka.partition(key).assigned_replicas);
+            let mut brokers =
+                replicas.filter_map(|id| kafka.node_of(*id)).filter(|it| world.is_up(*it));
+            world.is_healthy(client.node)
+                && brokers.all(|broker| world.has_healthy_connection(client.node, broker))
         });
     }
 }

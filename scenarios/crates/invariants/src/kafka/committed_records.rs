@@ -12,6 +12,7 @@ use scenario::expect::LossCause;
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
+use crate::detection::Detection;
 
 /// Losses that a scenario may allow: the number of records by topic and cause, and when the first
 /// one was noticed.
@@ -142,7 +143,7 @@ declare_check! {
                 | LeaderIsrChanged(_)
                 | PartitionStateChanged { .. }
         ),
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -153,10 +154,6 @@ impl Check for IsrCompleteness {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
         let Some((at, to, _)) = committed_up_to(change, kafka) else { return };
-        // The ISR is then an older one.
-        if cx.is_metadata_lost() {
-            return;
-        }
         let partition = kafka.partition(at.partition);
         let is_assigned = |key: &&_| partition.assigned_replicas.contains(&kafka.broker(**key).id);
         for member in partition.isr.iter().chain(partition.elr.iter().filter(is_assigned)) {
@@ -388,7 +385,7 @@ declare_check! {
         name: "committed-record-truncated",
         rule: "In-sync replicas never truncate committed records.",
         subscription: Kafka(Truncated { .. }),
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -410,7 +407,7 @@ impl Check for CommittedTruncation {
         }
         let truncated = committed.from_index(committed.index_of(*to)).iter();
         let mut truncated = truncated.take_while(|batch| batch.base_offset < *was);
-        if !cx.is_metadata_lost() && truncated.any(|one| partition.loss_cause(one).is_none()) {
+        if truncated.any(|one| partition.loss_cause(one).is_none()) {
             let who = kafka.describe_replica(*at);
             cx.fail(format!(
                 "{who} is in sync and truncates from {was} to {to}, although {end} is committed"
@@ -428,7 +425,7 @@ declare_check! {
         name: "leader-waits-for-isr",
         rule: "A leader waits for every replica in the stored ISR.",
         subscription: Kafka(LeaderIsrChanged(_) | PartitionStateChanged { .. }),
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -455,12 +452,11 @@ impl Check for MaximalIsr {
             && isr != last
             // A KRaft controller shrinks the ISR within an epoch, and the leader learns it late.
             && !(kafka.metadata_owner() == MetadataOwner::KRaft && last.iter().all(|id| isr.contains(id)))
-            && !cx.is_metadata_lost()
         {
             let who = kafka.describe_replica(*at);
             cx.fail(format!("{who} was replaced, and uses an ISR that was never stored"));
         }
-        if partition.confirmed_leader != Some(at.broker) || cx.is_metadata_lost() {
+        if partition.confirmed_leader != Some(at.broker) {
             return;
         }
         if let Some(one) = partition.isr.iter().find(|one| !leader.isr_keys.contains(one)) {
@@ -627,17 +623,15 @@ impl Check for RetentionTime {
                     && let Some(retention) = kafka.retention(topic)
                     && age + APPEND_GROUPING + CLOCK_ERROR_MAX < retention
                     && kafka.knows_topic_config(at.broker, topic)
-                    && !cx.do_clocks_explain(
-                        &clocks().collect::<Vec<_>>(),
-                        Instant::ZERO,
-                        retention.saturating_sub(age + APPEND_GROUPING),
-                    )
                 {
                     let who = kafka.describe_replica(at);
-                    cx.fail(format!(
+                    let message = format!(
                         "{who} deletes records before {to} after {age}, but retention.ms is \
                          {retention}"
-                    ));
+                    );
+                    let early = retention.saturating_sub(age + APPEND_GROUPING);
+                    let clocks: Vec<_> = clocks().collect();
+                    cx.report(Detection::new(message).off_by(early, clocks, Instant::ZERO));
                 }
             }
             _ => {}

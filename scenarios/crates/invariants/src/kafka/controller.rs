@@ -77,7 +77,7 @@ declare_check! {
         name: "newest-controller-decides",
         rule: "Each new controller gets a new epoch, and only the newest one decides.",
         subscription: Kafka(PartitionStateChanged { .. } | ControllerChanged(_)),
-        exemptions: [Disturbed, LostMetadata],
+        suspended_by: [Disturbed, LostMetadata],
     }
 }
 
@@ -309,7 +309,7 @@ declare_check! {
         name: "topic-stays-deleted",
         rule: "A deleted topic leaves nothing behind and does not come back.",
         subscription: Kafka(ReplicaOpened(..) | RoleChanged(..) | TopicDeletionCompleted(_)),
-        exemptions: [Disturbed, LostMetadata],
+        suspended_by: [Disturbed, LostMetadata],
     }
 }
 

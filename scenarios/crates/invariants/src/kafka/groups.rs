@@ -11,30 +11,15 @@ use history::kafka::{
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use report::run::Symptom;
-use scenario::expect::LossCause;
 
 use crate::check::{Check, CheckContext, declare_check};
-use crate::exemption::{Exemption, Scope};
+use crate::detection::{Detection, Subject};
 use crate::stability::ConditionTimers;
 
-/// The partition that stores a group, unless it has lost records or may drop them by retention. A
-/// loss is judged by `committed-record-lost` and `acks-one-record-lost`, and explains whatever the
-/// group forgets, unless it is due to an acks=1 that nobody has configured.
-pub fn intact_partition<'a>(group: &str, cx: &CheckContext<'a>) -> Option<&'a ObservedPartition> {
+/// The partition that stores a group, unless an operator has deleted it or lets retention do so.
+pub fn durable_partition<'a>(group: &str, cx: &CheckContext<'a>) -> Option<&'a ObservedPartition> {
     let kafka = &cx.state.kafka;
-    let partition = kafka.offsets_partition(group)?;
-    let scope =
-        Scope::Partition(kafka.find_partition_key(CONSUMER_OFFSETS, partition.name.partition)?);
-    let mut losses = kafka.losses().iter().filter(|loss| {
-        *loss.topic == *CONSUMER_OFFSETS
-            && !(loss.cause == Some(LossCause::AcksOne) && kafka.limits.replicates_commits)
-    });
-    let is_damaged = losses.any(|loss| loss.partition == partition.name.partition)
-        || cx.is_exempt(Exemption::LostRecords, scope)
-        || partition.deletions > 0
-        || cx.is_metadata_lost()
-        || cx.is_exempt(Exemption::CorruptDisk, scope);
-    (!is_damaged && is_compacted(kafka)).then_some(partition)
+    kafka.offsets_partition(group).filter(|it| it.deletions == 0 && is_compacted(kafka))
 }
 
 fn is_compacted(kafka: &KafkaState) -> bool {
@@ -54,7 +39,8 @@ declare_check! {
         subscription: Kafka(
             GroupChanged { .. } | GroupsLoaded { .. } | Assigned { .. } | Revoked { .. }
         ),
-        exemptions: [CorruptDisk, LostRecords, LostMetadata],
+        exemptions: [CorruptDisk, LostRecords],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -86,7 +72,7 @@ impl Check for GroupProgress {
                     && let Some(bounds) = self.commits.get(&(group.clone(), name.clone()))
                     && let Some(lowest) =
                         bounds.lowest.filter(|lowest| is_current && found < lowest)
-                    && intact_partition(group, cx).is_some()
+                    && durable_partition(group, cx).is_some()
                 {
                     let who = &kafka.broker(*by).name;
                     cx.fail(format!(
@@ -104,13 +90,14 @@ impl Check for GroupProgress {
                     if let Some(lowest) = bounds.lowest
                         && found < bounds.lowest
                         && loaded.confirmed_leader == Some(at.broker)
-                        && intact_partition(group, cx).is_some_and(|it| it.name == loaded.name)
+                        && durable_partition(group, cx).is_some_and(|it| it.name == loaded.name)
                     {
                         let who = &kafka.broker(at.broker).name;
                         let found = found.map_or("nothing".to_owned(), |it| it.to_string());
-                        cx.fail(format!(
+                        let message = format!(
                             "group {group} has committed {name}:{lowest}, but {who} loads {found}"
-                        ));
+                        );
+                        cx.report(Detection::new(message).about(Subject::group(group, kafka)));
                     }
                 }
             }
@@ -120,7 +107,7 @@ impl Check for GroupProgress {
                 });
             }
             StateChange::Assigned { client, group, generation, partitions }
-                if intact_partition(group, cx).is_some() =>
+                if durable_partition(group, cx).is_some() =>
             {
                 let member = kafka.client(*client);
                 let one = &member.name;
@@ -128,17 +115,25 @@ impl Check for GroupProgress {
                 for ((id, of, partition), (owner, started_at)) in &self.owners {
                     let other = &kafka.client(*owner).name;
                     let name = &kafka.partition(*partition).name;
+                    // After a loss, a coordinator uses generations again.
+                    let stored = Subject::group(group, kafka).and_then(|it| it.partition());
+                    let since = *started_at;
+                    let state = stored.map(|partition| Subject::Log { partition, since });
                     match (owner == client, partitions.contains(partition)) {
                         _ if (id, of) != (group, generation) => {}
                         (false, true) => {
-                            cx.fail(format!("{one} and {other} both get {name} {when}"))
+                            let message = format!("{one} and {other} both get {name} {when}");
+                            cx.report(Detection::new(message).about(state));
                         }
                         // A new process is a new member. It gets the epoch of the last assignment
                         // until `group.consumer.assignment.interval.ms` has passed.
                         (true, false)
                             if (member.has_consumer_protocol || !member.is_static)
                                 && *started_at != member.started_at => {}
-                        (true, false) => cx.fail(format!("{one} loses {name} to nobody {when}")),
+                        (true, false) => {
+                            let message = format!("{one} loses {name} to nobody {when}");
+                            cx.report(Detection::new(message).about(state));
+                        }
                         _ => {}
                     }
                 }
@@ -194,7 +189,8 @@ declare_check! {
         name: "group-generations",
         rule: "Generations increase, and members of older ones cannot commit.",
         subscription: Kafka(GroupChanged { .. }),
-        exemptions: [CorruptDisk, LostRecords, LostMetadata],
+        exemptions: [CorruptDisk, LostRecords],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -210,7 +206,7 @@ impl Check for GenerationFencing {
         let who = &kafka.broker(*by).name;
         let stored = self.stored.entry(group.clone()).or_default();
         let is_current =
-            intact_partition(group, cx).is_some_and(|it| it.confirmed_leader == Some(*by));
+            durable_partition(group, cx).is_some_and(|it| it.confirmed_leader == Some(*by));
         match **event {
             GroupEvent::Removed => *stored = 0,
             _ if !is_current => {}
@@ -328,10 +324,14 @@ impl Check for OffsetRetention {
                 let Some(&since) = self.changed_at.get(&(*by, group.clone())) else { return };
                 let kafka = &cx.state.kafka;
                 let early = (since + kafka.limits.offsets_retention).duration_since(cx.state.now);
-                if early > TIMESTAMP_PRECISION
-                    && !cx.do_clocks_explain(&[kafka.broker(*by).node], since, early)
-                {
-                    cx.fail(format!("offsets of group {group} expire {early} before their time"));
+                if early > TIMESTAMP_PRECISION {
+                    let message =
+                        format!("offsets of group {group} expire {early} before their time");
+                    cx.report(Detection::new(message).off_by(
+                        early,
+                        [kafka.broker(*by).node],
+                        since,
+                    ));
                 }
             }
             _ => {}
@@ -425,7 +425,7 @@ declare_check! {
         name: "join-group-answered",
         rule: "JoinGroup is answered when the rebalance ends or the coordinator resigns.",
         subscription: Kafka(GroupChanged { .. } | JoinAnswered { .. }),
-        exemptions: [Disturbed],
+        suspended_by: [Disturbed],
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use history::kafka::{BrokerKey, StateChange};
+use history::kafka::{BrokerKey, StateChange, ZkState};
 use kafka_wire::id::BrokerId;
 use kafka_wire::partition_map::PartitionMap;
 use machine::{Duration, Instant, SortedMap};
@@ -11,18 +11,17 @@ use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 
 declare_check! {
-    /// Once nothing changes any more, every broker tells clients the leaders and the ISRs that
-    /// ZooKeeper has.
+    /// Once a partition no longer changes, every broker tells clients its leader and its ISR.
     ///
     /// To break it: let the controller keep changes to itself.
     ///
     /// The limit: a failover, one request timeout between brokers, and the time in which leaders
-    /// collect their changes of ISRs.
+    /// collect their changes of ISRs. That is up to 60 s while other partitions keep changing.
     MetadataPropagation {
         name: "metadata-reaches-brokers",
         rule: "All brokers learn of new leaders and ISRs in time.",
         subscription: Kafka(MetadataUpdated(..)),
-        exemptions: [Disturbed, LostMetadata],
+        suspended_by: [Disturbed, LostMetadata],
     }
 }
 
@@ -31,8 +30,12 @@ pub struct MetadataPropagation {
     /// By broker and incarnation.
     caches: SortedMap<(BrokerKey, u64), PartitionMap<CachedLeader>>,
     topology_version: u64,
-    /// `None` once this version was judged.
-    changed_at: Option<Instant>,
+    changed_at: Instant,
+    /// `None` while all caches are known to be up to date.
+    next_comparison_at: Option<Instant>,
+    /// By broker and partition: the state that the cache lacks, and since when; [`Instant::NEVER`]
+    /// once that is reported.
+    outdated: SortedMap<(BrokerKey, usize), (ZkState, Instant)>,
 }
 
 /// A leader and its ISR.
@@ -40,6 +43,10 @@ type CachedLeader = (BrokerId, Arc<[BrokerId]>);
 
 /// 5 s without a change and 2.5 s until the next look, also on a slow clock.
 const PROPAGATION_TIME: Duration = Duration::from_secs(15);
+
+const COMPARISON_INTERVAL: Duration = Duration::from_secs(2);
+/// `ReplicaManager.IsrChangePropagationInterval`
+const PROPAGATION_DELAY_MAX: Duration = Duration::from_secs(60);
 
 impl Check for MetadataPropagation {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
@@ -55,42 +62,53 @@ impl Check for MetadataPropagation {
         let kafka = &cx.state.kafka;
         if self.topology_version != kafka.topology_version() {
             self.topology_version = kafka.topology_version();
-            self.changed_at = Some(state.now);
+            self.changed_at = state.now;
+            self.next_comparison_at.get_or_insert(state.now + PROPAGATION_TIME);
+        }
+        if self.next_comparison_at.is_none_or(|at| state.now < at) {
+            return;
         }
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         let stability = cx.stability;
-        let is_stable = |key| stability.broker_stable_for(key, state).is_some_and(|it| it > limit);
-        if self.changed_at.is_none_or(|at| state.now < at + PROPAGATION_TIME)
-            || !stability.has_stable_controller(limit, state)
-        {
-            return;
-        }
-        self.changed_at = None;
+        let is_quiet = state.now >= self.changed_at + PROPAGATION_TIME;
+        let before = std::mem::take(&mut self.outdated);
         for ((key, incarnation), cache) in &self.caches {
             let broker = kafka.broker(*key);
-            let is_current = broker.incarnation == *incarnation && kafka.is_registered(broker.node);
-            if !is_current || !is_stable(*key) {
+            if broker.incarnation != *incarnation || !kafka.is_registered(broker.node) {
                 continue;
             }
-            let outdated = kafka.active_partitions().filter(|(_, partition)| {
-                let Some(truth) = &partition.state else { return false };
+            for (index, partition) in kafka.active_partitions() {
+                let Some(truth) = &partition.state else { continue };
                 let is_true = |(leader, isr): &CachedLeader| {
                     *leader == truth.leader
                         && isr.len() == truth.isr.len()
                         && isr.iter().all(|member| truth.isr.contains(member))
                 };
-                partition.confirmed_leader.is_some_and(is_stable)
-                    && !cache.get(&partition.name).is_some_and(is_true)
-            });
-            for (_, partition) in outdated {
-                let who = &broker.name;
-                let name = &partition.name;
-                let anomaly = Anomaly::OutdatedMetadata(broker.node, name.clone());
-                cx.fail_with(
-                    anomaly,
-                    format!("{who} still does not know the leader and the ISR of {name}"),
-                );
+                if cache.get(&partition.name).is_some_and(is_true) {
+                    continue;
+                }
+                let earlier = before.get(&(*key, index)).filter(|(state, _)| state == truth);
+                let mut since = earlier.map_or(state.now, |(_, since)| *since);
+                let is_late = is_quiet
+                    || state.now.duration_since(since) > PROPAGATION_DELAY_MAX + PROPAGATION_TIME;
+                if is_late
+                    && since != Instant::NEVER
+                    && stability.has_stable_controller(limit, state)
+                    && stability.broker_stable_for(*key, state) > Some(limit)
+                    && stability.stable_leader(partition, limit, state).is_some()
+                {
+                    since = Instant::NEVER;
+                    let who = &broker.name;
+                    let name = &partition.name;
+                    cx.fail_with(
+                        Anomaly::OutdatedMetadata(broker.node, name.clone()),
+                        format!("{who} still does not know the leader and the ISR of {name}"),
+                    );
+                }
+                self.outdated.insert((*key, index), (truth.clone(), since));
             }
         }
+        let is_settled = is_quiet && self.outdated.is_empty();
+        self.next_comparison_at = (!is_settled).then_some(state.now + COMPARISON_INTERVAL);
     }
 }

@@ -53,7 +53,7 @@ declare_check! {
         name: "dual-write-keeps-up",
         rule: "Until a migration is finalized, ZooKeeper gets every change.",
         subscription: Ticks,
-        exemptions: [Disturbed, LostMetadata],
+        suspended_by: [Disturbed, LostMetadata],
     }
 }
 
@@ -72,8 +72,7 @@ impl Check for DualWrite {
         let kafka = &state.kafka;
         let Some(migration) = &kafka.migration else { return };
         let phase = migration.phase(&kafka.metadata);
-        let is_due = matches!(phase, MigrationPhase::Copying | MigrationPhase::DualWrite)
-            && !cx.is_metadata_lost();
+        let is_due = matches!(phase, MigrationPhase::Copying | MigrationPhase::DualWrite);
         if let Some((offset, _)) = migration.unwritten
             && is_due
             && do_both_quorums_work(cx)

@@ -9,7 +9,7 @@ use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset
 use machine::{Instant, SortedMap, SortedSet};
 
 use crate::check::{Check, CheckContext, declare_check};
-use crate::exemption::{Exemption, Scope};
+use crate::detection::{Detection, Subject};
 
 declare_check! {
     /// A partition's leader is in its stored ISR, which contains only assigned replicas. It is
@@ -214,7 +214,7 @@ declare_check! {
         name: "leader-epoch-bump",
         rule: "Decisions that a leader must learn of come with a new leader epoch.",
         subscription: Kafka(PartitionStateChanged { .. } | IsrShrinkRequested(_)),
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -237,7 +237,7 @@ impl Check for NewLeaderEpochs {
         };
         let name = &kafka.partition(*partition).name;
         let epoch = now.leader_epoch;
-        if was.leader_epoch != epoch || cx.is_metadata_lost() {
+        if was.leader_epoch != epoch {
             return;
         }
         if was.leader != now.leader {
@@ -262,7 +262,8 @@ declare_check! {
         name: "stale-leader-commits",
         rule: "A replaced leader commits nothing that the ISR lacks.",
         subscription: Kafka(RoleChanged(..) | HighWatermarkMoved { as_leader: true, .. }),
-        exemptions: [LostRecords, LostMetadata],
+        exemptions: [LostRecords],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -273,10 +274,18 @@ impl Check for StaleLeader {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         match *change {
             StateChange::RoleChanged(at, role) if role.is_leader => {
-                cx.fail(second_leader(at, &cx.state.kafka));
+                if let Some(message) = second_leader(at, &cx.state.kafka) {
+                    // It depends on no record.
+                    let offsets = Offset::ZERO..Offset::ZERO;
+                    let nothing = Subject::Records { partition: at.partition, offsets };
+                    cx.report(Detection::new(message).about([nothing]));
+                }
             }
             StateChange::HighWatermarkMoved { at, to, as_leader: true, .. } => {
-                cx.fail(commits_beyond_isr(at, to, cx));
+                if let Some(message) = commits_beyond_isr(at, to, cx) {
+                    let last = Subject::record(at.partition, Offset(to.0 - 1));
+                    cx.report(Detection::new(message).about([last]));
+                }
             }
             _ => {}
         }
@@ -301,11 +310,7 @@ fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &CheckContext<'_>) -> Opti
     let leader = partition.replica(at.broker)?;
     let epoch = leader.epoch;
     let newest = partition.state.as_ref()?.leader_epoch;
-    if epoch >= newest
-        || kafka.topics_to_be_deleted.contains(&partition.name.topic)
-        || cx.is_exempt(Exemption::LostRecords, Scope::Partition(at.partition))
-        || cx.is_metadata_lost()
-    {
+    if epoch >= newest || kafka.topics_to_be_deleted.contains(&partition.name.topic) {
         return None;
     }
     let lacks = |member: &&BrokerKey| {

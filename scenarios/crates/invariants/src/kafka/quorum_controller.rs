@@ -141,7 +141,7 @@ declare_check! {
         name: "broker-epochs",
         rule: "A broker registers with a new epoch, and serves only once it is unfenced.",
         subscription: Kafka(RecordCommitted(..) | BeganServing(_)),
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -159,7 +159,6 @@ impl Check for BrokerEpochs {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
-            _ if cx.is_metadata_lost() => {}
             StateChange::RecordCommitted(offset, record) => match &**record {
                 MetadataRecord::RegisterBroker(broker) => {
                     let id = broker.broker_id;
@@ -283,7 +282,7 @@ declare_check! {
         name: "bootstrap-records-once",
         rule: "The metadata log begins with the bootstrap records, and has them once.",
         subscription: Kafka(RecordCommitted(..)),
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -301,7 +300,6 @@ impl Check for BootstrapRecords {
             _ => false,
         };
         match (is_first, begins) {
-            _ if cx.is_metadata_lost() => {}
             (true, false) => cx.fail("the metadata log has no bootstrap records".to_owned()),
             (false, true) => {
                 cx.fail(format!("the bootstrap records are repeated at offset {offset}"))
@@ -322,7 +320,7 @@ declare_check! {
         name: "eligible-replicas-stay",
         rule: "Replicas stay eligible leaders while nothing can be committed.",
         subscription: Kafka(RecordCommitted(..)),
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -370,7 +368,6 @@ impl Check for LastingEligibility {
         let StateChange::RecordCommitted(_, record) = change else { return };
         if let MetadataRecord::PartitionChange(change) = &**record
             && self.image.is_elr_enabled()
-            && !cx.is_metadata_lost()
             && let Some((id, name)) = self.dropped_replica(change, &cx.state.kafka)
         {
             let message =
@@ -391,7 +388,7 @@ declare_check! {
         name: "partition-epoch-fencing",
         rule: "The controller accepts no ISR with an outdated partition epoch.",
         subscription: Kafka(ControllerActed { .. }),
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -406,7 +403,6 @@ impl Check for PartitionEpochFencing {
         let controller = &kafka.controllers[*by];
         // A replaced controller accepts anything that fits its own state, but cannot commit it.
         if controller.active_epoch == Some(kafka.controller_epoch())
-            && !cx.is_metadata_lost()
             && let Some(latest) = kafka.metadata.partition(partition).map(|it| it.partition_epoch)
             && *partition_epoch < latest
         {

@@ -7,6 +7,7 @@ use kafka_wire::id::Offset;
 use machine::{Duration, Instant, SortedSet};
 
 use crate::check::{Check, CheckContext, declare_check};
+use crate::detection::{Detection, Subject};
 use crate::stability::ConditionTimers;
 
 declare_check! {
@@ -28,7 +29,8 @@ declare_check! {
                 | IsrExpansionRequested { .. }
                 | IsrShrinkRequested(_)
         ),
-        exemptions: [Disturbed, ClockMoved, LostMetadata],
+        exemptions: [ClockMoved],
+        suspended_by: [Disturbed, LostMetadata],
     }
 }
 
@@ -63,7 +65,7 @@ impl IsrProgress {
             && leader.isr_keys.iter().all(|member| {
                 partition.replica(*member).is_some_and(|it| it.epoch == leader.epoch)
                     && kafka.broker(*member).registered_at < since
-                    && cx.stability.broker_stable_for(*member, state)
+                    && cx.stability.replica_stable_for(*member, partition, state)
                         > Some(state.now.duration_since(since))
             })
     }
@@ -124,10 +126,14 @@ impl Check for ReplicaLag {
                 let lag = now.duration_since(since);
                 let limit = kafka.limits.replica_lag_max.0;
                 let leader = [kafka.broker(at.broker).node];
-                if lag < limit && !cx.do_clocks_explain(&leader, since, limit.saturating_sub(lag)) {
+                if lag < limit {
                     let who = kafka.describe_replica(at);
-                    cx.fail(format!(
-                        "{who} shrinks its ISR after {lag}, but may only after {limit}"
+                    let message =
+                        format!("{who} shrinks its ISR after {lag}, but may only after {limit}");
+                    cx.report(Detection::new(message).off_by(
+                        limit.saturating_sub(lag),
+                        leader,
+                        since,
                     ));
                 }
             }
@@ -172,13 +178,16 @@ impl Check for ReplicaLag {
                 // The time at which a follower caught up is that of the leader's wall clock.
                 let condition = (at.partition.index(), 0);
                 let late = self.overdue.held_for(condition, now).saturating_sub(limit);
-                let applies = late > Duration::ZERO
-                    && !cx.do_clocks_explain(&[broker.node], Instant::ZERO, late);
-                if !self.overdue.has_exceeded(condition, limit, applies, now) {
+                if !self.overdue.has_exceeded(condition, limit, late > Duration::ZERO, now) {
                     continue;
                 }
                 let who = kafka.describe_replica(at);
-                cx.fail(format!("{who} keeps a follower in its ISR that has lagged for {limit}"));
+                let message =
+                    format!("{who} keeps a follower in its ISR that has lagged for {limit}");
+                let detection = Detection::new(message).about([Subject::whole_log(at.partition)]);
+                if !cx.report(detection.off_by(late, [broker.node], Instant::ZERO)) {
+                    self.overdue.rearm(condition);
+                }
             }
         }
         self.overdue.end_tick(now);

@@ -12,7 +12,7 @@ use machine::{Instant, SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
-use crate::exemption::{Exemption, Scope};
+use crate::detection::{Detection, Subject};
 
 declare_check! {
     /// Below their high watermarks all replicas hold the same records.
@@ -28,7 +28,6 @@ declare_check! {
         name: "replicas-agree",
         rule: "Replicas hold the same records below their high watermarks.",
         subscription: Kafka(Diverged { .. }),
-        exemptions: [CorruptDisk],
     }
 }
 
@@ -123,7 +122,6 @@ declare_check! {
         name: "leader-epoch-cache",
         rule: "Epochs increase along a log, and the epoch cache says where they start.",
         subscription: Kafka(ReplicaOpened(..) | Appended { .. } | Truncated { .. }),
-        exemptions: [CorruptDisk],
     }
 }
 
@@ -356,8 +354,12 @@ impl Check for Checkpoints {
                 cx.fail(format!(
                     "{who} writes {what} {offset} for {name}, but it is at most {limit}"
                 ));
-            } else if *kind == CheckpointKind::RecoveryPoint && !truncated.contains(&name) {
-                cx.fail(unsynced_segment(*by, name, *offset, replica, cx));
+            } else if *kind == CheckpointKind::RecoveryPoint
+                && !truncated.contains(&name)
+                && let Some(message) = unsynced_segment(*by, name, *offset, replica, cx)
+            {
+                let disk = Subject::Disk { node: kafka.broker(*by).node, at: cx.state.now };
+                cx.report(Detection::new(message).about([disk]));
             }
         }
         if !truncated.is_empty() || !deleted.is_empty() {
@@ -392,9 +394,7 @@ fn is_unsynced(by: BrokerKey, name: &TopicPartition, base: Offset, cx: &CheckCon
     let path = |suffix| format!("{}/{name}/{}.{suffix}", broker.log_dir, base.file_name_prefix());
     // While the cleaner replaces a segment, a power loss leaves the old file or the new one.
     let is_being_replaced = || cx.world.durable_len(broker.node, &path("swap")).is_some();
-    cx.world.has_unsynced_data(broker.node, &path("log"))
-        && !is_being_replaced()
-        && !cx.is_exempt(Exemption::IgnoredSyncs, Scope::Node(broker.node))
+    cx.world.has_unsynced_data(broker.node, &path("log")) && !is_being_replaced()
 }
 
 declare_check! {
@@ -456,7 +456,10 @@ impl Check for FlushBeforeAck {
     }
 
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        self.suspected.drain(..).for_each(|(.., message)| cx.fail(message));
+        for (replica, at, message) in self.suspected.drain(..) {
+            let node = cx.state.kafka.broker(replica.broker).node;
+            cx.report(Detection::new(message).about([Subject::Disk { node, at }]));
+        }
     }
 }
 
@@ -512,11 +515,9 @@ impl Check for RecordChecksums {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::CorruptBatch { client, partition, base } = change else { return };
         let kafka = &cx.state.kafka;
-        if !cx.is_exempt(Exemption::CorruptDisk, Scope::Partition(*partition)) {
-            let who = &kafka.client(*client).name;
-            let name = &kafka.partition(*partition).name;
-            cx.fail(format!("{who} gets a corrupt batch at {name}:{base}"));
-        }
+        let who = &kafka.client(*client).name;
+        let name = &kafka.partition(*partition).name;
+        cx.fail(format!("{who} gets a corrupt batch at {name}:{base}"));
     }
 }
 
@@ -531,7 +532,7 @@ declare_check! {
         name: "assigned-log-deleted",
         rule: "A broker keeps the logs of the partitions that are assigned to it.",
         subscription: Kafka(ReplicaDeleted(_) | ReassignmentStarted { .. }),
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -555,7 +556,6 @@ impl Check for LogDeletion {
             && partition.deletions == 0
             && !kafka.topics_to_be_deleted.contains(&name.topic)
             && !self.reassigned.contains(&at.partition)
-            && !cx.is_metadata_lost()
         {
             cx.fail(format!("{who} deletes its log of {name}, which is still assigned to it"));
         }

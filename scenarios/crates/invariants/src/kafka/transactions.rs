@@ -1,13 +1,13 @@
-//! Guarantees of transactions (KIP-98). They rest on the logs, so they are not judged after a loss
-//! of committed records that Kafka's rules allow.
+//! Guarantees of transactions (KIP-98). They rest on the logs, so each violation names the records
+//! and the coordinator state that it depends on.
 
 use std::sync::Arc;
 
 use broker::event::TransactionState;
 use broker::topic_names::TRANSACTION_STATE;
 use history::kafka::{
-    BatchKey, BatchOutcome, BrokerKey, KafkaState, PartitionKey, ReplicaRole, StateChange,
-    StoredTransaction,
+    BatchKey, BatchOutcome, BrokerKey, KafkaState, ObservedKafkaClient, PartitionKey, ReplicaRole,
+    StateChange, StoredTransaction,
 };
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::TransactionResult::Commit;
@@ -18,44 +18,43 @@ use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
-use crate::exemption::{Exemption, Scope};
+use crate::detection::{Detection, Subject, clocks_of};
 use crate::stability::ConditionTimers;
 
-/// Whether one of these partitions or the log of the coordinators may have lost records.
-fn may_have_lost_data(partitions: &[PartitionKey], cx: &CheckContext<'_>) -> bool {
+/// What the coordinator of a client has stored of it.
+fn state_of(client: &ObservedKafkaClient, kafka: &KafkaState) -> Option<Subject> {
+    Subject::transactional_id(client.transactional_id.as_ref()?, kafka)
+}
+
+/// The brokers that have been the coordinator of an id.
+fn coordinators(id: &str, kafka: &KafkaState) -> Vec<NodeId> {
+    clocks_of(kafka.transaction_state_partition(id), kafka)
+}
+
+/// Whether the coordinator of an id can complete its transaction: every partition that it needs has
+/// an available leader and enough in-sync replicas, and the coordinator reaches these leaders.
+fn can_write_markers(id: &str, cx: &CheckContext<'_>) -> bool {
     let kafka = &cx.state.kafka;
-    let mut involved = kafka.partition_keys().filter(|key| {
-        partitions.contains(key) || *kafka.partition(*key).name.topic == *TRANSACTION_STATE
-    });
-    let is_damaged = involved.any(|key| {
-        cx.is_exempt(Exemption::LostRecords, Scope::Partition(key))
-            || cx.is_exempt(Exemption::CorruptDisk, Scope::Partition(key))
-    });
-    is_damaged || cx.is_metadata_lost()
-}
-
-fn fail_unless_data_was_lost(
-    message: String,
-    partitions: &[PartitionKey],
-    cx: &mut CheckContext<'_>,
-) {
-    if !may_have_lost_data(partitions, cx) {
-        cx.fail(message);
-    }
-}
-
-/// Any of them may have been the coordinator that stamped a marker or the start of a transaction.
-fn all_brokers(kafka: &KafkaState) -> Vec<NodeId> {
-    kafka.brokers.iter().map(|broker| broker.node).collect()
-}
-
-/// Whether all brokers are healthy, and all partitions have a leader and enough in-sync replicas.
-pub(crate) fn can_write_markers(cx: &CheckContext<'_>) -> bool {
-    let kafka = &cx.state.kafka;
-    kafka.brokers.iter().all(|broker| cx.stability.stable_for(broker.node, cx.state).is_some())
-        && kafka.active_partitions().all(|(_, it)| {
-            it.confirmed_leader.is_some() && it.isr.len() >= kafka.effective_min_isr(it)
-        })
+    let Some(own) = kafka.transaction_state_partition(id) else { return false };
+    let Some(coordinator) = kafka.partition(own).confirmed_leader else { return false };
+    let from = kafka.broker(coordinator).node;
+    // One request carries the markers of all transactions that a coordinator has for a broker.
+    let shares_coordinator = |other: &str| {
+        let stored = kafka.transaction_state_partition(other);
+        stored.is_some_and(|key| kafka.partition(key).confirmed_leader == Some(coordinator))
+    };
+    let ids = kafka.transactions.ids.keys().filter(|other| shares_coordinator(other));
+    let needed = ids.flat_map(|id| kafka.partitions_of_transaction(id));
+    needed.map(|key| kafka.partition(key)).all(|partition| {
+        let is_stable = |member: &BrokerKey| {
+            cx.stability.replica_stable_for(*member, partition, cx.state).is_some()
+        };
+        let leader = partition.confirmed_leader.map(|leader| kafka.broker(leader).node);
+        !kafka.topic_exists(&partition.name.topic)
+            || leader.is_some_and(|to| to == from || cx.world.has_healthy_connection(from, to))
+                && partition.isr.iter().all(is_stable)
+                && partition.isr.len() >= kafka.effective_min_isr(partition)
+    })
 }
 
 /// `orders-0:7`
@@ -73,7 +72,8 @@ declare_check! {
         name: "read-committed",
         rule: "With read_committed, consumers get exactly the committed transactions.",
         subscription: Kafka(Filtered { .. }),
-        exemptions: [CorruptDisk, LostRecords, LostMetadata],
+        exemptions: [CorruptDisk, LostRecords],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -86,7 +86,9 @@ impl Check for ReadCommitted {
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(batch.0);
         let what = match (kafka.transactions.outcome(batch, partition), is_dropped) {
-            (BatchOutcome::Open, _) if partition.deletions == 0 => "whose transaction is open",
+            (BatchOutcome::Open, _) if partition.is_of_this_topic(batch.1, batch.2) => {
+                "whose transaction is open"
+            }
             (BatchOutcome::Aborted, false) => "whose transaction was aborted",
             (BatchOutcome::Marker, false) => "which is a marker",
             (BatchOutcome::Committed, true) if batch.1 >= partition.cleaned_before => {
@@ -96,11 +98,8 @@ impl Check for ReadCommitted {
         };
         let who = &kafka.client(client).name;
         let does = if is_dropped { "drops" } else { "gets" };
-        fail_unless_data_was_lost(
-            format!("{who} {does} {}, {what}", describe(batch, kafka)),
-            &[batch.0],
-            cx,
-        );
+        let message = format!("{who} {does} {}, {what}", describe(batch, kafka));
+        cx.report(Detection::new(message).about([Subject::records_from(batch.0, batch.1)]));
     }
 }
 
@@ -114,7 +113,8 @@ declare_check! {
         name: "transaction-is-atomic",
         rule: "A transaction ends in the same way in all partitions and for its producer.",
         subscription: Kafka(TransactionEnded(_)),
-        exemptions: [CorruptDisk, LostRecords, LostMetadata],
+        exemptions: [CorruptDisk, LostRecords],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -143,16 +143,16 @@ impl Check for Atomicity {
             _ => return,
         };
         if self.reported.insert(index) {
-            let mut batches = known.committed.into_iter().chain(known.aborted);
-            let partitions: Vec<_> = batches.clone().map(|(partition, ..)| partition).collect();
+            let batches = known.committed.into_iter().chain(known.aborted);
             // Records of a deleted topic have no outcome, and share their offsets with others.
-            let is_deleted = batches.any(|(key, base, crc)| {
-                let partition = kafka.partition(key);
-                partition.deletions > 0
-                    && partition.committed.containing(base).is_none_or(|batch| batch.crc != crc)
-            });
-            if !is_deleted && !may_have_lost_data(&partitions, cx) {
-                cx.fail_with(Anomaly::TransactionSplit(index), message);
+            if batches
+                .clone()
+                .all(|(key, base, crc)| kafka.partition(key).is_of_this_topic(base, crc))
+            {
+                let records = batches.map(|(key, base, _)| Subject::records_from(key, base));
+                let state = state_of(kafka.client(known.client), kafka);
+                let detection = Detection::new(message).about(records.chain(state));
+                cx.report(detection.with(Anomaly::TransactionSplit(index)));
             }
         }
     }
@@ -168,7 +168,8 @@ declare_check! {
         name: "zombie-is-fenced",
         rule: "A fenced producer can neither commit nor append.",
         subscription: Kafka(TransactionEnded(_) | TransactionalAppend { .. }),
-        exemptions: [ClockMoved, CorruptDisk, LostRecords, LostMetadata],
+        exemptions: [ClockMoved, CorruptDisk, LostRecords],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -188,13 +189,16 @@ impl Check for ZombieFencing {
                 (Instant::ZERO + kafka.limits.producer_expiration).duration_since(cx.state.now);
             let may_be_forgotten = replica.log_start > Offset::ZERO
                 || kafka.partition(at.partition).cleaned_before > marker
-                || until_expiry == Duration::ZERO
-                || cx.do_clocks_explain(&all_brokers(kafka), Instant::ZERO, until_expiry);
+                || until_expiry == Duration::ZERO;
             if !may_be_forgotten {
                 let who = kafka.describe_replica(at);
                 let message =
                     format!("{who} accepts {producer}, which is fenced at offset {marker}");
-                fail_unless_data_was_lost(message, &[at.partition], cx);
+                let detection =
+                    Detection::new(message).about([Subject::records_from(at.partition, marker)]);
+                let logs = Subject::all_transactional_ids(kafka).filter_map(|log| log.partition());
+                let clocks = clocks_of(logs.chain([at.partition]), kafka);
+                cx.report(detection.off_by(until_expiry, clocks, Instant::ZERO));
             }
         }
         let StateChange::TransactionEnded(index) = *change else { return };
@@ -202,12 +206,9 @@ impl Check for ZombieFencing {
         if let (Some(later), Some(Commit), true) =
             (known.fenced_by, known.requested, known.is_confirmed)
         {
-            let who = &cx.state.kafka.client(known.client).name;
-            fail_unless_data_was_lost(
-                format!("{who} commits, although it is fenced by {later}"),
-                &[],
-                cx,
-            );
+            let client = kafka.client(known.client);
+            let message = format!("{} commits, although it is fenced by {later}", client.name);
+            cx.report(Detection::new(message).about(state_of(client, kafka)));
         }
     }
 }
@@ -223,7 +224,8 @@ declare_check! {
         name: "transactional-id-state",
         rule: "Coordinators keep the state of a transactional id; its epoch only increases.",
         subscription: Kafka(ProducerReplaced { .. } | RecordsLost { .. }),
-        exemptions: [CorruptDisk, LostRecords, LostMetadata],
+        exemptions: [CorruptDisk, LostRecords],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -245,11 +247,7 @@ impl Check for ProducerEpochs {
         let is_later =
             if was.id == now.id { now.epoch > was.epoch } else { was.epoch >= i16::MAX - 1 };
         if !is_later {
-            fail_unless_data_was_lost(
-                format!("the coordinator of {id} has {now}, after {was}"),
-                &[],
-                cx,
-            );
+            cx.fail(format!("the coordinator of {id} has {now}, after {was}"));
         }
     }
 }
@@ -258,14 +256,15 @@ declare_check! {
     /// An open one blocks all `read_committed` consumers of its partitions. To break it: let
     /// transactions never time out.
     ///
-    /// The limit, while all brokers are healthy and all partitions have enough in-sync replicas:
+    /// The limit, while the partitions that it needs have enough healthy in-sync replicas:
     /// the timeout of the transaction, the interval in which that is checked, a failover, and one
     /// request timeout between brokers.
     TransactionCompletion {
         name: "transaction-ends-in-time",
         rule: "A transaction is completed in time, also if its producer is dead.",
         subscription: Ticks,
-        exemptions: [Disturbed, ClockMoved, CorruptDisk, LostRecords, LostMetadata],
+        exemptions: [ClockMoved, CorruptDisk, LostRecords],
+        suspended_by: [Disturbed, LostMetadata],
     }
 }
 
@@ -279,25 +278,29 @@ impl Check for TransactionCompletion {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         for (index, (id, known)) in kafka.transactions.ids.iter().enumerate() {
-            let is_stuck =
+            let is_expired =
                 matches!(known.state, TransactionState::Ongoing | TransactionState::Prepare(_))
-                    && state.now > known.changed_at + known.timeout
-                    && can_write_markers(cx);
+                    && state.now > known.changed_at + known.timeout;
+            if !is_expired {
+                continue;
+            }
+            let condition = (index, 0);
+            if !can_write_markers(id, cx) {
+                self.overdue.pause(condition, kafka.limits.brief_fault_time(), state.now);
+                continue;
+            }
             let limit = kafka.limits.transaction_abort_interval
                 + kafka.limits.socket_timeout
                 + kafka.limits.max_failover_time();
-            let late = self.overdue.held_for((index, 0), state.now).saturating_sub(limit);
-            let applies = is_stuck
-                && late > Duration::ZERO
-                && !cx.do_clocks_explain(&all_brokers(kafka), Instant::ZERO, late);
-            if is_stuck
-                && self.overdue.has_exceeded((index, 0), limit, applies, state.now)
-                && !may_have_lost_data(&[], cx)
-            {
+            let late = self.overdue.held_for(condition, state.now).saturating_sub(limit);
+            if self.overdue.has_exceeded(condition, limit, late > Duration::ZERO, state.now) {
                 let message = format!("the transaction of {id} is open {limit} after its timeout");
-                match known.producer {
-                    Some(producer) => cx.fail_with(Anomaly::TransactionOpen(producer.id), message),
-                    None => cx.fail(message),
+                let detection = Detection::new(message)
+                    .with(known.producer.map(|producer| Anomaly::TransactionOpen(producer.id)))
+                    .about(Subject::transactional_id(id, kafka))
+                    .off_by(late, coordinators(id, kafka), Instant::ZERO);
+                if !cx.report(detection) {
+                    self.overdue.rearm(condition);
                 }
             }
         }
@@ -314,7 +317,7 @@ declare_check! {
         name: "unique-producer-ids",
         rule: "No producer id is handed out twice.",
         subscription: Kafka(ProducerIdGenerated { .. }),
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -327,9 +330,7 @@ impl Check for UniqueProducerIds {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::ProducerIdGenerated { by, id } = *change else { return };
         let kafka = &cx.state.kafka;
-        if let Some(first) = self.generated_by.insert(id, by)
-            && !cx.is_metadata_lost()
-        {
+        if let Some(first) = self.generated_by.insert(id, by) {
             let who = &kafka.broker(by).name;
             let first = &kafka.broker(first).name;
             cx.fail(format!("{who} hands out the producer id {id}, as {first} did before"));
@@ -347,14 +348,23 @@ declare_check! {
         name: "markers-before-completion",
         rule: "A transaction is complete only when all its partitions have their markers.",
         subscription: Kafka(TransactionStored(_)),
-        exemptions: [CorruptDisk, LostRecords, LostMetadata],
+        exemptions: [CorruptDisk, LostRecords],
+        suspended_by: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct MarkersBeforeCompletion {
-    /// By producer id: the end of the committed records when the partition was added.
-    added_at: SortedMap<(i64, PartitionKey), Offset>,
+    /// By producer id.
+    added_at: SortedMap<(i64, PartitionKey), AddedPartition>,
+}
+
+/// A partition at the time when it was added to a transaction.
+struct AddedPartition {
+    at: Instant,
+    committed_end: Offset,
+    /// How often its topic had been deleted; `None` if it did not exist.
+    deletions: Option<u32>,
 }
 
 impl Check for MarkersBeforeCompletion {
@@ -369,23 +379,28 @@ impl Check for MarkersBeforeCompletion {
             TransactionState::Prepare(_) => {}
             TransactionState::Ongoing => {
                 for key in &stored.partitions {
-                    let end = kafka.partition(*key).committed.end();
-                    self.added_at.entry((producer, *key)).or_insert(end);
+                    let partition = kafka.partition(*key);
+                    let deletions = partition.state.as_ref().map(|_| partition.deletions);
+                    let committed_end = partition.committed.end();
+                    let added = AddedPartition { at: cx.state.now, committed_end, deletions };
+                    self.added_at.entry((producer, *key)).or_insert(added);
                 }
             }
             TransactionState::Empty | TransactionState::Complete(_) => {
-                for ((_, key), from) in self.added_at.extract_if(|(of, _), _| *of == producer) {
+                for ((_, key), added) in self.added_at.extract_if(|(of, _), _| *of == producer) {
                     let partition = kafka.partition(key);
-                    let marker = kafka.transactions.next_marker(producer, key, from);
+                    let marker = kafka.transactions.next_marker(producer, key, added.committed_end);
                     if marker.is_none_or(|at| at >= partition.max_high_watermark)
-                        && partition.deletions == 0
+                        && added.deletions == Some(partition.deletions)
                         && !kafka.topics_to_be_deleted.contains(&partition.name.topic)
                     {
                         let who = &kafka.broker(stored.by).name;
                         let name = &partition.name;
                         let message =
                             format!("{who} ends the transaction of {id}, which is open in {name}");
-                        fail_unless_data_was_lost(message, &[key], cx);
+                        let detection = Detection::new(message)
+                            .about([Subject::Log { partition: key, since: added.at }]);
+                        cx.report(detection.about(Subject::transactional_id(id, kafka)));
                     }
                 }
             }
@@ -435,12 +450,14 @@ impl Check for CoordinatorAborts {
         } else if *has_timed_out && age < timeout {
             let kafka = &cx.state.kafka;
             let is_own = *idle_at > Instant::ZERO;
-            let clocks = if is_own { vec![kafka.broker(*by).node] } else { all_brokers(kafka) };
-            if cx.do_clocks_explain(&clocks, *idle_at, timeout.saturating_sub(age)) {
-                return;
-            }
-            cx.fail(format!(
-                "{who} aborts the transaction of {id} within {age}, not after {timeout}"
+            let clocks =
+                if is_own { vec![kafka.broker(*by).node] } else { coordinators(id, kafka) };
+            let message =
+                format!("{who} aborts the transaction of {id} within {age}, not after {timeout}");
+            cx.report(Detection::new(message).off_by(
+                timeout.saturating_sub(age),
+                clocks,
+                *idle_at,
             ));
         }
     }
@@ -458,7 +475,8 @@ declare_check! {
         name: "producer-fails-for-a-reason",
         rule: "A transactional producer that is not fenced gets no fatal error.",
         subscription: Kafka(ProducerFenced { .. } | TransactionStored(_) | ProducerFailed { .. }),
-        exemptions: [CorruptDisk, LostRecords, LostMetadata],
+        exemptions: [CorruptDisk, LostRecords],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -506,7 +524,7 @@ impl Check for FatalProducerErrors {
         if !has_reason {
             let message =
                 format!("{} gets {code}, although it is the producer of {id}", client.name);
-            fail_unless_data_was_lost(message, &[], cx);
+            cx.report(Detection::new(message).about(state_of(client, kafka)));
         }
     }
 }

@@ -23,7 +23,7 @@ mod zookeeper;
 use std::sync::Arc;
 
 use broker::event::BrokerEvent;
-use history::kafka::{ObservedPartition, StateChange};
+use history::kafka::{ObservedPartition, PartitionKey, StateChange};
 use history::{History, NodeEvent, Service, WorldQuery};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::TopicPartition;
@@ -33,6 +33,8 @@ use scenario::known_behaviour::KnownBehaviour;
 use world::NodeId;
 
 use crate::anomaly::Anomaly;
+use crate::check::CheckFailure;
+use crate::detection::Subject;
 use connections::ConnectionCauses;
 use controller::ControllerCauses;
 use coordinators::CoordinatorCauses;
@@ -60,6 +62,8 @@ pub struct KnownCauses {
     producer_ids: SortedMap<NodeId, i64>,
     /// The partitions that were added to existing topics.
     added_partitions: SortedSet<TopicPartition>,
+    /// The known issues that have left wrong data: in a partition, or else in the metadata.
+    corruptions: Vec<(KnownBehaviour, Option<PartitionKey>)>,
 }
 
 impl KnownCauses {
@@ -155,6 +159,40 @@ impl KnownCauses {
         self.producers.process_exited(node, &history.kafka);
     }
 
+    /// A known issue explains this violation. Remembers where it has left wrong data, if anywhere.
+    pub fn note_violation(
+        &mut self,
+        cause: KnownBehaviour,
+        failure: &CheckFailure,
+        history: &History,
+    ) {
+        let Some(anomaly) = failure.anomaly.as_ref().filter(|it| it.corrupts_data()) else {
+            return;
+        };
+        let kafka = &history.kafka;
+        let named = anomaly.partition().and_then(|name| Subject::named(name, kafka));
+        let mut places: Vec<_> =
+            failure.subjects.iter().chain(&named).map(Subject::partition).collect();
+        if !matches!(anomaly, Anomaly::TransactionSplit(_)) && named.is_none() {
+            places = vec![None];
+        }
+        for place in places {
+            if !self.corruptions.contains(&(cause, place)) {
+                self.corruptions.push((cause, place));
+            }
+        }
+    }
+
+    /// The known issue that has left wrong data on which these subjects depend. Everything depends
+    /// on the metadata.
+    pub fn corruption_of(&self, subjects: &[Subject]) -> Option<KnownBehaviour> {
+        let mut corruptions = self.corruptions.iter();
+        let found = corruptions.find(|(_, place)| {
+            place.is_none() || subjects.iter().any(|subject| subject.partition() == *place)
+        });
+        found.map(|(cause, _)| *cause)
+    }
+
     /// Whether a client's metadata has the actual leader of a partition.
     pub fn knows_leader(&self, client: NodeId, partition: &ObservedPartition) -> bool {
         let leader = partition.state.as_ref().map(|state| state.leader);
@@ -190,9 +228,6 @@ impl Inquiry<'_> {
                 .stopped_client(*client)
                 .or_else(|| self.every_wait(*client))
                 .or_else(|| self.blocked_pipeline(*client)),
-            Anomaly::BatchUnanswered(client, name) => {
-                self.wait(*client, name).or_else(|| self.stopped_client(*client))
-            }
             Anomaly::TransactionOpen(producer) => self.blocked_transaction(*producer),
             Anomaly::TransactionSplit(transaction) => {
                 let client = kafka.client(kafka.transactions.transactions[*transaction].client);

@@ -20,7 +20,7 @@ declare_check! {
         name: "one-quorum-leader-per-epoch",
         rule: "An epoch of the quorum has one leader, elected by a majority.",
         subscription: Raft,
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -58,7 +58,7 @@ declare_check! {
         name: "one-vote-per-epoch",
         rule: "Epochs never decrease, and a controller votes once in each.",
         subscription: Raft,
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -103,7 +103,7 @@ declare_check! {
         name: "one-voter-change-at-a-time",
         rule: "The voters change one at a time, and through the log.",
         subscription: Raft,
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -171,7 +171,7 @@ declare_check! {
         name: "pre-vote-majority",
         rule: "With pre-vote, no election begins without a majority.",
         subscription: Raft,
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -204,7 +204,7 @@ declare_check! {
         name: "stable-quorum-leader",
         rule: "With pre-vote, a leader stays while a majority fetches from it.",
         subscription: Raft,
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 

@@ -6,8 +6,8 @@ use kraft::raft::RaftRole;
 use machine::Duration;
 
 use crate::check::{Check, CheckContext, declare_check};
-use crate::exemption::{Exemption, Scope};
 use crate::stability::ConditionTimers;
+use crate::suspension::is_too_slow_to_vote;
 
 /// The longest time from the loss of a leader to the end of the first election.
 fn election_round(replica: &RaftReplica) -> Duration {
@@ -29,7 +29,7 @@ declare_check! {
         name: "isolated-quorum-leader-resigns",
         rule: "A leader of the quorum without a majority resigns in time.",
         subscription: Ticks,
-        exemptions: [Disturbed],
+        suspended_by: [Disturbed],
     }
 }
 
@@ -74,7 +74,7 @@ declare_check! {
         name: "quorum-makes-progress",
         rule: "A connected majority of the voters elects a leader and commits in time.",
         subscription: Ticks,
-        exemptions: [Disturbed, SlowQuorum, LostMetadata],
+        suspended_by: [Disturbed, SlowQuorum, LostMetadata],
     }
 }
 
@@ -92,10 +92,9 @@ impl Check for QuorumProgress {
         let Some(round) = running().map(|(_, it)| election_round(it)).max() else { return };
         let leader = raft.leader(world).and_then(|node| raft.replica(node));
         let is_stuck = leader.is_none_or(|it| it.log_end > raft.high_watermark())
-            && !cx.is_metadata_lost()
             && running().all(|(a, replica)| {
                 world.is_healthy(a)
-                    && !cx.is_exempt(Exemption::SlowQuorum, Scope::Node(a))
+                    && !is_too_slow_to_vote(a, cx.state)
                     && replica.state.is_some()
                     && replica.log_end.0 > 0
                     && running().all(|(b, _)| a == b || world.has_healthy_link(a, b))
@@ -121,7 +120,7 @@ declare_check! {
         name: "voter-catches-up",
         rule: "A voter that reaches the leader catches up in time.",
         subscription: Ticks,
-        exemptions: [Disturbed, SlowQuorum, LostMetadata],
+        suspended_by: [Disturbed, SlowQuorum, LostMetadata],
     }
 }
 
@@ -136,11 +135,10 @@ impl Check for VoterCatchUp {
         let world = cx.world;
         let now = cx.state.now;
         let is_fast = |node, cx: &CheckContext<'_>| {
-            world.is_healthy(node) && !cx.is_exempt(Exemption::SlowQuorum, Scope::Node(node))
+            world.is_healthy(node) && !is_too_slow_to_vote(node, cx.state)
         };
         if let Some(leader) = raft.leader(world)
             && is_fast(leader, cx)
-            && !cx.is_metadata_lost()
         {
             let leading = raft.replica(leader).expect("it leads");
             for (node, voter) in raft.controllers() {

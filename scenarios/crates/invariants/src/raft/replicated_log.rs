@@ -18,7 +18,6 @@ declare_check! {
         name: "committed-metadata-lost",
         rule: "A new leader of the quorum has all committed metadata.",
         subscription: Raft,
-        exemptions: [LostMetadata],
     }
 }
 
@@ -59,7 +58,7 @@ declare_check! {
         name: "metadata-on-a-majority",
         rule: "Committed metadata is on the disks of a majority of the voters.",
         subscription: Raft,
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -92,7 +91,7 @@ declare_check! {
         name: "metadata-high-watermark",
         rule: "The high watermark of the metadata only rises, in the leader's own epoch.",
         subscription: Raft,
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -123,7 +122,7 @@ declare_check! {
         name: "metadata-log-matching",
         rule: "Metadata logs with the same record are the same up to that record.",
         subscription: Raft,
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -156,7 +155,7 @@ declare_check! {
         name: "committed-metadata-truncated",
         rule: "No node removes metadata that it knows to be committed.",
         subscription: Raft,
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -187,7 +186,7 @@ declare_check! {
         name: "metadata-snapshot-at-log-start",
         rule: "A metadata log starts at a snapshot of committed records.",
         subscription: Raft,
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -238,7 +237,7 @@ declare_check! {
         name: "metadata-image-matches-log",
         rule: "The metadata of every node is the result of the committed records.",
         subscription: Kafka(RecordCommitted(..) | ImageUsed { .. } | ControllerActed { .. }),
-        exemptions: [LostMetadata],
+        suspended_by: [LostMetadata],
     }
 }
 
@@ -271,7 +270,6 @@ impl Check for StateMachineSafety {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let raft = &cx.state.raft;
         match change {
-            _ if cx.is_metadata_lost() => {}
             StateChange::RecordCommitted(offset, record) => {
                 self.records.push((*offset, (**record).clone()));
             }

@@ -122,14 +122,6 @@ fn a_healthy_leader_answers_at_once() {
 }
 
 #[test]
-fn every_batch_gets_an_answer() {
-    let mut kafka = CheckHarness::kafka_with_records(1);
-    kafka.advance_seconds(100);
-    send_to(&mut kafka, 2);
-    fails_between(&mut kafka, 96, 3, "batch-gets-answer");
-}
-
-#[test]
 fn restarted_brokers_register() {
     let mut kafka = CheckHarness::kafka_with_records(1);
     kafka.advance_seconds(100);

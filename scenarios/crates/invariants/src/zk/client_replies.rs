@@ -16,6 +16,7 @@ use zookeeper::txn::{Txn, TxnHeader, TxnLogEntry};
 use super::session_expiry::shows_closed_ephemeral;
 use super::txn_error;
 use crate::check::{Check, CheckContext, ClientEvent, ClientReply, ServerEvent, declare_check};
+use crate::detection::Detection;
 
 declare_check! {
     /// Writes are linearizable. An acknowledged write is part of the committed history with the
@@ -543,15 +544,14 @@ impl Check for TransactionTimes {
         if let QuorumPeerEvent::Proposed(record) = event.kind
             && let Some(now) = cx.world.wall_time(event.node).map(|now| now.as_millis())
             && now.abs_diff(record.header.time_ms) > PROPOSAL_DELAY_MS
-            && !cx.do_clocks_explain(
-                &[event.node],
-                cx.state.now - Duration::from_millis(PROPOSAL_DELAY_MS),
-                Duration::from_millis(now.abs_diff(record.header.time_ms) - PROPOSAL_DELAY_MS),
-            )
         {
             let name = &event.server.name;
             let TxnHeader { zxid, time_ms, .. } = record.header;
-            cx.fail(format!("{name} gives {zxid} the time {time_ms}, but its clock shows {now}"));
+            let message =
+                format!("{name} gives {zxid} the time {time_ms}, but its clock shows {now}");
+            let error = Duration::from_millis(now.abs_diff(time_ms) - PROPOSAL_DELAY_MS);
+            let since = cx.state.now - Duration::from_millis(PROPOSAL_DELAY_MS);
+            cx.report(Detection::new(message).off_by(error, [event.node], since));
         }
     }
 }

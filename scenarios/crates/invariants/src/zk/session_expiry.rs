@@ -12,6 +12,7 @@ use zookeeper::txn::{Txn, TxnHeader};
 use super::total_order::FuzzySnapshot;
 use super::txn_error;
 use crate::check::{Check, CheckContext, ClientEvent, ClientReply, ServerEvent, declare_check};
+use crate::detection::Detection;
 
 declare_check! {
     /// When a session ends, all its ephemeral znodes are deleted on every server. While it is
@@ -99,7 +100,8 @@ declare_check! {
         name: "session-expires-on-time",
         rule: "A session expires after its timeout, neither before nor much later.",
         subscription: Servers,
-        exemptions: [Disturbed, ClockMoved],
+        exemptions: [ClockMoved],
+        suspended_by: [Disturbed],
     }
 }
 
@@ -232,10 +234,12 @@ impl Check for SessionExpiry {
                 if let Some((owner, client)) = owners.find(|(_, it)| it.server_node.is_some())
                     && self.disturbed_at.get(owner).is_none_or(|at| *at < calm_since)
                     && timeout >= server.ensemble_config.tick_time + HEARTBEAT_DELAY
-                    && !cx.do_clocks_explain(&[node, *owner], calm_since, timeout.divided_by(3))
                 {
                     let client = &client.name;
-                    cx.fail(format!("{name} expires the session of {client}, which is connected"));
+                    let message =
+                        format!("{name} expires the session of {client}, which is connected");
+                    let error = timeout.divided_by(3);
+                    cx.report(Detection::new(message).off_by(error, [node, *owner], calm_since));
                 }
                 leader.expired.push((*session, cx.state.now));
                 let heard = leader.last_heard.remove(session);
@@ -243,14 +247,17 @@ impl Check for SessionExpiry {
                 let limit = Duration::from_millis(timeout_ms) + server.ensemble_config.tick_time;
                 let watched = idle.min(now.duration_since(leader.disturbed_at));
                 let late = watched.saturating_sub(limit + EXPIRY_SLACK);
-                let is_late =
-                    late > Duration::ZERO && !cx.do_clocks_explain(&[node], Instant::ZERO, late);
+                let is_late = late > Duration::ZERO;
                 if is_late || idle.as_micros() < timeout_ms * 990 {
                     let since = if heard.is_some() { "hearing from it" } else { "becoming leader" };
-                    cx.fail(format!(
+                    let mut detection = Detection::new(format!(
                         "{name} expires session {session} {idle} after {since}: its timeout is \
                          {timeout_ms} ms"
                     ));
+                    if is_late {
+                        detection = detection.off_by(late, [node], Instant::ZERO);
+                    }
+                    cx.report(detection);
                 }
             }
             _ => {}
@@ -439,10 +446,14 @@ impl Check for SessionOwnership {
         let key = |session| (event.node, event.server.current_epoch, session);
         match *event.kind {
             QuorumPeerEvent::SessionCreated { session, .. }
-                if cx.state.committed_state(event.server).sessions.contains_key(&session)
-                    && !cx.do_clocks_explain(&[event.node], Instant::ZERO, RESTART_TIME_MIN) =>
+                if cx.state.committed_state(event.server).sessions.contains_key(&session) =>
             {
-                cx.fail(format!("{name} opens session {session} for the second time"));
+                let message = format!("{name} opens session {session} for the second time");
+                cx.report(Detection::new(message).off_by(
+                    RESTART_TIME_MIN,
+                    [event.node],
+                    Instant::ZERO,
+                ));
             }
             QuorumPeerEvent::SessionRevalidated { session, server } => {
                 self.owners.insert(key(session), server);

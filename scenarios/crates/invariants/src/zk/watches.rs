@@ -32,7 +32,7 @@ declare_check! {
         name: "watch-fires-once",
         rule: "A watch fires once, in time, and is not lost.",
         subscription: Clients,
-        exemptions: [Disturbed],
+        suspended_by: [Disturbed],
     }
 }
 

@@ -1,0 +1,177 @@
+//! Faults of bystanders hide no failure. Every scenario in `scenarios/failing` that has brokers
+//! still violates its invariant with two spare brokers and an unused topic, which suffer large and
+//! repeated faults that provoke every kind of exemption that a node or a partition can have.
+//!
+//! `REHEARSAL_SEEDS=1..50 cargo test --test main bystanders` tries every file.
+
+use cluster::Cluster;
+use runner::RunObserver;
+use scenario::Scenario;
+use scenario::plan::{self, Step};
+use tests::defects::FailingScenario;
+use tests::{check_named, is_thorough, problems, run_source};
+
+/// The spare brokers change the timing, or may become the controller, so it may need another seed.
+const SEEDS_MAX: u64 = 200;
+
+/// In these scenarios the bug waits for the next change of any broker, which the faults provide.
+const CURED: [&str; 2] = [
+    // Every registration makes the controller send all metadata.
+    "metadata-reaches-brokers--brokers-show-an-old-isr",
+    // The controller tries to elect leaders whenever it unfences a broker.
+    "recovery--replaced-disk-delays-the-election",
+];
+
+/// The spare brokers start after the scenario's topics have been placed.
+const FAULTS: &str = r#"
+[timeline]
+steps = [
+  { id = "by-1", at = "6s", do = "restart", nodes = "A, B" },
+  { id = "by-2", at = "8s", do = "create-topic", topic = "unused", replicas = [[FIRST, SECOND]], config = { "unclean.leader.election.enable" = true, "min.insync.replicas" = 1 } },
+  { id = "by-3", at = "9s", do = "stop", nodes = "B", for = "2s" },
+  { id = "by-4", at = "10s", do = "stop", nodes = "A", for = "4s" },
+  { id = "by-5", at = "7s", do = "clock-jump", nodes = "A", by = "+1000h" },
+  { id = "by-6", at = "7s", do = "lying-fsync", nodes = "B" },
+  { id = "by-7", at = "15s", do = "bit-rot", nodes = "B", path = "unused" },
+  { id = "by-8", every = "30s", starting = "16s", do = "isolate", nodes = "A", for = "20s" },
+  { id = "by-9", every = "15s", starting = "17s", do = "kill", nodes = "B", for = "5s" },
+]"#;
+
+/// The cluster of a scenario with two more brokers, and the steps that start and break them.
+fn bystanders(source: &str, own: &Cluster) -> Option<(Cluster, Vec<Step>)> {
+    let count = own.brokers.len();
+    let line = source.lines().find(|line| line.starts_with("brokers ") && line.contains(" = "))?;
+    let larger = source.replacen(line, &format!("brokers = {}", count + 2), 1);
+    let mut cluster = parse(&larger).build_cluster(None).expect("it defines its own cluster");
+    let [first, second] = [count + 1, count + 2];
+    cluster.new_nodes.extend([first, second].map(|id| format!("kafka-{id}")));
+
+    let faults = FAULTS.replace("FIRST", &first.to_string()).replace("SECOND", &second.to_string());
+    let faults = faults.replace('A', &format!("kafka-{first}"));
+    let faults = faults.replace('B', &format!("kafka-{second}"));
+    let seconds = parse(source).duration.value.as_millis().div_ceil(1_000).max(60);
+    let head = format!("name = 'x'\nduration = '{seconds}s'\n[cluster]\nzookeeper = 1\n");
+    let script = parse(&format!("{head}brokers = {second}\n{faults}"));
+    let steps = plan::make_plan(&script, &cluster, 1).steps.into_iter();
+    Some((cluster, steps.map(|step| Step { is_best_effort: true, ..step }).collect()))
+}
+
+fn parse(source: &str) -> Scenario {
+    scenario::parse(source, "test")
+        .unwrap_or_else(|problems| panic!("{}", scenario::render(&problems, false)))
+}
+
+#[test]
+fn faults_of_spare_brokers_and_unused_topics_hide_no_failure() {
+    let mut hidden = Vec::new();
+    let mut tried = 0;
+    let files = FailingScenario::all().into_iter().step_by(if is_thorough() { 1 } else { 9 });
+    for FailingScenario { name, source, .. } in files {
+        let script = parse(&source);
+        let own = script.build_cluster(None).expect("it defines its own cluster");
+        // A migration needs all brokers.
+        let Some((cluster, steps)) = bystanders(&source, &own).filter(|_| !own.is_migrating())
+        else {
+            continue;
+        };
+        let fails_with = |steps: &[Step]| {
+            script.seed.into_iter().chain(1..=SEEDS_MAX).any(|seed| {
+                // Selectors and expectations of this plan do not include the spare brokers.
+                let mut plan = plan::make_plan(&script, &own, seed);
+                plan.steps.extend_from_slice(steps);
+                let run = runner::run(&plan, &cluster, &mut RunObserver::default());
+                run.violations.iter().any(|violation| violation.check == check_named(&name))
+            })
+        };
+        // Some bugs need a cluster without another broker that could become the controller.
+        let start: Vec<_> = steps.iter().filter(|step| step.id == "by-1").cloned().collect();
+        if !fails_with(&steps) && fails_with(&start) && !CURED.contains(&&*name) {
+            hidden.push(name);
+        }
+        tried += 1;
+    }
+    assert!(hidden.is_empty() && tried > 10, "of {tried}:\n{}", hidden.join("\n"));
+}
+
+/// Asserts that a scenario violates this invariant.
+#[track_caller]
+fn assert_violates(check: &str, seconds: u32, rest: &str) {
+    let run =
+        run_source(&format!("name = 'x'\nduration = '{seconds}s'\n[cluster]\n{rest}"), "x", 1);
+    assert!(run.violations.iter().any(|violation| violation.check == check), "{}", problems(&run));
+}
+
+#[test]
+fn brief_faults_of_a_needed_node_only_pause_a_time_limit() {
+    for node in ["kafka-2", "controller-1"] {
+        let rest = format!(
+            "controllers = 1\nbrokers = 2\ntopics = [{{ name = 't', replicas = [[1, 2]] }}]\n\
+             kraft-mechanisms = {{ injected-defects = ['never-fences'] }}\n\
+             [timeline]\nsteps = [{{ at = '10s', do = 'kill', nodes = 'kafka-1' }}, \
+             {{ every = '20s', do = 'pause', nodes = '{node}', for = '1s' }}]"
+        );
+        assert_violates("partition-gets-leader", 100, &rest);
+    }
+}
+
+#[test]
+fn a_zookeeper_follower_is_a_bystander() {
+    let rest = "zookeeper = 5\nbrokers = 2\ntopics = [{ name = 't', replicas = [[1, 2]] }]\n\
+        kafka-mechanisms = { injected-defects = ['elects-no-leader'] }\n[timeline]\nsteps = [\
+        { at = '10s', do = 'kill', nodes = 'kafka-1' }, \
+        { every = '20s', do = 'kill', nodes = 'any 1 of zk.followers', for = '10s' }]";
+    assert_violates("partition-gets-leader", 150, rest);
+}
+
+/// A `read_committed` consumer that is served open transactions from 30 s on.
+fn dirty_reads(steps: &str) -> String {
+    format!(
+        "controllers = 1\nbrokers = 3\nkafka-version = '3.9'\n\
+         kafka-mechanisms = {{ injected-defects = ['serves-open-transactions'] }}\n\
+         kafka-config = {{ 'transaction.state.log.num.partitions' = 1 }}\n\
+         topics = [{{ name = 't', replicas = [[1, 2]], \
+           config = {{ 'unclean.leader.election.enable' = true }} }}]\n\
+         [[clients]]\nid = 'early'\nproduce = {{ topic = 't', batches = 100 }}\n\
+         [[clients]]\nid = 'p'\nstart = '30s'\n\
+         produce = {{ topic = 't', transactional = true, commit-after = '40s' }}\n\
+         [[clients]]\nid = 'c'\nstart = '30s'\n\
+         consume = {{ topic = 't', isolation-level = 'read_committed' }}\n\
+         [timeline]\nsteps = [{steps}]"
+    )
+}
+
+#[test]
+fn a_recreated_topic_is_a_different_topic() {
+    let steps = "{ at = '8s', do = 'delete-topic', topic = 't' }, \
+                 { at = '9s', do = 'create-topic', topic = 't', replicas = [[1, 2]] }";
+    assert_violates("read-committed", 45, &dirty_reads(steps));
+}
+
+#[test]
+fn an_allowed_loss_taints_only_its_offsets() {
+    // The producer goes on after the unclean election, beyond the offsets that it has cost.
+    let steps = "{ at = '4s', do = 'stop', nodes = 'kafka-2', for = '2s' }, \
+                 { at = '5s', do = 'stop', nodes = 'kafka-1', for = '9s' }";
+    assert_violates("committed-record-lost", 45, &dirty_reads(steps));
+    assert_violates("read-committed", 45, &dirty_reads(steps));
+}
+
+#[test]
+fn a_leader_that_answers_a_long_queue_is_not_silent() {
+    let source = "name = 'x'\nduration = '70s'\n[cluster]\ncontrollers = 1\nbrokers = 2\n\
+        topics = [{ name = 't', replicas = [[1, 2]] }]\n[[clients]]\nid = 'p'\n\
+        produce = { topic = 't', rate = '20/s', in-flight = 50, idempotent = false }\n[timeline]\n\
+        steps = [\
+        { at = '9s', do = 'latency', from = 'kafka-2', to = 'kafka-1', latency = '80ms' }]";
+    let run = run_source(source, "x", 1);
+    assert!(run.clients[0].longest_wait.as_secs() > 6 && run.violations.is_empty());
+}
+
+#[test]
+fn a_broker_that_cannot_register_is_not_expected_in_the_isr() {
+    let source = "name = 'x'\nduration = '90s'\n[cluster]\ncontrollers = 1\nbrokers = 2\n\
+        kafka-version = '4.1'\ntopics = [{ name = 't', replicas = [[1, 2]] }]\n[timeline]\nsteps = [\
+        { at = '9s', do = 'stop', nodes = 'kafka-2' }, \
+        { at = '15s', do = 'restart', nodes = 'kafka-2', kafka-version = '4.0' }]";
+    assert_eq!(problems(&run_source(source, "x", 1)), "");
+}
