@@ -15,9 +15,11 @@ use tests::{check_named, is_thorough, problems, run_source};
 const SEEDS_MAX: u64 = 200;
 
 /// In these scenarios the bug waits for the next change of any broker, which the faults provide.
-const CURED: [&str; 2] = [
+const CURED: [&str; 3] = [
     // Every registration makes the controller send all metadata.
     "metadata-reaches-brokers--brokers-show-an-old-isr",
+    // It also makes the controller try again for every partition without a leader.
+    "partition-gets-leader--reply-to-the-first-state-lost",
     // The controller tries to elect leaders whenever it unfences a broker.
     "recovery--replaced-disk-delays-the-election",
 ];
@@ -170,8 +172,8 @@ fn a_leader_that_answers_a_long_queue_is_not_silent() {
 #[test]
 fn a_broker_that_cannot_register_is_not_expected_in_the_isr() {
     let source = "name = 'x'\nduration = '90s'\n[cluster]\ncontrollers = 1\nbrokers = 2\n\
-        kafka-version = '4.1'\ntopics = [{ name = 't', replicas = [[1, 2]] }]\n[timeline]\nsteps = [\
-        { at = '9s', do = 'stop', nodes = 'kafka-2' }, \
+        kafka-version = '4.1'\ntopics = [{ name = 't', replicas = [[1, 2]] }]\n[timeline]\n\
+        steps = [{ at = '9s', do = 'stop', nodes = 'kafka-2' }, \
         { at = '15s', do = 'restart', nodes = 'kafka-2', kafka-version = '4.0' }]";
     assert_eq!(problems(&run_source(source, "x", 1)), "");
 }

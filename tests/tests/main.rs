@@ -9,6 +9,7 @@ mod determinism;
 mod failing_scenarios;
 mod failure_identity;
 mod harmless_changes;
+mod impact;
 mod known_behaviours;
 mod lying_peers;
 mod measured;

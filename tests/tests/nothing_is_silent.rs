@@ -176,7 +176,7 @@ fn a_client_that_has_worked_before_its_restart_is_only_interrupted() {
         { at = '9s', do = 'restart', nodes = 'p' }";
     let restarted = run(40, KAFKA, steps, "[[clients]]\nid = 'p'\nproduce = { topic = 'orders' }");
     assert_verdict(&restarted, Verdict::Pass, "");
-    assert!(restarted.outages.iter().any(|outage| outage.to.is_none()));
+    assert!(restarted.impact.outages.iter().any(|outage| outage.to.is_none()));
 }
 
 #[test]

@@ -54,7 +54,7 @@ outage = [{{ operation = "produce(p1)", begins = "dark - 1s..dark + 1s", {outage
         let plan = plan::make_plan(&script, &cluster, 1);
         let run = run(&plan, &cluster, &mut RunObserver::default());
         assert_eq!(run.verdict, Verdict::Pass, "{steps}: {:?}", run.violations);
-        assert_eq!(run.outages.len(), count, "{steps}: {:?}", run.outages);
+        assert_eq!(run.impact.outages.len(), count, "{steps}: {:?}", run.impact.outages);
     }
 }
 
@@ -77,7 +77,7 @@ fn a_producer_that_never_succeeds_is_interrupted_from_its_first_attempt() {
     );
     assert_eq!(run.verdict, Verdict::Fail);
     assert_eq!(run.violations[0].message, "produce(p) never succeeded: NOT_ENOUGH_REPLICAS");
-    let [outage] = &run.outages[..] else { panic!("{:?}", run.outages) };
+    let [outage] = &run.impact.outages[..] else { panic!("{:?}", run.impact.outages) };
     assert!(outage.from.as_secs() < 5 && outage.to.is_none(), "{outage:?}");
     assert_eq!(run.clients[0].acknowledged, 0);
     assert!(run.clients[0].offered > 250, "{:?}", run.clients);
@@ -95,7 +95,7 @@ fn a_consumer_that_receives_nothing_is_interrupted() {
              [timeline]\nsteps = [{ id = \"down\", at = \"20s\", do = \"kill\", nodes = \"kafka-3\" }]",
     );
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
-    let [outage] = &run.outages[..] else { panic!("{:?}", run.outages) };
+    let [outage] = &run.impact.outages[..] else { panic!("{:?}", run.impact.outages) };
     assert_eq!(outage.operation, "consume(c)");
     let length = outage.to.expect("it ends") - outage.from;
     assert!((5..20).contains(&length.as_secs()), "{outage:?}");

@@ -61,7 +61,7 @@ fn verify(plan: &Plan, cluster: &Cluster) -> usize {
     assert_same_words(&run, &context);
 
     let mut causes = 0;
-    for (index, outage) in run.outages.iter().enumerate() {
+    for (index, outage) in run.impact.outages.iter().enumerate() {
         let diagnosis = run.diagnosis(Subject::Outage(index)).expect("each has a diagnosis");
         let context = format!("{context}: {outage:?} {diagnosis:?}");
         let left = |change: &dyn Fn(&mut Plan, &mut Cluster)| {
@@ -104,7 +104,7 @@ fn assert_same_words(run: &Run, context: &str) {
 
 /// For how long the same client is interrupted in `other` during an outage of `run`.
 fn overlap(outage: &Outage, run: &Run, other: &Run) -> u64 {
-    let own = other.outages.iter().filter(|one| one.operation == outage.operation);
+    let own = other.impact.outages.iter().filter(|one| one.operation == outage.operation);
     let end = outage.to.unwrap_or(run.end());
     own.map(|one| one.to.unwrap_or(other.end()).min(end).saturating_sub(one.from.max(outage.from)))
         .map(Micros::micros)

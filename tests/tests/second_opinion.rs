@@ -28,7 +28,7 @@ fn a_naive_observer_agrees_with_the_report() {
         let context = format!("seed {seed}\n{source}");
         observer.compare_producer(&run, &context);
         observer.compare_consumer(&run, &context);
-        interrupted += usize::from(!run.outages.is_empty());
+        interrupted += usize::from(!run.impact.outages.is_empty());
     }
     assert!(interrupted > 0, "the runs have to show something");
 }
@@ -275,6 +275,6 @@ impl NaiveObserver {
 }
 
 fn outages(run: &Run, operation: &str) -> Vec<(u64, u64)> {
-    let own = run.outages.iter().filter(|outage| outage.operation == operation);
+    let own = run.impact.outages.iter().filter(|outage| outage.operation == operation);
     own.map(|outage| (outage.from.micros(), outage.to.map_or(NEVER, Micros::micros))).collect()
 }

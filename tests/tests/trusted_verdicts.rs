@@ -26,7 +26,9 @@ fn records_that_linger_behind_a_dead_broker_are_waiting() {
         steps = [{ at = "6s..10s", do = "kill", nodes = "kafka-1" }]"#;
     for seed in 1..=6 {
         let run = run(20, rest, seed);
-        let ([outage], [p]) = (&run.outages[..], &run.clients[..]) else { panic!("seed {seed}") };
+        let ([outage], [p]) = (&run.impact.outages[..], &run.clients[..]) else {
+            panic!("seed {seed}")
+        };
         assert!(outage.to.is_none() && outage.from.abs_diff(run.steps[0].at).as_millis() < 100);
         assert_eq!(p.offered, p.acknowledged + p.waiting);
         assert_eq!(p.oldest_waiting, run.end() - outage.from);
@@ -46,7 +48,7 @@ fn a_backlog_in_the_producer_is_an_interruption_and_its_expired_records_are_told
     let run = run(90, rest, 1);
     let p = &run.clients[0];
     assert!(p.expired > 0 && p.longest_wait.as_secs() >= 31, "{p:?}");
-    assert!(run.outages.iter().any(|outage| outage.to.is_none()));
+    assert!(run.impact.outages.iter().any(|outage| outage.to.is_none()));
     assert!(answer(&run).contains("expired"), "{}", answer(&run));
 }
 
@@ -94,7 +96,7 @@ fn a_consumer_does_not_wait_for_records_that_were_truncated() {
         [timeline]
         steps = [{ at = "10s", do = "pause", nodes = "kafka-1", for = "20s" }]"#;
     let run = run(60, rest, 1);
-    let ends: Vec<_> = run.outages.iter().map(|outage| outage.to).collect();
+    let ends: Vec<_> = run.impact.outages.iter().map(|outage| outage.to).collect();
     assert!(!ends.is_empty() && ends.iter().all(|to| to.is_some_and(|to| to.as_secs() < 32)));
 }
 
@@ -112,7 +114,7 @@ fn fetches_that_come_back_empty_are_not_failures_to_read() {
         [timeline]
         steps = [{ at = "10s", do = "stop", nodes = "kafka-2" }]"#;
     let run = run(30, rest, 1);
-    let outage = run.outages.iter().find(|outage| outage.operation == "consume(c)");
+    let outage = run.impact.outages.iter().find(|outage| outage.operation == "consume(c)");
     assert_eq!(outage.map(|it| (it.symptom, it.to)), Some((Symptom::NothingCommitted, None)));
 }
 
@@ -132,7 +134,7 @@ const GROUP: &str = "[[clients]]\nid = 'c'\nconsume = { topic = 't', group = 'g'
 fn a_group_is_interrupted_until_the_partitions_of_a_lost_member_are_read_again() {
     for fault in ["kill", "pause", "isolate"] {
         let run = run_with("rate = '20/s'", GROUP, &format!("do = '{fault}', nodes = 'c-1'"));
-        let [outage] = &run.outages[..] else { panic!("{fault}: {:?}", run.outages) };
+        let [outage] = &run.impact.outages[..] else { panic!("{fault}: {:?}", run.impact.outages) };
         let to = outage.to.expect("the other member takes over");
         assert!(outage.from.as_secs() < 16 && (55..70).contains(&to.as_secs()), "{outage:?}");
     }
@@ -154,7 +156,7 @@ fn what_acks_0_sends_into_the_void_is_told() {
 fn a_producer_that_is_fenced_for_good_does_not_recover_by_exiting() {
     let settings = "transactional = true, transaction-timeout = '10s'";
     let run = run_with(settings, "", "do = 'isolate', nodes = 'p', for = '30s'");
-    let last = run.outages.last().expect("it was cut off");
+    let last = run.impact.outages.last().expect("it was cut off");
     assert_eq!((last.symptom, last.to), (Symptom::Exited, None));
 }
 
@@ -164,7 +166,7 @@ fn waits_that_the_settings_ask_for_are_no_interruptions() {
         "[[clients]]\nid = 'c'\nconsume = { topic = 't', isolation-level = 'read_committed' }";
     for settings in ["linger = '2s'", "transactional = true, commit-after = '3s'"] {
         let run = run_with(settings, reader, "do = 'describe-topic', topic = 't'");
-        assert!(run.outages.is_empty(), "{settings}: {:?}", run.outages);
+        assert!(run.impact.outages.is_empty(), "{settings}: {:?}", run.impact.outages);
     }
 }
 

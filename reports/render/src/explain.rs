@@ -37,7 +37,7 @@ impl<'a> Explanation<'a> {
         let subject = match at {
             None => run.main_subject(),
             Some(at) => {
-                let mut outages = run.outages.iter();
+                let mut outages = run.impact.outages.iter();
                 outages
                     .position(|it| {
                         it.from.micros() <= at && it.to.is_none_or(|to| at <= to.micros())

@@ -14,7 +14,7 @@ const ZOOKEEPER: &str = "ZooKeeper";
 /// interruptions.
 pub fn interruptions(run: &Run) -> Option<String> {
     let (lasting, mut passing): (Vec<_>, Vec<_>) =
-        run.outages.iter().partition(|it| it.to.is_none());
+        run.impact.outages.iter().partition(|it| it.to.is_none());
     passing.retain(|one| !lasting.iter().any(|it| it.work == one.work && it.topic == one.topic));
     let longest = passing.iter().max_by_key(|one| run.length_of(one));
     let length = longest.map(|one| format_length(run.length_of(one)));

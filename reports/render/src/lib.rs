@@ -5,6 +5,7 @@ pub mod compare;
 pub mod explain;
 pub mod headline;
 pub mod html;
+pub mod impact;
 pub mod platforms;
 #[warn(missing_docs)]
 pub mod search;

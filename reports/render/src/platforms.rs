@@ -159,7 +159,8 @@ fn measure(run: &Run) -> Vec<(String, RowKind, Option<u64>)> {
         rows.push(("no active controller".to_owned(), RowKind::Time, without_controller(story)));
     }
     for client in &run.clients {
-        let outages = run.outages.iter().filter(|outage| outage.operation == client.operation);
+        let outages =
+            run.impact.outages.iter().filter(|outage| outage.operation == client.operation);
         let lengths = outages.map(|one| run.length_of(one).micros());
         for (what, kind, value) in [
             ("interrupted", RowKind::Time, lengths.sum()),

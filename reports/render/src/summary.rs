@@ -10,6 +10,7 @@ use report::run::{Run, Verdict};
 use report::style::{Paint, Style, escape_control_chars, format_seconds, pluralize};
 use report::time::Micros;
 
+use crate::impact::ImpactCounts;
 use crate::sweep::KnownGroups;
 use crate::text::{NOT_EXPECTED, first_reason, table, verdict_text};
 
@@ -23,6 +24,7 @@ const SEEDS_SHOWN_MAX: usize = 10;
 pub struct Tally {
     scenarios: Vec<ScenarioTally>,
     known: KnownGroups,
+    impact: ImpactCounts,
     /// For the first run with an unexplained failure.
     report_command: Option<String>,
     /// The number of runs that were planned, if not all of them were made.
@@ -79,6 +81,7 @@ impl Tally {
             self.scenarios.len() - 1
         });
         self.scenarios[place].add(run, sometimes);
+        self.impact.add(run.seed, &(&run.impact).into());
         if !run.known_behaviours().is_empty() {
             self.known.add(&run.into());
         }
@@ -163,6 +166,7 @@ impl Tally {
             text.push_str(&format!("{}  {command}\n\n", style.wrap_after("", UNEXPLAINED)));
         }
         text + &self.table(style)
+            + &self.impact.render(style)
             + &self.known.render(style)
             + &self.outages(style)
             + &self.marks(style)
@@ -229,7 +233,7 @@ impl ScenarioTally {
         *self.verdicts.entry(run.verdict).or_default() += 1;
         self.simulated_seconds += run.statistics.simulated_seconds;
         self.cpu_seconds += run.statistics.cpu_seconds;
-        for outage in &run.outages {
+        for outage in &run.impact.outages {
             let kind = (outage.operation.clone(), outage.expected.clone());
             let lengths = self.outages.entry(kind).or_default();
             lengths.seeds.insert(run.seed);

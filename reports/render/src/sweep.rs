@@ -9,6 +9,8 @@ use report::style::{Paint, Style, escape_control_chars, group_digits, pluralize}
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::impact::{ImpactCounts, ImpactDigest};
+
 /// What is kept of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SweptRun {
@@ -30,6 +32,7 @@ pub struct SweptRun {
     pub story: String,
     /// The coverage marks that were reached.
     pub marks: Vec<String>,
+    pub impact: ImpactDigest,
     pub events: u64,
     pub simulated_seconds: f64,
     pub cpu_seconds: f64,
@@ -63,6 +66,7 @@ impl From<&Run> for SweptRun {
             report_command: run.report_command().map(str::to_owned),
             known: run.known_behaviours().into_iter().cloned().collect(),
             marks: run.marks.clone(),
+            impact: ImpactDigest::from(&run.impact),
             events: run.statistics.events,
             simulated_seconds: run.statistics.simulated_seconds,
             cpu_seconds: run.statistics.cpu_seconds,
@@ -78,6 +82,7 @@ pub struct SweepSummary {
     failures: BTreeMap<String, RunGroup>,
     known: KnownGroups,
     passed_with_known: u64,
+    impact: ImpactCounts,
     /// Why the runs are not all that were asked for.
     incomplete: Option<String>,
     marks: BTreeMap<String, u64>,
@@ -136,6 +141,7 @@ impl SweepSummary {
             *self.marks.entry(mark.clone()).or_default() += 1;
         }
         self.known.add(run);
+        self.impact.add(run.seed, &run.impact);
         if run.verdict != Verdict::Pass {
             self.failures.entry(run.story.clone()).or_insert_with(|| RunGroup::new(run)).add(run);
         } else if !run.known.is_empty() {
@@ -156,6 +162,7 @@ impl SweepSummary {
             report_command: None,
             known: Vec::new(),
             marks: Vec::new(),
+            impact: ImpactDigest::default(),
             events: 0,
             simulated_seconds: 0.0,
             cpu_seconds: 0.0,
@@ -233,6 +240,12 @@ impl SweepSummary {
         })
     }
 
+    /// What the verdict does not say.
+    fn remarks(&self) -> impl Iterator<Item = String> {
+        let is_pass = self.verdict() == Verdict::Pass;
+        self.impact.data_loss_text().filter(|_| is_pass).into_iter().chain(self.accepted_text())
+    }
+
     /// The answer, for a terminal.
     pub fn render(&self, style: &Style) -> String {
         let verdict = match self.verdict() {
@@ -241,7 +254,7 @@ impl SweepSummary {
             Verdict::Fail => style.paint(Paint::Failure, "FAIL"),
         };
         let mut text = format!("{verdict}  {}\n", self.bound());
-        text.extend(self.accepted_text().map(|accepted| style.wrap_after("", &accepted)));
+        text.extend(self.remarks().map(|remark| style.wrap_after("", &remark)));
         for group in self.groups() {
             let run = &group.simplest;
             let (check, message) = group.failure();
@@ -254,6 +267,7 @@ impl SweepSummary {
                 text.push_str(&format!("{}    {command}\n", style.wrap_after("  ", UNEXPLAINED)));
             }
         }
+        text.push_str(&self.impact.render(style));
         text.push_str(&self.known.render(style));
         let hours = self.simulated_seconds / 3600.0;
         let cpu = self.cpu_seconds;
@@ -289,6 +303,7 @@ impl SweepSummary {
             "runs": self.runs,
             "incomplete": self.why_incomplete(),
             "failed_runs": self.failed_runs(),
+            "impact": self.impact.to_json(),
             "failures": self.groups().iter().map(failure).collect::<Vec<_>>(),
             "known_behaviours": self.known.sorted().iter().map(known).collect::<Vec<_>>(),
             "simulated_seconds": self.simulated_seconds,
@@ -317,7 +332,8 @@ impl SweepSummary {
                 text.push_str(&format!("**{check}**: {UNEXPLAINED} `{command}`\n\n"));
             }
         }
-        text.extend(self.accepted_text().map(|accepted| format!("{accepted}\n\n")));
+        text.extend(self.remarks().map(|remark| format!("{remark}\n\n")));
+        text.extend(self.impact.lines().iter().map(|line| format!("- {line}\n")));
         for (behaviour, group) in self.known.sorted() {
             let name = &behaviour.name;
             let runs = group.runs_text();

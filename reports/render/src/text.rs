@@ -16,8 +16,8 @@ use report::style::{
 };
 use report::time::Micros;
 
-use crate::headline;
 pub use crate::table::table;
+use crate::{headline, impact};
 use report::timeline::{self, TimelineEntry, TimelineKind};
 use report::why::Label;
 
@@ -42,6 +42,7 @@ pub fn answer(run: &Run, style: &Style) -> String {
     let mut page = Page::new(run, style);
     page.outages(|expected| if expected.is_some() { "yes" } else { "NO" }.to_owned());
     page.clients(CLIENTS_MAX);
+    page.list("Partitions", &impact::partition_lines(run));
     page.losses();
     page.violations(&run.violations, false);
     page.known_behaviours();
@@ -68,6 +69,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
     page.expectations();
     page.outages(|expected| expected.unwrap_or(NOT_EXPECTED).to_owned());
     page.clients(usize::MAX);
+    page.list("Partitions", &impact::partition_lines(run));
     page.losses();
     page.main_diagnosis();
     page.list(EXEMPTED, &suspensions(&run.exemptions, true));
@@ -249,12 +251,12 @@ impl<'r> Page<'r> {
     /// `expected` describes the expectation.
     fn outages(&mut self, expected: impl Fn(Option<&str>) -> String) {
         let run = self.run;
-        if run.outages.is_empty() {
+        if run.impact.outages.is_empty() {
             return;
         }
         self.heading("Clients were interrupted", "");
         let mut groups: Vec<(Vec<String>, Vec<&Outage>)> = Vec::new();
-        for (index, outage) in run.outages.iter().enumerate() {
+        for (index, outage) in run.impact.outages.iter().enumerate() {
             let cause = run.diagnosis(Subject::Outage(index)).map(|one| one.short_cause(run));
             let shared = [
                 Some(outage.symptom.words().to_owned()),
@@ -263,7 +265,7 @@ impl<'r> Page<'r> {
             ];
             let shared: Vec<_> = shared.into_iter().flatten().collect();
             let is_alike = |(cells, group): &&mut (Vec<String>, Vec<&Outage>)| {
-                run.outages.len() > OUTAGES_MAX
+                run.impact.outages.len() > OUTAGES_MAX
                     && *cells == shared
                     && group[0].to.is_none() == outage.to.is_none()
             };
@@ -465,7 +467,7 @@ fn lengths(run: &Run, group: &[&Outage]) -> String {
 /// clients waited for, then the user's own before Kafka's.
 fn main_partitions(run: &Run, lines: &[TimelineEntry]) -> Vec<String> {
     let main = match run.main_subject() {
-        Some(Subject::Outage(index)) => &run.outages[index].partitions[..],
+        Some(Subject::Outage(index)) => &run.impact.outages[index].partitions[..],
         _ => &[],
     };
     let failed =
@@ -581,18 +583,22 @@ pub(crate) fn reader_summary(reader: &ReaderSummary) -> String {
         };
         text += &format!(", {skipped} SKIPPED: {why}");
     }
+    if reader.redelivered > 0 {
+        text += &format!(", {} delivered again", group_digits(reader.redelivered));
+    }
     text
 }
 
-/// What became of records that did not arrive, whatever the verdict: `5 records expired`.
+/// The records that did not arrive exactly once, whatever the verdict: `5 records expired`.
 pub(crate) fn missing_records(run: &Run) -> Vec<String> {
     let sum = |count: fn(&ClientSummary) -> u64| {
         run.clients.iter().filter(|client| client.counts_records).map(count).sum::<u64>()
     };
     let records = |count| pluralize(count, "record", "records");
     let counts = [
-        (sum(|it| it.lost), "lost after the acknowledgement"),
-        (sum(|it| it.never_arrived), "sent with acks=0 and never stored"),
+        (run.impact.lost_records(), "lost after the acknowledgement"),
+        (run.impact.never_stored, "sent with acks=0 and never stored"),
+        (run.impact.duplicated, "stored twice"),
         (sum(|it| it.refused), "refused"),
         (sum(|it| it.expired), "expired in a producer"),
         (sum(|it| it.given_up - it.expired), "given up without an answer"),
@@ -616,6 +622,17 @@ pub(crate) fn missing_records(run: &Run) -> Vec<String> {
         [one] => parts.push(format!("{skipped} skipped by {}", reader_name(one))),
         _ => parts.push(format!("{skipped} skipped by {} readers", skipping.len())),
     }
+    let repeating: Vec<_> = run.readers.iter().filter(|reader| reader.redelivered > 0).collect();
+    let again = format!("{} delivered again", records(run.impact.redelivered));
+    match repeating[..] {
+        [] => {}
+        [one] if one.offsets_expired => parts.push(format!(
+            "{again} to {}, whose offsets expired (offsets.retention.minutes)",
+            reader_name(one)
+        )),
+        [one] => parts.push(format!("{again} to {}", reader_name(one))),
+        _ => parts.push(format!("{again} to {} groups", repeating.len())),
+    }
     parts
 }
 
@@ -629,11 +646,12 @@ fn explain_verdict(run: &Run) -> String {
                 0 => String::new(),
                 count => format!("{} held, ", pluralize(count, "expectation", "expectations")),
             };
-            let outages = match run.outages.len() as u64 {
+            let outages = match run.impact.outages.len() as u64 {
                 0 if run.application.is_some() => "the application kept its promise".to_owned(),
                 0 => "clients were not interrupted".to_owned(),
                 count => {
-                    let is_expected = run.outages.iter().all(|outage| outage.expected.is_some());
+                    let is_expected =
+                        run.impact.outages.iter().all(|outage| outage.expected.is_some());
                     let expected = if is_expected { " as expected" } else { "" };
                     format!("{}{expected}", pluralize(count, "interruption", "interruptions"))
                 }

@@ -49,7 +49,7 @@ fn passed() -> Run {
     run.is_complete = true;
     run.fingerprint = "00a1b2c3d4e5f607".to_owned();
     run.clients = vec![client];
-    run.outages = vec![
+    run.impact.outages = vec![
         outage("write(w1)", 19_990_250, Some(24_512_345), "opens down..down + 2s"),
         outage("session(r1)", 20_000_300, None, "opens down..down + 2s, never closes"),
     ];
@@ -99,7 +99,7 @@ fn failed() -> Run {
         ViolationKind::Scenario,
     )];
     run.violations[0].preceding_steps = vec!["20.000s ! down kill zk-3".to_owned()];
-    run.outages[0].expected = None;
+    run.impact.outages[0].expected = None;
     run.reproduce = "rehearsal run lose-the-leader --seed 8".to_owned();
     run.conclude();
     run
@@ -110,7 +110,7 @@ fn undecided() -> Run {
     run.seed = 9;
     run.inconclusive_reasons =
         vec![InconclusiveKind::StepNotExecuted.with("step `down` never fired".to_owned())];
-    run.outages = Vec::new();
+    run.impact.outages = Vec::new();
     run.reproduce = "rehearsal run lose-the-leader --seed 9".to_owned();
     run.conclude();
     run
@@ -233,7 +233,7 @@ fn json_has_times_in_seconds() {
     assert_eq!(run["verdict"], "fail");
     assert_eq!(run["violations"][0]["check"], "zookeeper-epoch-order");
     assert_eq!(
-        run["outages"][0],
+        run["impact"]["outages"][0],
         json!({
             "operation": "write(w1)", "from": 19.99025, "to": 24.512345, "expected": null,
             "work": "zookeeper", "symptom": "no-answer",
@@ -270,6 +270,10 @@ fn many_runs_are_summed_up_with_failures_first() {
       scenario          runs   pass   fail   inconclusive   first seed   checks
      ──────────────────────────────────────────────────────────────────────────────────────────
       lose-the-leader   3      1      1      1              8            zookeeper-epoch-order
+
+    Impact
+      - 2 runs had an outage
+      - 2 runs ended with a client unavailable
 
     Clients were interrupted
       scenario          operation     runs     shortest   median     longest      expected

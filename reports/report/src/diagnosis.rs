@@ -29,7 +29,7 @@ pub struct Diagnosis {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Subject {
-    /// An index into [`Run::outages`](crate::run::Run::outages).
+    /// An index into [`Impact::outages`](crate::impact::Impact::outages).
     Outage(usize),
     /// An index into [`Run::violations`](crate::run::Run::violations).
     Violation(usize),

@@ -14,6 +14,7 @@ pub mod application;
 pub mod diagnosis;
 #[warn(missing_docs)]
 pub mod failure_id;
+pub mod impact;
 pub mod inspect;
 #[warn(missing_docs)]
 pub mod known;
@@ -21,6 +22,7 @@ pub mod known;
 pub mod not_simulated;
 #[warn(missing_docs)]
 pub mod origin;
+mod outage;
 pub mod recording;
 #[warn(missing_docs)]
 pub mod run;

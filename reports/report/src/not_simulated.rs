@@ -49,6 +49,11 @@ pub enum NotSimulated {
         /// The ids of the producers.
         producers: Vec<String>,
     },
+    /// These broker settings have no effect in the simulation.
+    IgnoredSettings {
+        /// The settings in question.
+        settings: Vec<String>,
+    },
     /// A step upgrades all features of a release.
     OtherFeatures,
 }
@@ -91,6 +96,9 @@ impl fmt::Display for NotSimulated {
                 "limits of timestamps ({}): here no record is refused for its time",
                 first_names(settings, 3)
             ),
+            Self::IgnoredSettings { settings } => {
+                write!(f, "{}: the brokers run as if that were not set", first_names(settings, 5))
+            }
             Self::OtherFeatures => f.write_str(
                 "the upgrade of kraft.version, share.version and streams.version: since Kafka 4.1, \
                  `--release-version` also makes a static quorum dynamic",

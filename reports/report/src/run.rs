@@ -8,8 +8,10 @@ use serde::{Deserialize, Serialize};
 use crate::application::ApplicationReport;
 use crate::diagnosis::{Diagnosis, Subject};
 use crate::failure_id::{FailureId, FailureReason};
+use crate::impact::Impact;
 use crate::known::{KnownBehaviourInfo, ViolationKind};
 use crate::not_simulated::NotSimulated;
+pub use crate::outage::{Outage, Symptom, Work};
 use crate::story::Story;
 use crate::style::Style;
 use crate::time::{optional_seconds, seconds};
@@ -57,8 +59,8 @@ pub struct Run {
     /// `kafka-4.1-kraft`, if the platform was asked for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub platform: Option<String>,
-    /// The periods in which clients could not work, ordered by their start.
-    pub outages: Vec<Outage>,
+    /// What the cluster and its clients suffered, whatever the verdict.
+    pub impact: Impact,
     /// The record accounting of each client.
     pub clients: Vec<ClientSummary>,
     /// The record accounting of each consumer group, and of each consumer without one.
@@ -236,62 +238,6 @@ impl Suspension {
     }
 }
 
-/// A period in which a client could not do its work.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct Outage {
-    /// `write(w1)`, `session(w1)`, `produce(p1)`
-    pub operation: String,
-    /// When it began, since the start of the run.
-    #[serde(serialize_with = "seconds")]
-    pub from: Duration,
-    /// When it ended; `None` if it lasted to the end of the run.
-    #[serde(serialize_with = "optional_seconds")]
-    pub to: Option<Duration>,
-    /// What the client does.
-    pub work: Work,
-    /// What the client noticed.
-    pub symptom: Symptom,
-    /// The topic of the client, if it has one.
-    pub topic: Option<String>,
-    /// The partitions for which it waited (`orders-0`), those that it waited for last first.
-    pub partitions: Vec<String>,
-    /// How many partitions the topic has at the end.
-    pub topic_partitions: usize,
-    /// The matching expectation of the scenario, if there is one.
-    pub expected: Option<String>,
-}
-
-impl Outage {
-    /// An unexpected outage without a topic that lasts to the end of the run.
-    pub fn new(operation: String, from: Duration, work: Work, symptom: Symptom) -> Self {
-        Self {
-            operation,
-            from,
-            to: None,
-            work,
-            symptom,
-            topic: None,
-            partitions: Vec::new(),
-            topic_partitions: 0,
-            expected: None,
-        }
-    }
-}
-
-/// What a client does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-#[non_exhaustive]
-pub enum Work {
-    /// It writes records to Kafka.
-    Produce,
-    /// It reads records from Kafka.
-    Consume,
-    /// It uses ZooKeeper.
-    ZooKeeper,
-}
-
 impl Violation {
     /// A violation with the default reason and without preceding events.
     pub fn new(
@@ -327,56 +273,6 @@ impl Violation {
     }
 }
 
-/// What the application notices while it waits, the most severe first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum Symptom {
-    /// The process has ended with an error of its own.
-    Exited,
-    /// Records or operations end with an error.
-    Fails,
-    /// A ZooKeeper client has no connection.
-    Disconnected,
-    /// Records, operations or the end of a transaction wait for their answer.
-    NoAnswer,
-    /// The producer accepts no records.
-    SendBlocks,
-    /// A consumer that has started, or has polled too late, has no assignment yet.
-    NotInGroup,
-    /// Records arrive in a partition whose member of the group is dead or paused.
-    NoMemberReads,
-    /// Fetches fail or are not answered.
-    CannotRead,
-    /// Fetches succeed, but the records that the leader has are not committed.
-    NothingCommitted,
-    /// Records are read more than a second after they were written.
-    ReadsLate,
-}
-
-impl Symptom {
-    /// Whether it is an interruption however short it is.
-    pub fn is_failure(self) -> bool {
-        matches!(self, Self::Exited | Self::Fails | Self::Disconnected)
-    }
-
-    /// A description that follows the name of the client: `cannot read`.
-    pub fn words(self) -> &'static str {
-        match self {
-            Self::Exited => "has exited",
-            Self::NoMemberReads => "a partition has no member",
-            Self::Fails => "gets errors",
-            Self::Disconnected => "is disconnected",
-            Self::NoAnswer => "waits for answers",
-            Self::SendBlocks => "blocks in send",
-            Self::NotInGroup => "waits for its group",
-            Self::CannotRead => "cannot read",
-            Self::NothingCommitted => "nothing new is committed",
-            Self::ReadsLate => "reads late",
-        }
-    }
-}
-
 /// The books of a consumer group, or of a consumer without one, in records:
 /// `committed` = `read` + `skipped` + `unread`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -400,6 +296,10 @@ pub struct ReaderSummary {
     pub unread: u64,
     /// Those of `unread` in partitions that were added later, and that it has not found yet.
     pub unnoticed: u64,
+    /// Delivered to a group more than once. These count only once in `read`.
+    pub redelivered: u64,
+    /// Whether committed offsets of the group have expired (`offsets.retention.minutes`).
+    pub offsets_expired: bool,
 }
 
 /// What one client has done in the whole run. Kafka's clients count records, ZooKeeper's clients
@@ -412,6 +312,12 @@ pub struct ClientSummary {
     /// The id of the client in the scenario: `p1`.
     #[serde(skip)]
     pub id: String,
+    /// The topic that it writes or reads.
+    #[serde(skip)]
+    pub topic: Option<String>,
+    /// What it does; `None` in an empty summary.
+    #[serde(skip)]
+    pub work: Option<Work>,
     /// Whether it is a client of Kafka.
     #[serde(skip)]
     pub counts_records: bool,
@@ -625,7 +531,7 @@ impl Run {
             inconclusive_reasons: Vec::new(),
             not_simulated: Vec::new(),
             platform: None,
-            outages: Vec::new(),
+            impact: Impact::default(),
             clients: Vec::new(),
             readers: Vec::new(),
             application: None,
@@ -680,7 +586,7 @@ impl Run {
         let main = violations.clone().position(|one| Some(one) == self.main_violation());
         let main = main.filter(|index| !self.violations[*index].is_about_outages());
         let violation = main.or_else(|| violations.position(|one| !one.is_about_outages()));
-        let outages = self.outages.iter().enumerate().rev();
+        let outages = self.impact.outages.iter().enumerate().rev();
         let outage = outages.max_by_key(|(_, one)| {
             (self.is_failure(one), one.to.is_none(), one.topic.is_some(), self.length_of(one))
         });

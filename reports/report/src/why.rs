@@ -43,7 +43,7 @@ impl Diagnosis {
         match self.subject {
             Subject::Violation(index) => format!("Why {} failed", run.violations[index].check),
             Subject::Outage(index) => {
-                let outage = &run.outages[index];
+                let outage = &run.impact.outages[index];
                 let name = &outage.operation;
                 let from = format_length(outage.from);
                 match outage.to {

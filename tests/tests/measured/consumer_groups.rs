@@ -39,7 +39,8 @@ fn groups_need_the_recorded_times() {
         };
         let down = run.step("down");
         assert_eq!(assigned("c-1", down), None, "a rebalance\n{}", run.describe());
-        let stall = run.run.outages.iter().rfind(|outage| outage.operation == "consume(c-1)");
+        let stall =
+            run.run.impact.outages.iter().rfind(|outage| outage.operation == "consume(c-1)");
         let measured = [
             assigned("c-1", 5_000_000),
             assigned("c-2", run.step("second")),

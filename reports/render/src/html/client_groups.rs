@@ -45,7 +45,7 @@ pub fn rows<'r>(run: &'r Run, story: &'r Story) -> Vec<ClientRow<'r>> {
     let row = |operation, topic| ClientRow { operation, topic, outages: Vec::new() };
     let clients = story.clients.iter();
     let mut rows: Vec<_> = clients.map(|one| row(&one.operation, one.topic.as_deref())).collect();
-    for outage in &run.outages {
+    for outage in &run.impact.outages {
         let known = rows.iter().position(|row| row.operation == outage.operation);
         let place = known.unwrap_or(rows.len());
         if known.is_none() {

@@ -57,8 +57,8 @@ fn sentence(text: &str) -> String {
 }
 
 fn headline(run: &Run) -> String {
-    let lost: u64 = run.clients.iter().map(|client| client.lost).sum();
-    let skipped: u64 = run.readers.iter().map(|reader| reader.skipped).sum();
+    let lost = run.impact.lost_records();
+    let skipped = run.impact.skipped;
     let mut sentences = Vec::new();
     if lost > 0 {
         let records = pluralize(lost, "acknowledged record was", "acknowledged records were");
@@ -68,7 +68,7 @@ fn headline(run: &Run) -> String {
     } else if !run.violations.is_empty() {
         sentences.push("The run did not go as the scenario expects.".to_owned());
     }
-    let never_arrived: u64 = run.clients.iter().map(|client| client.never_arrived).sum();
+    let never_arrived = run.impact.never_stored;
     if never_arrived > 0 {
         let records = pluralize(never_arrived, "record", "records");
         sentences.push(format!("With acks=0, {records} never reached the log."));
@@ -96,5 +96,5 @@ fn headline(run: &Run) -> String {
 
 /// Whether a violation is about the scenario and not about a guarantee of Kafka or ZooKeeper.
 pub fn is_expectation(check: &str) -> bool {
-    ["expect", "outage", "recovery", "guest"].contains(&check)
+    ["expect", "outage", "recovery", "data-loss", "guest"].contains(&check)
 }

@@ -170,7 +170,7 @@ impl Writer<'_> {
         let word = word(run.verdict);
         let name = escape(&run.title());
         // "Passed" alone is puzzling above a sentence about an outage.
-        let outage = if run.verdict == Verdict::Pass { run.outages.first() } else { None };
+        let outage = if run.verdict == Verdict::Pass { run.impact.outages.first() } else { None };
         let meaning = match outage {
             _ if run.verdict == Verdict::Pass && !run.accepted.is_empty() => {
                 ": this test accepts a known behaviour"

@@ -16,7 +16,7 @@ use runner::{RunObserver, check_list};
 use scenario::{ScenarioError, plan};
 
 use crate::diagnostics::exit_of;
-use crate::load::LoadedScenario;
+use crate::load::{DenyArgs, LoadedScenario};
 use crate::single_run::{RunSelection, run_once};
 use crate::terminal::{self, Exit};
 use crate::{explain_code, library};
@@ -108,7 +108,7 @@ fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<Loade
         path: loaded.path.clone(),
         chaos: None,
         platform: loaded.platform,
-        denies_known: false,
+        deny: DenyArgs::default(),
     })
 }
 

@@ -11,6 +11,7 @@ use explore::chaos::ChaosSource;
 use import::{ImportOptions, import_files_with};
 use machine::SortedSet;
 use report::style::Paint;
+use scenario::expect::Expectations;
 use scenario::platform::Platform;
 use scenario::{Scenario, ScenarioError, TargetCluster, move_to_platform, record};
 
@@ -28,8 +29,8 @@ pub struct LoadedScenario {
     pub chaos: Option<ChaosSource>,
     /// The platform that was asked for.
     pub platform: Option<Platform>,
-    /// Whether known behaviours fail its runs, even if it accepts them.
-    pub denies_known: bool,
+    /// What fails its runs, even if it accepts it.
+    pub deny: DenyArgs,
 }
 
 impl LoadedScenario {
@@ -53,7 +54,7 @@ impl LoadedScenario {
         let cluster = cluster.into_owned();
         let path = self.path.clone();
         let platform = self.platform;
-        Self { path, script, cluster, chaos: None, platform, denies_known: false }
+        Self { path, script, cluster, chaos: None, platform, deny: DenyArgs::default() }
     }
 
     /// The scenario and the cluster for a seed.
@@ -68,8 +69,8 @@ impl LoadedScenario {
                 (Cow::Owned(script), Cow::Owned(cluster))
             }
         };
-        if self.denies_known {
-            script.to_mut().expect.known.clear();
+        if !self.deny.is_empty() {
+            self.deny.apply(&mut script.to_mut().expect);
         }
         (script, cluster)
     }
@@ -106,31 +107,46 @@ pub struct TargetArgs {
     pub import: ImportArgs,
     /// Set by the commands that have [`DenyArgs`].
     #[arg(skip)]
-    pub denies_known: bool,
+    pub deny: DenyArgs,
 }
 
 /// What fails a run although its scenario accepts it.
-#[derive(Args, Clone, Debug, Default)]
+#[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
 pub struct DenyArgs {
-    /// With `known`: fail on known behaviours of Kafka, which random faults only report
-    #[arg(long, value_name = "WHAT", hide_possible_values = true)]
-    deny: Option<Denied>,
+    /// Fail for what random faults only report: `known` behaviours of Kafka, `data-loss`, or both
+    #[arg(long, value_name = "WHAT", value_delimiter = ',', hide_possible_values = true)]
+    deny: Vec<Denied>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Denied {
     Known,
+    DataLoss,
 }
 
 impl DenyArgs {
-    pub fn denies_known(&self) -> bool {
-        self.deny == Some(Denied::Known)
+    pub fn is_empty(&self) -> bool {
+        self.deny.is_empty()
+    }
+
+    fn apply(&self, expect: &mut Expectations) {
+        if self.deny.contains(&Denied::Known) {
+            expect.known.clear();
+        }
+        expect.denies_data_loss |= self.deny.contains(&Denied::DataLoss);
+    }
+
+    /// These arguments as words of a shell command.
+    pub fn words(&self) -> Vec<String> {
+        let all = [(Denied::Known, "--deny known"), (Denied::DataLoss, "--deny data-loss")];
+        let given = all.into_iter().filter(|(denied, _)| self.deny.contains(denied));
+        given.map(|(_, words)| words.to_owned()).collect()
     }
 }
 
 impl TargetArgs {
     pub fn new(cluster: Vec<PathBuf>, import: ImportArgs) -> Self {
-        Self { cluster, import, platforms: Vec::new(), denies_known: false }
+        Self { cluster, import, platforms: Vec::new(), deny: DenyArgs::default() }
     }
 
     /// These arguments with more files of the cluster.
@@ -177,7 +193,7 @@ impl TargetArgs {
     ) -> Result<LoadedScenario, ScenarioError> {
         let options = self.import.options();
         let own = load_scenario(name, imported, &options)?;
-        let own = LoadedScenario { denies_known: self.denies_known, ..own };
+        let own = LoadedScenario { deny: self.deny.clone(), ..own };
         let Some(platform) = self.platform()? else { return Ok(own) };
         let script = move_to_platform(&own.script, &own.cluster, platform)?;
         let target = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
@@ -211,8 +227,8 @@ impl TargetArgs {
         let (script, cluster) = source.draw(1)?;
         let path = name.unwrap_or_default().to_owned();
         let chaos = Some(source);
-        let denies_known = self.denies_known;
-        Ok(LoadedScenario { path, script, cluster, chaos, platform, denies_known })
+        let deny = self.deny.clone();
+        Ok(LoadedScenario { path, script, cluster, chaos, platform, deny })
     }
 
     /// The files given with `--cluster`.
@@ -228,7 +244,7 @@ impl TargetArgs {
     /// These arguments as words of a shell command.
     pub fn words(&self) -> Vec<String> {
         let mut words = self.import.words();
-        words.extend(self.denies_known.then(|| "--deny known".to_owned()));
+        words.extend(self.deny.words());
         words.extend(self.platforms.iter().map(|platform| format!("--platform {platform}")));
         words.extend((!self.cluster.is_empty()).then(|| "--cluster".to_owned()));
         words.extend(self.cluster.iter().map(|file| quote(&file.to_string_lossy())));
@@ -344,7 +360,14 @@ pub fn load_scenario(
     let cluster = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
     let cluster = cluster.resolve_with(&script, options)?;
     let path = name.to_owned();
-    Ok(LoadedScenario { path, script, cluster, chaos: None, platform: None, denies_known: false })
+    Ok(LoadedScenario {
+        path,
+        script,
+        cluster,
+        chaos: None,
+        platform: None,
+        deny: DenyArgs::default(),
+    })
 }
 
 /// Refuses to save a scenario whose cluster comes from a pipe.

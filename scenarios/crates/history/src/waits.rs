@@ -125,6 +125,10 @@ impl WaitLog {
         self.last_success_at = Some(now);
     }
 
+    pub fn running_since(&self) -> Option<Instant> {
+        self.running_since
+    }
+
     pub fn is_running(&self) -> bool {
         self.running_since.is_some()
     }

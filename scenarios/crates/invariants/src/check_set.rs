@@ -5,8 +5,9 @@ use std::mem::{Discriminant, discriminant};
 
 use broker::event::BrokerEvent;
 use guarantees::{ClientId, KafkaModel, Subject};
+use history::kafka::ObservedPartition;
 use history::kafka::StateChange::{self, Appended, HighWatermarkMoved};
-use history::{History, NodeEvent, WorldQuery};
+use history::{History, KafkaState, NodeEvent, WorldQuery};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::BrokerId;
 use machine::{Duration, Instant};
@@ -393,6 +394,14 @@ impl CheckSet {
             call(&mut *registered.check, &mut cx);
         });
         cx.failures
+    }
+
+    /// The partitions that were not fully replicated under their preferred leader at the last tick.
+    pub fn unsettled_partitions<'a>(
+        &'a self,
+        kafka: &'a KafkaState,
+    ) -> impl Iterator<Item = (usize, &'a ObservedPartition)> {
+        self.unsettled.iter(kafka)
     }
 
     /// The exemptions that have kept violations from being reported, in order.

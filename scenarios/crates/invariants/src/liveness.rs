@@ -299,7 +299,15 @@ impl Check for BrokerRejoin {
             let stable = stability.stable_for(broker.node, state).is_some_and(|one| one >= limit);
             let unregistered = !kafka.is_registered(broker.node);
             let condition = (index, usize::MAX);
-            if unregistered && self.overdue.has_exceeded(condition, limit, stable, state.now) {
+            // With ZooKeeper, it registers without the controller.
+            let could_register = if kafka.migration.is_some() {
+                stable
+            } else {
+                stability.connected_for(broker.node, state) >= Some(limit)
+            };
+            if unregistered
+                && self.overdue.has_exceeded(condition, limit, could_register, state.now)
+            {
                 cx.fail_with(
                     Anomaly::NotRegistered(broker.node),
                     format!("{name} is healthy but has not been registered for {limit}"),

@@ -21,6 +21,7 @@ pub struct StabilityTracker {
     controller: Option<NodeId>,
     /// When one of those two last changed.
     led_since: Instant,
+    quorum_led_since: Instant,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -72,12 +73,13 @@ impl StabilityTracker {
         let now = state.now;
         let leader = state.quorum_leader(world);
         let controller = kafka.controller_node();
-        for (known, current) in
-            [(&mut self.quorum_leader, leader), (&mut self.controller, controller)]
+        if leader.is_some() && std::mem::replace(&mut self.quorum_leader, leader) != leader {
+            self.quorum_led_since = now;
+            self.led_since = now;
+        }
+        if controller.is_some() && std::mem::replace(&mut self.controller, controller) != controller
         {
-            if current.is_some() && std::mem::replace(known, current) != current {
-                self.led_since = now;
-            }
+            self.led_since = now;
         }
         let is_neglected = kafka.migration.as_ref().is_some_and(|it| it.neglects_zk_brokers(now));
         let available = match leader {
@@ -112,6 +114,12 @@ impl StabilityTracker {
         let controller = self.controller.and_then(|controller| self.nodes.get(&controller));
         let controller = controller.map_or(own, |clock| clock.since_failure(state.now));
         Some(own.min(controller).min(state.now.duration_since(self.led_since)))
+    }
+
+    /// Like [`Self::stable_for`], for what a broker does with the quorum alone.
+    pub fn connected_for(&self, node: NodeId, state: &History) -> Option<Duration> {
+        let own = self.nodes.get(&node)?.available_for(state.now)?;
+        Some(own.min(state.now.duration_since(self.quorum_led_since)))
     }
 
     pub fn broker_stable_for(&self, broker: BrokerKey, state: &History) -> Option<Duration> {

@@ -160,8 +160,8 @@ impl Trials<'_> {
             &mut observer,
         );
         let kafka = &deployment.history.kafka;
-        if let Some(loss) = kafka.losses().first() {
-            worst = (Harm::LostRecords, format!("{}-{}", loss.topic, loss.partition));
+        if let Some(loss) = run.impact.data_losses().next().or(run.impact.lost.first()) {
+            worst = (Harm::LostRecords, loss.topic.clone());
         }
         let end = deployment.history.now.as_micros();
         let time_of = |id: &str| run.steps.iter().find(|step| step.id == id).map(|step| step.at);
@@ -199,7 +199,7 @@ impl Trials<'_> {
             harm: worst.0,
             partition: worst.1,
             longest_interruption: longest_interruption(&run, end),
-            stays_interrupted: run.outages.iter().any(|it| it.to.is_none()),
+            stays_interrupted: run.impact.has_lasting_outage(),
             brokers_down: kafka.brokers.iter().filter(|it| !it.is_serving).count(),
             stops,
             violation: run.violations.first().map(|it| format!("{}: {}", it.check, it.message)),
@@ -213,7 +213,7 @@ impl Trials<'_> {
 /// longest wait tells more.
 fn longest_interruption(run: &Run, end: u64) -> u64 {
     let length = |outage: &Outage| outage.to.map_or(end, Micros::micros) - outage.from.micros();
-    let outage = run.outages.iter().map(length).max().unwrap_or(0);
+    let outage = run.impact.outages.iter().map(length).max().unwrap_or(0);
     if run.clients.iter().any(|client| client.refused + client.given_up > 0) {
         return outage;
     }

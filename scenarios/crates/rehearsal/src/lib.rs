@@ -78,6 +78,7 @@ pub mod results {
     #[doc(inline)]
     pub use report::failure_id::{FailureId, FailureReason};
     #[doc(inline)]
+    pub use report::impact::{Impact, PartitionOutage, PartitionState, RecordLoss};
     pub use report::known::{KnownBehaviourInfo, ViolationKind};
     #[doc(inline)]
     pub use report::not_simulated::NotSimulated;

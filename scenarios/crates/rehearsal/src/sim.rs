@@ -38,7 +38,7 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 /// sim.run_until("leader(orders-0) is up and leader-epoch(orders-0) > 0")?;
 /// let run = sim.finish();
 /// assert_eq!(run.verdict, Verdict::Pass);
-/// assert_eq!(run.outages[0].operation, "produce(shop)");
+/// assert_eq!(run.impact.outages[0].operation, "produce(shop)");
 /// # Ok(())
 /// # }
 /// ```

@@ -37,6 +37,17 @@ pub const RECOVERY: CheckDescription = CheckDescription {
     suspended_by: &[],
 };
 
+/// The check of `[expect]`'s `no-data-loss`.
+pub const DATA_LOSS: CheckDescription = CheckDescription {
+    name: "data-loss",
+    rule: "No acknowledged record and no committed metadata is lost.",
+    explanation: "It applies with `no-data-loss = true` in the `[expect]` table, or with `--deny \
+        data-loss`. It also fails for losses that Kafka's design allows, and for records of which \
+        no replica has a copy at the end. Kafka's internal topics do not count.",
+    exemptions: &[],
+    suspended_by: &[],
+};
+
 /// The check of a test's own programs.
 pub const GUEST: CheckDescription = CheckDescription {
     name: "guest",
@@ -67,7 +78,7 @@ pub fn invariants() -> impl Iterator<Item = &'static CheckDescription> {
 
 /// All checks.
 pub fn all() -> impl Iterator<Item = &'static CheckDescription> {
-    [&EXPECT, &OUTAGE, &RECOVERY, &GUEST, &PANIC]
+    [&EXPECT, &OUTAGE, &RECOVERY, &DATA_LOSS, &GUEST, &PANIC]
         .into_iter()
         .chain(application::verdict::CHECKS)
         .chain(invariants())

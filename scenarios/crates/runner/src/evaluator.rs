@@ -19,6 +19,7 @@ use crate::cluster_view::{ClusterView, SimWorldQuery};
 use crate::declared_topics::DeclaredTopics;
 use crate::deploy::{Deployment, Processes};
 use crate::expectations::{ExpectationResults, ExpectationTracker};
+use crate::impact::PartitionLog;
 use crate::metadata_loss::MetadataLoss;
 use crate::outages::{self, JudgedOutages};
 use crate::read_back::{self, ReadBack};
@@ -42,6 +43,7 @@ pub(crate) struct Evaluator {
     recovery: RecoveryTracker,
     declared_topics: DeclaredTopics,
     metadata_loss: MetadataLoss,
+    pub partitions: PartitionLog,
     /// Guest programs that must finish before the run ends.
     pub unfinished_guests: SortedSet<String>,
 }
@@ -69,6 +71,7 @@ impl Evaluator {
             recovery: RecoveryTracker::new(plan),
             declared_topics: DeclaredTopics::default(),
             metadata_loss: MetadataLoss::new(plan),
+            partitions: PartitionLog::default(),
             unfinished_guests: SortedSet::new(),
         }
     }
@@ -162,10 +165,15 @@ impl Evaluator {
         log: &mut RunLog,
     ) {
         let Deployment { history, world, obstacles, .. } = deployment;
-        if self.checks.is_tick_due(now) {
-            obstacles.update(history, &SimWorldQuery(world));
+        let is_tick = self.checks.is_tick_due(now);
+        let world = SimWorldQuery(world);
+        if is_tick {
+            obstacles.update(history, &world);
         }
-        let failures = self.checks.on_time_advanced(history, &SimWorldQuery(world));
+        let failures = self.checks.on_time_advanced(history, &world);
+        if is_tick {
+            self.partitions.sample(&self.checks, history, &world);
+        }
         self.add_failures(failures, now, false, deployment, log);
 
         if self.recovery.is_due(now) {

@@ -12,6 +12,7 @@ mod expectations;
 mod fault_injection;
 mod goal_state;
 pub mod guests;
+mod impact;
 pub mod interactive;
 mod metadata_loss;
 pub mod outages;

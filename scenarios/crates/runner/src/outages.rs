@@ -29,15 +29,19 @@ pub struct ClientService {
     topic: Option<String>,
 }
 
+pub(crate) fn work_of(workload: &ClientWorkload) -> Work {
+    match workload {
+        ClientWorkload::Produce(_) => Work::Produce,
+        ClientWorkload::Consume(_) => Work::Consume,
+        _ => Work::ZooKeeper,
+    }
+}
+
 /// The services of all clients. `nodes` are those of the plan's clients, in the same order.
 pub fn services(plan: &Plan, nodes: &[NodeId]) -> Vec<ClientService> {
     let mut services = Vec::new();
     for (client, &node) in plan.clients.iter().zip(nodes) {
-        let work = match client.work {
-            ClientWorkload::Produce(_) => Work::Produce,
-            ClientWorkload::Consume(_) => Work::Consume,
-            _ => Work::ZooKeeper,
-        };
+        let work = work_of(&client.work);
         let mut add = |keyword: &str, service| {
             let name = format!("{keyword}({})", client.id);
             let topic = client.work.topic().map(str::to_owned);

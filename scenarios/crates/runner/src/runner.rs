@@ -36,8 +36,8 @@ use crate::run_log::RunLog;
 use crate::schedule::{Schedule, ScheduledAction};
 use crate::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
 use crate::step_executor::{self, PreparedStep, StepExecutor};
-use crate::summary;
 use crate::traffic::TrafficWindow;
+use crate::{impact, summary};
 
 /// Runs a plan on a cluster until it ends or there are too many violations. Takes the outputs out
 /// of `observer`.
@@ -69,7 +69,7 @@ pub fn run_for_final_state(
 pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
     let Some(story) = recording::story(run) else { return };
     let troubles =
-        run.outages.iter().map(|it| it.from).chain(run.violations.iter().map(|it| it.at));
+        run.impact.outages.iter().map(|it| it.from).chain(run.violations.iter().map(|it| it.at));
     let Some(first) = troubles.min() else { return };
     if story.servers.len() + story.brokers.len() + story.clients.len() > 30
         || story.partitions.len() > 300
@@ -660,6 +660,14 @@ impl<'w> Runner<'w> {
         }
         let fingerprint = format!("{:016x}", self.deployment.world.fingerprint());
         let clients = summary::clients(&self.plan, &self.deployment);
+        let readers = summary::readers(&self.deployment.history.kafka);
+        let partitions = std::mem::take(&mut self.evaluator.partitions);
+        let impact = impact::of(&self.deployment.history, outages, partitions, &clients, &readers);
+        if self.plan.expectations.denies_data_loss {
+            for failure in impact::data_loss_failures(&impact) {
+                self.log.add_violation(failure, end, false);
+            }
+        }
         let final_state = summary::final_state(&self.plan, &self.deployment);
         let statistics = summary::statistics(end, self.deployment.world.step_count());
         let unread = match read_back {
@@ -687,9 +695,9 @@ impl<'w> Runner<'w> {
         run.accepted = self.log.accepted;
         run.inconclusive_reasons = undecided;
         run.not_simulated = self.plan.not_simulated.clone();
-        run.outages = outages;
+        run.impact = impact;
         run.clients = clients;
-        run.readers = summary::readers(&self.deployment.history.kafka);
+        run.readers = readers;
         run.application = application;
         run.exemptions =
             [summary::exemptions(&self.evaluator.checks, &self.deployment), exemptions].concat();

@@ -8,6 +8,7 @@ use kafka_wire::id::BrokerId;
 use machine::{Instant, Machine};
 use report::run::{ClientSummary, ReaderSummary, Statistics, Suspension, Table};
 use report::time::duration;
+use scenario::cluster_query::GroupMetric;
 use scenario::plan::{Client, Plan};
 use world::NodeId;
 
@@ -140,6 +141,8 @@ pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
         let mut summary = ClientSummary::default();
         summary.operation = format!("{}({})", client.work.keyword(), client.id);
         summary.id = client.id.to_string();
+        summary.topic = client.work.topic().map(str::to_owned);
+        summary.work = Some(crate::outages::work_of(&client.work));
         if let Some(known) = state.kafka.client_on(*node) {
             let counts = known.counts;
             let oldest = known.pending_batches().map(|batch| batch.offered_at).min();
@@ -190,6 +193,13 @@ pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
         summary.skipped = skipped;
         summary.unread = unread;
         summary.unnoticed = unnoticed;
+        // A group that reads several topics has one count.
+        let mut readers = kafka.readers.iter().filter(|it| it.is_group && it.has_started);
+        if readers.find(|it| it.name == reader.name).is_some_and(|it| std::ptr::eq(it, reader)) {
+            let redelivered = kafka.group_metric(&reader.name, GroupMetric::Redelivered);
+            summary.redelivered = redelivered.unwrap_or(0);
+            summary.offsets_expired = kafka.groups.have_offsets_expired(&reader.name);
+        }
         summary
     };
     kafka.readers.iter().filter(|reader| reader.has_started).map(summary).collect()

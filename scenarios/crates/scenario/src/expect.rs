@@ -31,8 +31,8 @@ pub type WindowedCondition = (StatedCondition, Located<Window>);
 /// All expectations of a scenario. In a plan, patterns are replaced by names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expectations {
-    /// Whether the scenario has an `[expect]` table with more than `known`. Without one,
-    /// interruptions of clients are reported and do not fail the run.
+    /// Whether the scenario has an `[expect]` table with more than `known` and `no-data-loss`.
+    /// Without one, interruptions of clients are reported and do not fail the run.
     #[serde(default)]
     pub are_given: bool,
     /// Conditions that become true at some point in a window.
@@ -57,6 +57,9 @@ pub struct Expectations {
     /// The known behaviours that are reported without failing the run.
     #[serde(default)]
     pub known: Vec<KnownBehaviour>,
+    /// Whether any loss of acknowledged records or metadata fails the run, even an allowed one.
+    #[serde(default)]
+    pub denies_data_loss: bool,
 }
 
 /// Everything works again: ZooKeeper has a leader, all brokers take part, all partitions have a
@@ -258,7 +261,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
     let finally = fields.texts("finally", "Conditions at the end").into_iter();
     let outages = "Outages that are allowed; any other fails the run";
     let mut expectations = Expectations {
-        are_given: !fields.has_only("known"),
+        are_given: !fields.has_only(&["known", "no-data-loss"]),
         outages: all(fields.tables("outage", outages, read_outage)),
         eventually: all(fields.tables("eventually", "What comes true in time", read_eventually)),
         never: all(fields.list("never", "What is false all the time", throughout, read_one)),
@@ -276,6 +279,8 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
     expectations.recovery =
         fields.table("recovers", "Everything works again in time", read_recovery);
     expectations.known = read_known(fields);
+    expectations.denies_data_loss =
+        fields.flag("no-data-loss", "Fails the run if acknowledged records or metadata are lost");
     Some(expectations)
 }
 

@@ -181,8 +181,9 @@ impl<'a> TableReader<'a> {
     }
 
     /// Whether `key` is the only key of the table.
-    pub fn has_only(&self, key: &str) -> bool {
-        self.has(key) && self.table.len() == 1
+    pub fn has_only(&self, keys: &[&str]) -> bool {
+        let found = keys.iter().filter(|key| self.has(key)).count();
+        found > 0 && self.table.len() == found
     }
 
     /// Reports an error if `key` is missing. `help` describes what to write.

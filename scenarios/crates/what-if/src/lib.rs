@@ -116,7 +116,7 @@ pub fn answer(
     let main = run.main_subject().and_then(|subject| run.diagnosis(subject));
     if let Some(Diagnosis { subject: Subject::Outage(index), remedies, .. }) = main {
         answer.remedies.clone_from(remedies);
-        answer.remedied_topic.clone_from(&run.outages[*index].topic);
+        answer.remedied_topic.clone_from(&run.impact.outages[*index].topic);
     }
     // A replay then notices if the files give another cluster.
     let script = Scenario { seed: Some(first), fingerprint: Some(run.fingerprint), ..script };

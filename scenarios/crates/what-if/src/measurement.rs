@@ -6,12 +6,14 @@ use history::{MetadataOwner, Service, waits};
 use kafka_client::event::AdminCommandResult;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
+use report::impact;
 use report::not_simulated::NotSimulated;
 use report::run::{Outage, Run, Symptom, Violation};
 use report::time::Micros;
 use runner::SimWorldQuery;
 use runner::check_list::EXPECT;
 use runner::deploy::Deployment;
+use scenario::expect::LossCause;
 use world::NodeId;
 
 use super::experiment::Experiment;
@@ -137,7 +139,7 @@ impl Measurement {
                 .filter(|client| client.given_up > 0)
                 .map(|client| client.id.clone())
                 .collect(),
-            outages: run.outages.clone(),
+            outages: run.impact.outages.clone(),
             inconclusive_reasons: run
                 .inconclusive_reasons
                 .iter()
@@ -149,17 +151,11 @@ impl Measurement {
         };
         measurement
             .add_waits(experiment, &WaitReader { deployment, cluster, since: first_loss_at });
-        for loss in kafka.losses() {
-            let rule = loss.cause.map_or("", |cause| cause.keyword());
-            *measurement.lost.entry((loss.topic.to_string(), rule)).or_default() += loss.records;
-        }
-        for partition in kafka.partitions.iter().filter(|it| it.confirmed_leader.is_none()) {
-            let longest = partition.replicas.iter().map(|replica| replica.log.end()).max();
-            let missing = partition.committed.end().0 - longest.unwrap_or_default().0;
-            if let Ok(missing @ 1..) = u64::try_from(missing) {
-                let key = (partition.name.topic.to_string(), NO_COPY_LEFT);
-                *measurement.lost.entry(key).or_default() += missing;
-            }
+        for loss in &run.impact.lost {
+            let allowed = LossCause::ALL.into_iter().find(|(word, _)| *word == loss.cause);
+            let other = if loss.cause == impact::NO_COPY_LEFT { NO_COPY_LEFT } else { "" };
+            let rule = allowed.map_or(other, |(word, _)| word);
+            measurement.lost.insert((loss.topic.clone(), rule), loss.records);
         }
         for client in &kafka.clients {
             if let (Some(topic), missing @ 1..) =

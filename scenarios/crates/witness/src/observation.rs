@@ -427,7 +427,7 @@ impl Observer {
 
     fn books(&self, client: &report::run::ClientSummary, run: &Run) -> ClientBooks {
         let name = &client.operation;
-        let outages = run.outages.iter().filter(|outage| outage.operation == *name);
+        let outages = run.impact.outages.iter().filter(|outage| outage.operation == *name);
         let interruptions = outages.map(|outage| Interruption {
             from: outage.from.micros() / 1_000,
             to: outage.to.map(|to| to.micros() / 1_000),

@@ -35,7 +35,7 @@ pub fn expectations_for(script: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
             });
             steps.max()
         };
-        for outage in run.outages.iter().filter(|outage| outage.expected.is_none()) {
+        for outage in run.impact.outages.iter().filter(|outage| outage.expected.is_none()) {
             let from = outage.from.micros();
             let to = outage.to.map(Micros::micros);
             let begins = step_before(from, IN_FLIGHT_MICROS);

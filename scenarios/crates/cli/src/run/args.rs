@@ -31,7 +31,7 @@ Examples:
       one line for each scenario, and a report for CI
   rehearsal run --chaos --seed 36 --save failure.toml
       one run of a sweep, as a file that repeats it
-  rehearsal run lose-the-leader --seed 7 --json | jq .outages
+  rehearsal run lose-the-leader --seed 7 --json | jq .impact
       for programs: one JSON object per run, times in seconds";
 
 #[derive(Args, Clone, Debug)]

@@ -35,7 +35,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 pub fn run(args: &RunArgs) -> Exit {
     let mut args = args.clone();
-    args.target.denies_known = args.deny.denies_known();
+    args.target.deny = args.deny.clone();
     if args.files.is_empty() {
         // Random faults on a cluster without a scenario.
         args.files.push(String::new());

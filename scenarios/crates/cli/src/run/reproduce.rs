@@ -8,7 +8,7 @@ use scenario::platform::Platform;
 use witness::playable;
 
 use super::args::RunArgs;
-use crate::load::{TargetArgs, quote};
+use crate::load::{DenyArgs, TargetArgs, quote};
 
 pub fn rerun_command(file: &str, seed: u64, is_chaos: bool, target: &TargetArgs) -> String {
     command("run", &[file.to_owned()], options_of_run(seed, is_chaos), target)
@@ -19,7 +19,7 @@ pub fn shrink_command(file: &str, seed: u64, is_chaos: bool, target: &TargetArgs
     let mut options = options_of_run(seed, is_chaos);
     options.push("--save finding.toml".to_owned());
     let mut target = target.clone();
-    target.denies_known = false;
+    target.deny = DenyArgs::default();
     command("shrink", &[file.to_owned()], options, &target)
 }
 
@@ -42,7 +42,7 @@ pub fn confirm_command(
     let mut options = options_of_run(plan.seed, is_chaos);
     options.extend((!left_out.is_empty()).then(|| "--leave-out".to_owned()));
     let mut target = target.clone();
-    target.denies_known = false;
+    target.deny = DenyArgs::default();
     Some(command("confirm", &[file.to_owned()], options, &target))
 }
 

@@ -87,7 +87,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     let seed = if is_given || args.chaos { seed } else { loaded.script.seed.unwrap_or(seed) };
     let is_as_saved = loaded.script.seed == Some(seed)
         && !args.chaos
-        && !loaded.denies_known
+        && loaded.deny.is_empty()
         && loaded.platform.is_none()
         && args.target.files().is_empty();
     let saved_fingerprint = if is_as_saved { loaded.script.fingerprint.clone() } else { None };

@@ -94,7 +94,7 @@ impl Sweep {
 
 /// Changes with everything that decides the runs of a scenario, apart from this program.
 pub fn digest(loaded: &LoadedScenario) -> String {
-    hash(&format!("{}\n{:?} {}", loaded.script.to_toml(), loaded.cluster, loaded.denies_known))
+    hash(&format!("{}\n{:?} {:?}", loaded.script.to_toml(), loaded.cluster, loaded.deny.words()))
 }
 
 fn hash(text: &str) -> String {
@@ -116,7 +116,7 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
     let files = files.into_iter().map(PathBuf::from).collect();
     let mut target = TargetArgs::new(files, args.import.clone());
     target.platforms.clone_from(&args.platforms);
-    target.denies_known = args.deny.denies_known();
+    target.deny = args.deny.clone();
     let imported = target.import_cluster()?;
     let imported = imported.as_ref();
     let mut loaded = Vec::new();

@@ -35,6 +35,8 @@ Examples:
       ten minutes of random faults on your own cluster
   rehearsal sweep docker-compose.yml --deny known
       also fail for behaviours of Kafka that are known (`rehearsal explain` lists them)
+  rehearsal sweep docker-compose.yml --deny data-loss
+      also fail if acknowledged records are lost, even where Kafka's design allows that
   rehearsal sweep mine.toml --seeds 1..20000 --database sweep.sqlite
       the cluster and the clients of a scenario; add --resume to continue later
   rehearsal sweep --seeds 1..20000 --shard 3/8 --database shard-3.sqlite

@@ -28,6 +28,7 @@ const SCHEMA: &str = "
         known_failure TEXT,
         report_command TEXT,
         known TEXT NOT NULL,
+        impact TEXT NOT NULL,
         PRIMARY KEY (scenario, seed)
     ) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS scenarios (name TEXT PRIMARY KEY, digest TEXT NOT NULL);";
@@ -68,7 +69,7 @@ impl SweepStore {
     pub fn add(&mut self, runs: &[SweptRun]) -> Result<()> {
         let transaction = self.0.transaction()?;
         {
-            let insert = "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)";
+            let insert = "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)";
             let mut insert = transaction.prepare(insert)?;
             for run in runs {
                 let verdict = VERDICTS.iter().find(|(_, verdict)| *verdict == run.verdict);
@@ -89,6 +90,7 @@ impl SweepStore {
                     run.known_failure,
                     run.report_command,
                     serde_json::to_string(&run.known).expect("text is always JSON"),
+                    serde_json::to_string(&run.impact).expect("numbers are always JSON"),
                 ])?;
             }
         }
@@ -110,7 +112,9 @@ fn read(row: &Row<'_>) -> Result<SweptRun> {
     let marks: String = row.get("marks")?;
     let known = serde_json::from_str(&row.get::<_, String>("known")?);
     let known = known.map_err(|error| FromSqlError::Other(error.into()))?;
+    let impact = serde_json::from_str(&row.get::<_, String>("impact")?);
     Ok(SweptRun {
+        impact: impact.map_err(|error| FromSqlError::Other(error.into()))?,
         scenario: row.get("scenario")?,
         seed: row.get::<_, i64>("seed")?.cast_unsigned(),
         verdict: verdict.map_or(Verdict::Fail, |(_, verdict)| *verdict),

@@ -206,9 +206,10 @@ fn runs_as_json() {
         assert_eq!((&run["scenario"], &run["seed"]), (&"steady".into(), &seed.into()));
         assert_eq!(run["verdict"], "pass");
         assert_eq!(run["fingerprint"].as_str().map(str::len), Some(16));
-        for list in ["violations", "outages", "steps"] {
+        for list in ["violations", "steps"] {
             assert_eq!(run[list].as_array().map(Vec::len), Some(0), "{list}");
         }
+        assert_eq!(run["impact"]["outages"].as_array().map(Vec::len), Some(0));
         let statistics = &run["statistics"];
         assert_eq!(statistics["simulated_seconds"], 10.0);
         for key in ["events", "cpu_seconds", "events_per_cpu_second", "peak_memory_bytes"] {

@@ -28,7 +28,9 @@ pub(super) fn find(subject: Subject, reruns: &mut Reruns<'_>) -> Cause {
         };
         if let Some(left) = what_is_left(subject, &rerun, reruns.run) {
             let ends_beginning = match subject {
-                Subject::Outage(index) => !rerun.has_beginning_of(&reruns.run.outages[index]),
+                Subject::Outage(index) => {
+                    !rerun.has_beginning_of(&reruns.run.impact.outages[index])
+                }
                 Subject::Violation(_) => true,
             };
             let is_direct = candidate.is_before && ends_beginning;
@@ -84,7 +86,7 @@ fn what_is_left(subject: Subject, rerun: &Rerun, run: &Run) -> Option<Duration> 
     if rerun.fails_before(subject, run) {
         return None;
     }
-    let outage = &run.outages[index];
+    let outage = &run.impact.outages[index];
     let length = run.length_of(outage);
     let left = rerun.interrupted(outage, run)?;
     let saved = length.saturating_sub(left);
@@ -100,7 +102,7 @@ fn candidates<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Candidate<'a>> {
         Subject::Violation(index) => (run.violations[index].at, run.violations[index].at),
         // What was on its way when a step came has waited since before it.
         Subject::Outage(index) => {
-            let outage = &run.outages[index];
+            let outage = &run.impact.outages[index];
             let ends = outage.to.unwrap_or(run.end());
             ((outage.from + OUTAGE_MIN).min(ends), ends)
         }

@@ -40,7 +40,7 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
             )
         }
         Subject::Outage(index) => {
-            let outage = &run.outages[index];
+            let outage = &run.impact.outages[index];
             let end = outage.to.and_then(|to| find(TimelineKind::Outage, &outage.operation, to));
             chain.extend(find(TimelineKind::Outage, &outage.operation, outage.from));
             chain.extend(end);

@@ -60,7 +60,7 @@ fn subjects(run: &Run) -> Vec<Subject> {
     });
     let violations = violations.map(|(index, _)| Subject::Violation(index));
     let mut subjects: Vec<_> =
-        violations.chain((0..run.outages.len()).map(Subject::Outage)).collect();
+        violations.chain((0..run.impact.outages.len()).map(Subject::Outage)).collect();
     let main = run.main_subject();
     subjects.sort_by_key(|subject| Some(*subject) != main);
     subjects
@@ -74,7 +74,7 @@ fn hindrances_of(
     deployment: &Deployment,
 ) -> Vec<Hindrance> {
     let Subject::Outage(index) = subject else { return Vec::new() };
-    let outage = &run.outages[index];
+    let outage = &run.impact.outages[index];
     let services = outages::services(plan, &deployment.clients);
     let service =
         services.iter().find(|it| it.name == outage.operation).expect("it is of a client");

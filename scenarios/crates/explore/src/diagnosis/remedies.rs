@@ -77,7 +77,7 @@ pub(super) fn find(
 
     let outcome = |rerun: &Rerun| {
         let interrupted = match diagnosis.subject {
-            Subject::Outage(index) => rerun.interrupted(&run.outages[index], run),
+            Subject::Outage(index) => rerun.interrupted(&run.impact.outages[index], run),
             Subject::Violation(_) => None,
         };
         Outcome::new(interrupted.unwrap_or_default(), rerun.lost)

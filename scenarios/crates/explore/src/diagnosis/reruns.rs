@@ -84,9 +84,9 @@ impl<'a> Reruns<'a> {
 impl Rerun {
     pub fn of(run: &Run) -> Self {
         Self {
-            outages: run.outages.clone(),
+            outages: run.impact.outages.clone(),
             violations: [&run.violations[..], &run.accepted].concat(),
-            lost: run.clients.iter().map(|client| client.lost).sum(),
+            lost: run.impact.lost_records(),
             end: run.end(),
         }
     }
@@ -124,7 +124,7 @@ impl Rerun {
     /// Whether a failure has ended it before the subject could show.
     pub fn fails_before(&self, subject: Subject, run: &Run) -> bool {
         let at = match subject {
-            Subject::Outage(index) => run.outages[index].to.unwrap_or(run.end()),
+            Subject::Outage(index) => run.impact.outages[index].to.unwrap_or(run.end()),
             Subject::Violation(index) => run.violations[index].at,
         };
         self.end < at && self.violations.iter().any(|one| !one.is_about_outages())
@@ -134,7 +134,7 @@ impl Rerun {
     pub fn is_free_of(&self, subject: Subject, run: &Run) -> bool {
         match subject {
             _ if self.fails_before(subject, run) => false,
-            Subject::Outage(index) => self.interrupted(&run.outages[index], run).is_none(),
+            Subject::Outage(index) => self.interrupted(&run.impact.outages[index], run).is_none(),
             Subject::Violation(index) => {
                 let violation @ Violation { check, kind, .. } = &run.violations[index];
                 // An invariant that is now violated in another way has not been fixed.

@@ -673,6 +673,11 @@ impl ObservedKafkaClient {
         }
     }
 
+    /// Whether its process has run without a pause since then.
+    pub(super) fn has_run_since(&self, since: Instant) -> bool {
+        self.waits.running_since().is_some_and(|at| at <= since)
+    }
+
     /// Whether it runs, and is past its start.
     pub fn is_at_work(&self) -> bool {
         self.waits.is_running() && self.waits.has_worked()

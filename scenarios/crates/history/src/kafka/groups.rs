@@ -31,6 +31,7 @@ struct ObservedGroup {
     /// The furthest position of any member so far.
     reached: SortedMap<PartitionKey, Offset>,
     redelivered: u64,
+    have_offsets_expired: bool,
 
     rejected_commits: u64,
 }
@@ -41,6 +42,10 @@ impl ObservedGroups {
     pub fn rewritten_at(&self, group: &str) -> Instant {
         let own = self.commit_times.iter().filter(|((id, _), _)| **id == *group);
         own.map(|(_, [before_last, _])| *before_last).min().unwrap_or_default()
+    }
+
+    pub fn have_offsets_expired(&self, group: &str) -> bool {
+        self.groups.get(group).is_some_and(|group| group.have_offsets_expired)
     }
 
     fn note_commit(&mut self, group: &Arc<str>, event: &GroupEvent, now: Instant) {
@@ -121,7 +126,8 @@ impl ObservedGroups {
             GroupEvent::OffsetCommitted(partition, offset) => {
                 group.committed.insert(partition.clone(), *offset);
             }
-            GroupEvent::OffsetsRemoved { partitions, .. } => {
+            GroupEvent::OffsetsRemoved { partitions, have_expired } => {
+                group.have_offsets_expired |= have_expired;
                 group.committed.retain(|name, _| !partitions.contains(name));
             }
             GroupEvent::MemberExpired(_) if !group.dead_sessions.is_empty() => {

@@ -61,6 +61,9 @@ pub use state_change::{
 };
 pub use transactions::{BatchKey, BatchOutcome, ObservedTransactionalId, ObservedTransactions};
 
+/// Three times the default of `group.consumer.heartbeat.interval.ms`.
+const GROUP_FORMATION_TIME: machine::Duration = machine::Duration::from_secs(15);
+
 /// An index into [`KafkaState::brokers`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BrokerKey(u16);
@@ -650,8 +653,17 @@ impl KafkaState {
     fn note_orphan(&mut self, key: PartitionKey) {
         for (index, reader) in self.readers.iter().enumerate() {
             let is_member = |it: &ObservedKafkaClient| it.reader == Some(index);
+            // With KIP-848, the first member gets all partitions and hands most of them on over the
+            // next heartbeats. That is a part of the group's start, as the first rebalance is.
+            let is_forming = reader.first_position_at().is_some_and(|began_at| {
+                self.now < began_at + GROUP_FORMATION_TIME
+                    && self.clients.iter().filter(|it| is_member(it)).all(|member| {
+                        member.has_consumer_protocol && member.has_run_since(began_at)
+                    })
+            });
             if reader.is_group
                 && reader.has_begun(key)
+                && !is_forming
                 && !self.clients.iter().any(|it| is_member(it) && it.reads(key))
                 && let Some(member) =
                     self.clients.iter_mut().find(|it| is_member(it) && it.is_at_work())

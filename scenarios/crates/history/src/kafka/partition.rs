@@ -38,6 +38,9 @@ pub struct ObservedPartition {
     pub reassignment_target: Option<Arc<[BrokerId]>>,
     /// The broker that is the leader both in its own view and in ZooKeeper, in the same epoch.
     pub confirmed_leader: Option<BrokerKey>,
+    /// How often its stored ISR has shrunk, and its stored leader has changed.
+    pub isr_shrinks: u64,
+    pub leader_changes: u64,
     /// The brokers that have ever led it.
     pub leaders: SortedSet<BrokerKey>,
     /// The committed batches, without lost ones.
@@ -162,6 +165,8 @@ impl ObservedPartition {
             assigned_replicas: Vec::new(),
             reassignment_target: None,
             confirmed_leader: None,
+            isr_shrinks: 0,
+            leader_changes: 0,
             leaders: SortedSet::new(),
             committed: Batches::default(),
             max_high_watermark: Offset::ZERO,
@@ -267,6 +272,10 @@ impl ObservedPartition {
     ) -> Option<Arc<TopicPartitionState>> {
         let was = self.state.replace(now.clone());
         self.leaders.extend(leader);
+        if let Some(was) = &was {
+            self.isr_shrinks += u64::from(now.isr.len() < was.isr.len());
+            self.leader_changes += u64::from(now.leader != was.leader);
+        }
         self.highest_epoch = self.highest_epoch.max(now.leader_epoch);
         if was.as_ref().is_some_and(|was| was.leader_epoch < now.leader_epoch) {
             if let Some(leader) = leader {

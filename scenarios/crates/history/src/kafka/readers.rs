@@ -116,6 +116,11 @@ impl Reader {
         self.partitions.remove(&key);
     }
 
+    /// When it first had a position in any partition.
+    pub(super) fn first_position_at(&self) -> Option<Instant> {
+        self.first_position_at
+    }
+
     /// Whether it has ever had a position in this partition.
     pub(super) fn has_begun(&self, key: PartitionKey) -> bool {
         self.partitions.get(&key).is_some_and(|partition| !partition.awaits_start)

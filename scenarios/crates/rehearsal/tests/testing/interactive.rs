@@ -42,7 +42,7 @@ fn a_test_controls_a_run_and_looks_at_the_cluster() -> Result<(), Box<dyn std::e
     assert!(run.timeline().contains("! step-1         kill kafka-1"), "{}", run.timeline());
     // The producer was interrupted. Without expectations that does not fail the run.
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
-    assert!(run.outages.iter().any(|one| one.operation.starts_with("produce(")));
+    assert!(run.impact.outages.iter().any(|one| one.operation.starts_with("produce(")));
     Ok(())
 }
 

@@ -1,6 +1,8 @@
 //! Finds what matters for a scenario and is not simulated. The many settings that change nothing
 //! about failures, such as those of TLS, are only remarks in the complete report.
 
+use broker::config::ConfigWarning;
+use broker::mechanism::Mechanisms;
 use machine::SortedMap;
 use report::not_simulated::NotSimulated;
 
@@ -16,11 +18,20 @@ const THROTTLED_RATES: [&str; 2] =
     ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 const THROTTLED_REPLICAS: [&str; 2] =
     ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
+const TIMESTAMP_TYPE: &str = "log.message.timestamp.type";
 /// Topics have them without `log.`.
 const TIMESTAMP_LIMITS: [&str; 3] = [
     "log.message.timestamp.after.max.ms",
     "log.message.timestamp.before.max.ms",
     "log.message.timestamp.difference.max.ms",
+];
+/// Limits that can make real brokers turn clients away, wherever they are set.
+const IGNORED_LIMITS: [&str; 5] = [
+    "max.connections",
+    "max.connections.per.ip",
+    "max.connections.per.ip.overrides",
+    "max.connection.creation.rate",
+    "queued.max.request.bytes",
 ];
 /// Kafka 3.0 has removed them.
 const DEFAULT_QUOTAS: [&str; 2] = ["quota.producer.default", "quota.consumer.default"];
@@ -36,6 +47,7 @@ pub(super) fn find(lint: &LintContext<'_>) -> Vec<Located<NotSimulated>> {
         timestamp_limits(lint),
         adaptive_partitioning(lint),
         other_features(lint),
+        ignored_settings(lint),
     ];
     found.into_iter().flatten().collect()
 }
@@ -68,6 +80,25 @@ fn other_features(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
         matches!(admin.command, AdminToolCommand::UpgradeFeatures { all: true, .. })
     })?;
     Some(Located { value: NotSimulated::OtherFeatures, span: step.span.clone() })
+}
+
+/// The limits, and any other setting without effect that the scenario itself names.
+fn ignored_settings(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let broker = lint.cluster.brokers.first()?;
+    let (_, warnings) = broker.config(Mechanisms::of(broker.release)).ok()?;
+    let explained = [&THROTTLED_RATES[..], &TIMESTAMP_LIMITS, &DEFAULT_QUOTAS, &[TIMESTAMP_TYPE]];
+    let mut keys = IGNORED_LIMITS.to_vec();
+    for warning in &warnings {
+        if let ConfigWarning::NotModelled(key) = warning
+            && lint.script.cluster_section.kafka_config.contains_key(key)
+            && explained.iter().chain([&&IGNORED_LIMITS[..]]).all(|keys| !keys.contains(&&**key))
+        {
+            keys.push(key);
+        }
+    }
+    let is_set = |value: &str| !matches!(value.trim(), "" | "-1" | "2147483647");
+    let Located { value: settings, span } = find_settings(&keys, &[], is_set, lint)?;
+    Some(Located { value: NotSimulated::IgnoredSettings { settings }, span })
 }
 
 fn log_dirs(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
@@ -149,12 +180,8 @@ fn throttles(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
 
 fn log_append_time(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let is_chosen = |value: &str| value.trim() == "LogAppendTime";
-    let Located { value: settings, span } = find_settings(
-        &["log.message.timestamp.type"],
-        &["message.timestamp.type"],
-        is_chosen,
-        lint,
-    )?;
+    let Located { value: settings, span } =
+        find_settings(&[TIMESTAMP_TYPE], &["message.timestamp.type"], is_chosen, lint)?;
     Some(Located { value: NotSimulated::LogAppendTime { settings }, span })
 }
 

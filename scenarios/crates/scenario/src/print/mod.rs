@@ -113,6 +113,7 @@ fn expectations(expect: &Expectations) -> Table {
         // No outage is allowed. Without any key, outages would only be reported.
         table.set("outage", Value::List(Vec::new()));
     }
+    table.flag("no-data-loss", expect.denies_data_loss);
     if expect.known == KnownBehaviour::ALL {
         table.set("known", Value::texts([ALL_KNOWN]));
     } else {

@@ -1,0 +1,147 @@
+//! The impact of one run and of many, in words.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use report::impact::{Impact, PartitionOutage, PartitionState, RecordLoss};
+use report::run::Run;
+use report::style::{Paint, Style, first_names, format_length, group_digits, pluralize};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// `orders-0: offline for 17 s, from 16 s on`, one line for each state. Internal topics come last.
+pub(crate) fn partition_lines(run: &Run) -> Vec<String> {
+    let states =
+        [(PartitionState::Offline, "offline"), (PartitionState::UnderMinIsr, "under min ISR")];
+    let mut lines = Vec::new();
+    for (state, words) in states {
+        for is_lasting in [true, false] {
+            let is_like =
+                |it: &&PartitionOutage| it.state == state && it.to.is_none() == is_lasting;
+            let periods: Vec<_> = run.impact.partitions.iter().filter(is_like).collect();
+            let Some(first) = periods.first() else { continue };
+            let names: BTreeSet<_> = periods.iter().map(|it| &it.partition).collect();
+            let mut names: Vec<_> = names.into_iter().collect();
+            names.sort_by_key(|name| name.starts_with("__"));
+            let longest = periods.iter().filter_map(|it| Some(it.to? - it.from)).max();
+            let (up_to, start) =
+                if periods.len() > 1 { ("up to ", "first at") } else { ("", "from") };
+            let length = longest.map_or("to the end".to_owned(), |length| {
+                format!("for {up_to}{}", format_length(length))
+            });
+            let from = format_length(first.from);
+            lines.push(format!("{}: {words} {length}, {start} {from}", first_names(&names, 3)));
+        }
+    }
+    lines
+}
+
+/// What is kept of the impact of one run among many.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImpactDigest {
+    lost: Vec<RecordLoss>,
+    lost_metadata: bool,
+    has_outage: bool,
+    has_lasting_outage: bool,
+    duplicated: u64,
+    skipped: u64,
+    redelivered: u64,
+}
+
+impl From<&Impact> for ImpactDigest {
+    fn from(impact: &Impact) -> Self {
+        Self {
+            lost: impact.data_losses().cloned().collect(),
+            lost_metadata: impact.lost_metadata,
+            has_outage: !impact.outages.is_empty(),
+            has_lasting_outage: impact.has_lasting_outage(),
+            duplicated: impact.duplicated,
+            skipped: impact.skipped,
+            redelivered: impact.redelivered,
+        }
+    }
+}
+
+/// In how many runs each kind of impact occurred.
+#[derive(Clone, Debug, Default, Serialize)]
+pub(crate) struct ImpactCounts {
+    data_loss: u64,
+    metadata_loss: u64,
+    outage: u64,
+    lasting_outage: u64,
+    duplicated: u64,
+    skipped: u64,
+    redelivered: u64,
+    /// By cause: the seed and the number of records of each run.
+    #[serde(skip)]
+    losses: BTreeMap<String, Vec<(u64, u64)>>,
+}
+
+impl ImpactCounts {
+    pub fn add(&mut self, seed: u64, impact: &ImpactDigest) {
+        self.data_loss += u64::from(!impact.lost.is_empty());
+        self.metadata_loss += u64::from(impact.lost_metadata);
+        self.outage += u64::from(impact.has_outage);
+        self.lasting_outage += u64::from(impact.has_lasting_outage);
+        self.duplicated += u64::from(impact.duplicated > 0);
+        self.skipped += u64::from(impact.skipped > 0);
+        self.redelivered += u64::from(impact.redelivered > 0);
+        let mut by_cause: BTreeMap<&str, u64> = BTreeMap::new();
+        for loss in &impact.lost {
+            *by_cause.entry(&loss.cause).or_default() += loss.records;
+        }
+        for (cause, records) in by_cause {
+            self.losses.entry(cause.to_owned()).or_default().push((seed, records));
+        }
+    }
+
+    /// One line for each kind of impact that occurred, and for each cause of a loss.
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (cause, runs) in &self.losses {
+            let counts = || runs.iter().map(|(_, records)| *records);
+            let [min, max] =
+                [counts().min(), counts().max()].map(|it| group_digits(it.unwrap_or(0)));
+            let range = if min == max { min } else { format!("{min} to {max}") };
+            let seeds: BTreeSet<_> = runs.iter().map(|(seed, _)| *seed).collect();
+            let seeds = first_names(&Vec::from_iter(seeds.iter().map(u64::to_string)), 5);
+            let runs = pluralize(runs.len() as u64, "run", "runs");
+            lines
+                .push(format!("{runs} lost {range} acknowledged records ({cause}): seeds {seeds}"));
+        }
+        for (runs, what) in [
+            (self.metadata_loss, "lost committed metadata"),
+            (self.outage, "had an outage"),
+            (self.lasting_outage, "ended with a client unavailable"),
+            (self.skipped, "had a consumer that skipped records"),
+            (self.duplicated, "stored records twice"),
+            (self.redelivered, "delivered records to a group again"),
+        ] {
+            lines.extend((runs > 0).then(|| format!("{} {what}", pluralize(runs, "run", "runs"))));
+        }
+        lines
+    }
+
+    /// A section for a terminal; empty if no run had any impact.
+    pub fn render(&self, style: &Style) -> String {
+        let lines: String = self.lines().iter().map(|it| style.wrap_after("  - ", it)).collect();
+        let heading = style.paint(Paint::Bold, "Impact");
+        if lines.is_empty() { lines } else { format!("\n{heading}\n{lines}") }
+    }
+
+    /// The sentence that follows the verdict, if any run has lost data.
+    pub fn data_loss_text(&self) -> Option<String> {
+        let runs = pluralize(self.data_loss, "run", "runs");
+        (self.data_loss > 0).then(|| {
+            format!("{runs} lost acknowledged records. `--deny data-loss` makes such runs fail.")
+        })
+    }
+
+    pub fn to_json(&self) -> Value {
+        let loss = |(cause, runs): (&String, &Vec<(u64, u64)>)| {
+            let seeds: BTreeSet<_> = runs.iter().map(|(seed, _)| seed).collect();
+            let records: u64 = runs.iter().map(|(_, records)| records).sum();
+            json!({ "cause": cause, "runs": runs.len(), "records": records, "seeds": seeds })
+        };
+        json!({ "runs": self, "losses": self.losses.iter().map(loss).collect::<Vec<_>>() })
+    }
+}

@@ -1,0 +1,140 @@
+//! Computes the [`Impact`] of a run from its history. Nothing else counts outages or losses.
+
+use broker::topic_names;
+use history::waits::INTERRUPTION_MIN;
+use history::{DiskDamage, History, KafkaState, WorldQuery};
+use invariants::{CheckFailure, CheckSet};
+use machine::{Instant, SortedMap};
+use report::failure_id::FailureReason;
+use report::impact::{
+    Impact, NO_COPY_LEFT, PartitionOutage, PartitionState, RecordLoss, UNEXPLAINED_LOSS,
+};
+use report::run::{ClientSummary, Outage, ReaderSummary};
+use report::style::pluralize;
+use report::time::duration;
+
+use crate::check_list::DATA_LOSS;
+
+/// Samples the availability of partitions at the ticks of the invariants.
+#[derive(Debug, Default)]
+pub(crate) struct PartitionLog {
+    /// By partition index: what is wrong, and since when.
+    open: SortedMap<usize, (PartitionState, Instant)>,
+    ended: Vec<PartitionOutage>,
+}
+
+impl PartitionLog {
+    pub fn sample(&mut self, checks: &CheckSet, history: &History, world: &dyn WorldQuery) {
+        let kafka = &history.kafka;
+        let mut open = SortedMap::new();
+        for (index, partition) in checks.unsettled_partitions(kafka) {
+            let leader = partition.confirmed_leader.map(|leader| kafka.broker(leader).node);
+            let state = if partition.state.is_none()
+                || kafka.topics_to_be_deleted.contains(&partition.name.topic)
+            {
+                continue;
+            } else if leader.is_none_or(|leader| !world.is_up(leader)) {
+                PartitionState::Offline
+            } else if partition.isr.len() < kafka.effective_min_isr(partition) {
+                PartitionState::UnderMinIsr
+            } else {
+                continue;
+            };
+            let continued = self.open.get(&index).filter(|(before, _)| *before == state);
+            open.insert(index, continued.copied().unwrap_or((state, history.now)));
+        }
+        for (index, period) in std::mem::replace(&mut self.open, open) {
+            if self.open.get(&index) != Some(&period) {
+                let to = Some(duration(history.now.as_micros()));
+                self.ended.extend(outage(index, period, history).map(|mut ended| {
+                    ended.to = to;
+                    ended
+                }));
+            }
+        }
+    }
+
+    fn finish(self, history: &History) -> Vec<PartitionOutage> {
+        let mut all = self.ended;
+        all.extend(self.open.into_iter().filter_map(|(index, open)| outage(index, open, history)));
+        all.sort_by_key(|outage| outage.from);
+        all
+    }
+}
+
+/// `None` if it has been too short so far.
+fn outage(
+    index: usize,
+    (state, from): (PartitionState, Instant),
+    history: &History,
+) -> Option<PartitionOutage> {
+    let name = &history.kafka.partitions[index].name;
+    (from + INTERRUPTION_MIN <= history.now)
+        .then(|| PartitionOutage::new(name.to_string(), state, duration(from.as_micros())))
+}
+
+pub(crate) fn of(
+    history: &History,
+    outages: Vec<Outage>,
+    partitions: PartitionLog,
+    clients: &[ClientSummary],
+    readers: &[ReaderSummary],
+) -> Impact {
+    let kafka = &history.kafka;
+    let mut impact = Impact::default();
+    impact.outages = outages;
+    impact.lost = losses(kafka);
+    impact.lost_metadata = history.raft.has_lost_metadata()
+        || history.metadata_wipes.all().iter().any(|wipe| wipe.loss.is_some());
+    impact.never_stored = clients.iter().map(|client| client.never_arrived).sum();
+    let producers = clients.iter().filter(|client| client.offered > 0);
+    impact.duplicated = producers.map(|client| client.duplicated).sum();
+    impact.skipped = readers.iter().map(|reader| reader.skipped).sum();
+    impact.redelivered = readers.iter().map(|reader| reader.redelivered).sum();
+    impact.partitions = partitions.finish(history);
+    impact.isr_shrinks = kafka.partitions.iter().map(|partition| partition.isr_shrinks).sum();
+    impact.leader_changes = kafka.partitions.iter().map(|it| it.leader_changes).sum();
+    impact
+}
+
+fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
+    let mut counts: SortedMap<(&str, &str), u64> = SortedMap::new();
+    for loss in kafka.losses() {
+        let cause = loss.cause.map_or(UNEXPLAINED_LOSS, |cause| cause.keyword());
+        *counts.entry((&loss.topic, cause)).or_default() += loss.records;
+    }
+    // The history finds a loss when a leader is elected, and these partitions have none.
+    for partition in kafka.partitions.iter().filter(|it| it.confirmed_leader.is_none()) {
+        let replicas = kafka.brokers.iter().zip(&partition.replicas);
+        let intact = replicas.filter(|(broker, _)| broker.disk_damage != DiskDamage::Wiped);
+        let longest = intact.map(|(_, replica)| replica.log.end()).max();
+        let kept = longest.unwrap_or_default().max(partition.deleted_before);
+        if let Ok(missing @ 1..) = u64::try_from(partition.committed.end().0 - kept.0) {
+            *counts.entry((&partition.name.topic, NO_COPY_LEFT)).or_default() += missing;
+        }
+    }
+    let loss = |((topic, cause), records): ((&str, &str), u64)| {
+        RecordLoss::new(
+            topic.to_owned(),
+            topic_names::is_internal(topic),
+            cause.to_owned(),
+            records,
+        )
+    };
+    counts.into_iter().map(loss).collect()
+}
+
+/// The violations of `no-data-loss`.
+pub(crate) fn data_loss_failures(impact: &Impact) -> Vec<CheckFailure> {
+    let mut failures = Vec::new();
+    for RecordLoss { topic, cause, records, .. } in impact.data_losses() {
+        let records = pluralize(*records, "acknowledged record", "acknowledged records");
+        let message = format!("{topic} has lost {records} ({cause})");
+        failures.push(CheckFailure::new(&DATA_LOSS, FailureReason::named(cause), message));
+    }
+    if impact.lost_metadata {
+        let message = "committed metadata was lost".to_owned();
+        failures.push(CheckFailure::new(&DATA_LOSS, FailureReason::named("metadata"), message));
+    }
+    failures
+}
