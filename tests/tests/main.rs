@@ -6,6 +6,7 @@ mod bystanders;
 mod check_list;
 mod data_and_limits;
 mod determinism;
+mod explanations;
 mod failing_scenarios;
 mod failure_identity;
 mod harmless_changes;

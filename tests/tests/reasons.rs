@@ -133,6 +133,11 @@ fn follow(advice: &str, run: &Run, plan: &mut Plan, cluster: &mut Cluster) {
             let step = plan.steps.iter_mut().find(|step| step.id == id).expect("it is planned");
             step.action.targets = Selector::Nodes(nodes);
         }
+        ["all", "brokers", "in", "bootstrap.servers"] => {
+            for client in plan.clients.iter_mut().filter(|it| !it.bootstrap.is_empty()) {
+                client.bootstrap = cluster.brokers.iter().map(|it| it.client_address()).collect();
+            }
+        }
         ["request.timeout.ms", ms, "for", "clients"] => {
             let timeout = Some(Duration::from_millis(ms.parse().expect("a number")));
             for client in &mut plan.clients {

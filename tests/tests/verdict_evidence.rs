@@ -164,3 +164,13 @@ fn a_run_continues_after_a_known_issue_that_loses_data() {
     assert_verdict(&run, Verdict::Fail, "expect at 40.000 s");
     assert!(run.is_complete && run.violations.len() == 1 && !run.accepted.is_empty());
 }
+
+#[test]
+fn an_outage_that_lasts_too_long_is_one_failure_even_if_its_request_preceded_the_fault() {
+    let steps = "{ at = '9s', do = 'pause', nodes = 'kafka-1' }, \
+                 { id = 'x', at = '9800ms', do = 'kill', nodes = 'kafka-1' }";
+    let outage = "{ operation = 'produce(p)', begins = 'x..x + 1s', ends = '<= x + 3s' }";
+    let run = run(30, KRAFT, steps, &format!("outage = [{outage}]"));
+    assert_verdict(&run, Verdict::Fail, "expected: begins x");
+    assert_eq!(run.violations.len(), 1, "{}", problems(&run));
+}

@@ -807,7 +807,7 @@ impl Consumer {
                 assigned.has_failed = false;
                 if std::mem::replace(&mut assigned.fetched_at, now) < now {
                     let partition = TopicPartition { topic: topic.clone(), partition: *partition };
-                    cx.emit(KafkaClientEvent::FetchedNothing { partition });
+                    cx.emit(KafkaClientEvent::FetchedNothing { partition, from: Some(node) });
                 }
             }
         }

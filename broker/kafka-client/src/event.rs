@@ -117,7 +117,12 @@ pub enum KafkaClientEvent {
         by: Option<BrokerId>,
     },
     /// A fetch of the partition has succeeded without records. Not repeated within 100 ms.
-    FetchedNothing { partition: TopicPartition },
+    FetchedNothing {
+        partition: TopicPartition,
+        /// `None` for a real client.
+        #[serde(skip)]
+        from: Option<BrokerId>,
+    },
     /// The partition could not be fetched, or its offset not be looked up. The consumer will retry.
     FetchFailed { partition: TopicPartition, reason: RequestFailure },
     /// A batch has a wrong checksum.
@@ -286,7 +291,7 @@ impl KafkaClientEvent {
             Self::TransactionsFailed { code, .. } => {
                 write!(f, "cannot go on with transactions: {code}")
             }
-            Self::FetchedNothing { partition } => write!(f, "finds nothing new in {partition}"),
+            Self::FetchedNothing { partition, .. } => write!(f, "finds nothing new in {partition}"),
             Self::FetchFailed { partition, reason } => {
                 write!(f, "cannot fetch {partition}: {}", reason.text(release))
             }

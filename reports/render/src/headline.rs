@@ -1,11 +1,16 @@
 //! What clients noticed, in one sentence that stays true and short at any size: what lasts is told
 //! apart from what passes, and each verb has its own topics.
 
-use report::run::{Outage, Run, Symptom, Work};
+use std::time::Duration;
+
+use report::run::{ClientSummary, Outage, Run, Symptom, Work};
 use report::style::{first_names, format_length};
 
 /// How many topics are named in a list.
 const TOPICS_MAX: usize = 3;
+
+/// Outages that begin within this time of each other are told as one.
+const SIMULTANEOUS: Duration = Duration::from_secs(5);
 
 /// Stands for the topic of its clients.
 const ZOOKEEPER: &str = "ZooKeeper";
@@ -18,24 +23,54 @@ pub fn interruptions(run: &Run) -> Option<String> {
     passing.retain(|one| !lasting.iter().any(|it| it.work == one.work && it.topic == one.topic));
     let longest = passing.iter().max_by_key(|one| run.length_of(one));
     let length = longest.map(|one| format_length(run.length_of(one)));
-    // From then on, all of them are interrupted.
-    let since = lasting.iter().map(|one| one.from).max().map(format_length);
-    let they = |outages: &[&Outage]| format!("could not {}", what_failed(outages));
+    // A client that starts during an outage does not move its beginning.
+    let is_first = |one: &&&Outage| {
+        let mut alike = lasting.iter().filter(|it| it.work == one.work && it.topic == one.topic);
+        alike.all(|other| one.from <= other.from)
+    };
+    let starts = || lasting.iter().filter(is_first).map(|one| one.from);
+    let since = starts().min().zip(starts().max()).map(|(first, last)| {
+        if last - first < SIMULTANEOUS {
+            format_length(last)
+        } else {
+            format!("{} (in part only from {})", format_length(first), format_length(last))
+        }
+    });
+    let they =
+        |outages: &[&Outage]| format!("{} could not {}", who(run, outages), what_failed(outages));
     Some(match (since, length) {
         (None, None) => return None,
-        (Some(since), None) => format!("From {since} to the end, clients {}.", they(&lasting)),
+        (Some(since), None) => format!("From {since} to the end, {}.", they(&lasting)),
         (Some(since), Some(length)) => format!(
-            "From {since} to the end, clients {}; for up to {length} they {}.",
+            "From {since} to the end, {}; for up to {length} {}.",
             they(&lasting),
             they(&passing)
         ),
         (None, Some(length)) => {
-            let from = passing.iter().map(|one| one.from).min().map(format_length)?;
+            let first = passing.iter().map(|one| one.from).min()?;
+            let longest_from = longest?.from;
+            let from = format_length(first);
             let is_alike = passing.iter().all(|one| format_length(run.length_of(one)) == length);
             let up_to = if is_alike { "" } else { "up to " };
-            format!("For {up_to}{length}, from {from} on, clients {}.", they(&passing))
+            if longest_from - first < SIMULTANEOUS {
+                format!("For {up_to}{length}, from {from} on, {}.", they(&passing))
+            } else {
+                let at = format_length(longest_from);
+                format!("Several times, for up to {length} (from {at} on), {}.", they(&passing))
+            }
         }
     })
+}
+
+/// `clients`, or `some clients` if others that do the same with the same topic had no outage.
+fn who(run: &Run, outages: &[&Outage]) -> &'static str {
+    let was_spared = |client: &ClientSummary| {
+        client.topic.is_some()
+            && client.acknowledged + client.read > 0
+            && outages.iter().any(|it| Some(it.work) == client.work && it.topic == client.topic)
+            && run.impact.outages.iter().all(|it| it.operation != client.operation)
+    };
+    if run.clients.iter().any(was_spared) { "some clients" } else { "clients" }
 }
 
 /// `write to or read from orders`, `write to a and b, or get new records from a`

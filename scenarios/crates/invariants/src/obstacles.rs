@@ -30,7 +30,9 @@ pub enum Obstacle {
     NoPartition,
     /// The broker with the only replica is away.
     OnlyReplica,
-    /// No replica that may be elected is there.
+    /// The brokers of all its replicas are away.
+    NoReplica,
+    /// Some replica is there, but none that may be elected.
     NoInSyncReplica,
     /// Too few of the in-sync replicas are there. `configured` is `min.insync.replicas`, and
     /// `refuses` is false if it only keeps records from being committed (KAFKA-15583).
@@ -57,6 +59,10 @@ pub enum Obstacle {
     SlowNode(NodeId),
     /// The cluster is ready, and the client waits for a node that will not answer.
     RequestTimeout,
+    /// The leader rejects the client's records with this error.
+    Rejected(ErrorCode),
+    /// All brokers in the client's metadata are down.
+    KnownBrokersLost,
     /// A step drops, delays or refuses requests of the client.
     RequestFault,
     /// A member of the group is gone, and keeps its partitions until its session ends.
@@ -291,6 +297,15 @@ impl Survey<'_> {
             Obstacle::RequestTimeout
         } else if client.topic.as_ref().is_some_and(|topic| !kafka.topic_exists(topic)) {
             self.without_controller().unwrap_or(Obstacle::NoPartition)
+        } else if let Some(RequestFailure::Error(code)) = client.last_error
+            && wait.symptom == Symptom::Fails
+        {
+            Obstacle::Rejected(code)
+        } else if let Some(known) = client.known_brokers.as_ref().filter(|it| !it.is_empty())
+            && !known.iter().filter_map(|id| kafka.node_of(*id)).any(|it| self.world.is_up(it))
+            && client.waits.has_worked()
+        {
+            Obstacle::KnownBrokersLost
         } else {
             Obstacle::None
         };
@@ -366,6 +381,8 @@ impl Survey<'_> {
                     Obstacle::NoBroker
                 } else if partition.assigned_replicas.len() == 1 {
                     Obstacle::OnlyReplica
+                } else if present.is_empty() {
+                    Obstacle::NoReplica
                 } else {
                     Obstacle::NoInSyncReplica
                 }
@@ -459,7 +476,7 @@ impl Survey<'_> {
     }
 
     /// Whether a broker serves and keeps its session. One that is cut off from the quorum goes on
-    /// serving as long as it reaches other brokers.
+    /// serving as long as it reaches other brokers that are not.
     fn is_there(&self, key: BrokerKey) -> bool {
         let broker = self.history.kafka.broker(key);
         let mut others =
@@ -467,7 +484,11 @@ impl Survey<'_> {
         let is_cut = |other: &NodeId| {
             !self.world.can_reach(broker.node, *other) || !self.world.can_reach(*other, broker.node)
         };
-        let mut is_isolated = || others.clone().next().is_some() && others.all(is_cut);
+        // The nodes on its own side of a network partition, as in its rack, do not count.
+        let quorum = self.history.quorum_leader(self.world);
+        let is_beside = |other: &NodeId| quorum.is_some_and(|it| !self.world.can_reach(*other, it));
+        let mut is_isolated =
+            || others.clone().any(is_cut) && others.all(|other| is_cut(other) || is_beside(other));
         self.world.is_up(broker.node) && broker.is_serving && !is_isolated()
     }
 

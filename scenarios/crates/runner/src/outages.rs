@@ -143,7 +143,7 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
                 judged.never_worked.push((from, failure(reason, message)));
             } else if plan.expectations.are_given {
                 let until = to.map_or("the end".to_owned(), |to| to.to_string());
-                let near = candidates.find(|(_, one)| one.opens_at(from));
+                let near = candidates.find(|(_, one)| one.opens_at(from, to));
                 if let Some((index, _)) = near {
                     // The expected outage with other times is one failure, not two.
                     matched[index].push((name.clone(), Violated));
@@ -257,18 +257,19 @@ impl<'a> Expected<'a> {
         self.services.iter().any(|one| one == service)
     }
 
-    fn opens_at(&self, from: Instant) -> bool {
-        self.opens.iter().any(|(first, last)| *first <= from && from <= *last)
+    /// Whether an interruption begins in one of the windows.
+    fn opens_at(&self, from: Instant, to: Option<Instant>) -> bool {
+        self.opens.iter().any(|&(first, last)| {
+            // An operation that was already pending at the start of the window was requested just
+            // before it.
+            let was_pending = from < first
+                && first.duration_since(from) <= INTERRUPTION_MIN
+                && to.is_none_or(|to| first < to);
+            was_pending || (first..=last).contains(&from)
+        })
     }
 
     fn matches(&self, from: Instant, to: Option<Instant>, end: Instant) -> bool {
-        // An operation that was already pending at the start of the window was requested just
-        // before it.
-        let was_pending = self.opens.iter().any(|(first, _)| {
-            from < *first
-                && first.duration_since(from) <= INTERRUPTION_MIN
-                && to.is_none_or(|to| *first < to)
-        });
         let closes = match (&self.outage.closes, to) {
             (OutageEnd::Anytime, _) => true,
             (OutageEnd::Never, to) => to.is_none(),
@@ -278,7 +279,7 @@ impl<'a> Expected<'a> {
         };
         let length = to.unwrap_or(end).duration_since(from);
         let lasts = self.outage.lasts;
-        (was_pending || self.opens_at(from))
+        self.opens_at(from, to)
             && closes
             && lasts.min.is_none_or(|min| min <= length)
             && lasts.max.is_none_or(|max| length <= max)

@@ -37,7 +37,6 @@ fn a_page_says_what_broke_and_what_would_have_helped() {
     For 19 s, zookeeper.session.timeout.ms=18000 (default of Kafka 2.5): a dead broker counts as alive this long.
     What would have helped
     Keeping zk-2 out of step `zk-down`: 18 s instead of 66 s in the same run.
-    An orderly stop instead of the kill in step `down`: no interruption instead of 66 s in the same run.
     ");
     assert_has(&page, &["<b>quorum</b>: more than half"]);
     // Two thirds of it are the script, with its Korean.

@@ -120,3 +120,16 @@ fn a_broker_may_be_restarted_unless_a_partition_needs_it() {
     let allowed = ask("kafka-1");
     assert_eq!(allowed.code, Some(0), "{}", allowed.out);
 }
+
+#[test]
+fn the_headline_does_not_merge_topics_that_different_losses_stop() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("cluster.toml");
+    let cluster = "[cluster]\ncontrollers = 1\nbrokers = 2\ntopics = [\
+                   { name = 'strict', replicas = [[1, 2]], min-insync-replicas = 2 }, \
+                   { name = 'single', replicas = [[1]] }]";
+    std::fs::write(&file, cluster).expect("it is writable");
+    let output = rehearsal(&["what-if", &file.display().to_string(), "--lose", "any broker"]);
+    let words = output.out.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert_has(&words, &["for single if you lose kafka-1, and for strict if you lose any broker"]);
+}

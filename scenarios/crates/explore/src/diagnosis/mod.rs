@@ -2,7 +2,8 @@
 //! again instead of reasoned about:
 //!
 //! - a step is a **cause** if the run without it differs (`causes`);
-//! - the **rule** that decided the length is what stood in the client's way (`rules`);
+//! - the **rule** that decided the length is what stood in the client's way (`rules`), unless
+//!   the outage stays the same when that setting is changed;
 //! - the **chain** follows the messages and timers from the cause to the effect (`chain`);
 //! - a change is a **remedy** if the run with it is better (`remedies`).
 
@@ -41,9 +42,10 @@ pub fn diagnose(run: &mut Run, plan: &Plan, cluster: &Cluster, deployment: Deplo
 
     let mut reruns = Reruns::new(run, plan, cluster);
     let mut diagnoses = Vec::new();
-    for (subject, hindrances) in subjects.into_iter().zip(hindrances) {
+    for (subject, mut hindrances) in subjects.into_iter().zip(hindrances) {
         let reason = |it: &Hindrance| Reason::new(it.rule.clone(), duration(it.lasted.as_micros()));
         let mut diagnosis = Diagnosis::new(subject, causes::find(subject, &mut reruns));
+        remedies::retain_deciding(&mut hindrances, subject, &mut reruns);
         diagnosis.reasons = hindrances.iter().map(reason).collect();
         diagnosis.chain = chain::of(&diagnosis, run);
         diagnosis.remedies = remedies::find(&diagnosis, &hindrances, &mut reruns);

@@ -1,4 +1,5 @@
-//! Proposes changes for what stood in the way, and offers those with which the run is better.
+//! Proposes changes for what stood in the way, and offers those with which the run is better: also
+//! with other seeds, and no worse without any fault. The same changes test the deciding settings.
 
 use cluster::{Cluster, Origin, Property};
 use history::waits::INTERRUPTION_MIN;
@@ -13,7 +14,7 @@ use scenario::client::{Acks, ClientWorkload};
 use scenario::plan::Plan;
 use scenario::selector::Selector;
 
-use super::reruns::{Rerun, Reruns};
+use super::reruns::{OUTAGE_MIN, Rerun, Reruns};
 use super::rules::{self, Hindrance, MIN_IN_SYNC, REPLICA_LAG, Setting, UNCLEAN_ELECTION};
 
 /// Something that an operator can change.
@@ -45,10 +46,14 @@ enum Change {
     RequestTimeout(Duration),
     AcksAll,
     NoDnsCache,
+    AllBootstrapServers,
 }
 
 /// A remedy has to save this part of an interruption: less may be the luck of a timer.
 const SAVED_PART: u64 = 5;
+
+/// A mitigation is also tried with this many other seeds.
+const OTHER_SEEDS: u64 = 2;
 
 pub(super) fn find(
     diagnosis: &Diagnosis,
@@ -59,6 +64,7 @@ pub(super) fn find(
     let steps: Vec<_> = diagnosis.steps().into_iter().map(|index| &run.steps[index]).collect();
     let mut hindrances: Vec<_> = hindrances.iter().collect();
     hindrances.sort_by_key(|hindrance| std::cmp::Reverse(hindrance.lasted));
+    let has_quorum = !hindrances.iter().any(|it| matches!(it.obstacle, Obstacle::NoQuorum { .. }));
     let mut changes: Vec<Change> = Vec::new();
     if reruns.plan.steps.iter().flat_map(|it| &it.action.change).any(|it| it.has_new_address) {
         changes.push(Change::NoDnsCache);
@@ -70,6 +76,10 @@ pub(super) fn find(
             }
         }
     }
+    // Without a quorum, a controlled shutdown cannot finish. The broker would only run on.
+    changes.retain(|change| has_quorum || !matches!(change, Change::StopInOrder { .. }));
+    // What a user can configure comes before having another failure.
+    changes.sort_by_key(Change::is_of_step);
     let original = Rerun::of(run);
     if matches!(diagnosis.subject, Subject::Violation(_)) && original.lost > 0 {
         changes.extend(proposals_against_losses(reruns.plan));
@@ -102,11 +112,105 @@ pub(super) fn find(
             }
         };
         let is_whole = !rerun.fails_before(diagnosis.subject, run);
-        if is_better && is_whole && !breaks_more(&rerun, &original, &change) {
+        if is_better
+            && is_whole
+            && !breaks_more(&rerun, &original, &change)
+            && is_sound(&change, diagnosis.subject, reruns) == Some(true)
+        {
             remedies.push(Remedy::new(words, before, after, change.price()));
         }
     }
     remedies
+}
+
+/// Whether a change also helps with other seeds, and does no harm without faults. `None` if the
+/// budget does not allow finding out.
+fn is_sound(change: &Change, subject: Subject, reruns: &mut Reruns<'_>) -> Option<bool> {
+    let mut compare = |variant: &str, vary: &dyn Fn(&mut Plan)| {
+        let before = reruns.verifying(variant, |plan, _| vary(plan))?;
+        let after = reruns.verifying(&format!("{change}, {variant}"), |plan, cluster| {
+            vary(plan);
+            change.apply(plan, cluster);
+        })?;
+        Some((before, after))
+    };
+    let has_no_longer_outages = |before: &Rerun, after: &Rerun| {
+        after.all_interruptions() <= before.all_interruptions() + OUTAGE_MIN
+    };
+    if !change.is_of_step() {
+        let (before, after) = compare("without faults", &|plan| {
+            plan.left_out = plan.steps.iter().map(|step| step.id.clone()).collect();
+        })?;
+        if !has_no_longer_outages(&before, &after)
+            || after.partition_changes > before.partition_changes
+            || breaks_more(&after, &before, change)
+        {
+            return Some(false);
+        }
+    }
+    for offset in 1..=OTHER_SEEDS {
+        let other_seed = |plan: &mut Plan| plan.seed = plan.seed.wrapping_add(offset);
+        let (before, after) = compare(&format!("seed + {offset}"), &other_seed)?;
+        let is_no_worse = match subject {
+            Subject::Outage(_) => has_no_longer_outages(&before, &after),
+            Subject::Violation(_) => after.lost <= before.lost,
+        };
+        if !is_no_worse || breaks_more(&after, &before, change) {
+            return Some(false);
+        }
+    }
+    Some(true)
+}
+
+/// Removes the settings that an outage does not depend on: it stays as it is if they are changed.
+/// A setting is kept if no change of it can be tried.
+pub(super) fn retain_deciding(
+    hindrances: &mut Vec<Hindrance>,
+    subject: Subject,
+    reruns: &mut Reruns<'_>,
+) {
+    let Subject::Outage(index) = subject else { return };
+    let run = reruns.run;
+    let outage = &run.impact.outages[index];
+    let length = Rerun::of(run).interrupted(outage, run).unwrap_or_default();
+    let mut is_refuted = |hindrance: &mut Hindrance| {
+        let probes = probes(hindrance, reruns.plan, reruns.cluster);
+        !probes.is_empty()
+            && probes.iter().all(|change| {
+                let rerun = reruns.verifying(&change.to_string(), |plan, cluster| {
+                    change.apply(plan, cluster);
+                });
+                let left = rerun.map(|rerun| rerun.interrupted(outage, run).unwrap_or_default());
+                left.is_some_and(|left| left.abs_diff(length) < OUTAGE_MIN.min(length) / 2)
+            })
+    };
+    let mut refuted: Vec<_> = hindrances.extract_if(.., |it| is_refuted(it)).collect();
+    refuted.sort_by_key(|hindrance| hindrance.lasted);
+    if let (true, Some(mut longest)) = (hindrances.is_empty(), refuted.pop()) {
+        longest.rule = rules::fact("no single setting", longest.rule.effect);
+        hindrances.push(longest);
+    }
+}
+
+/// Changes of the setting that a hindrance names. A shorter timeout may only uncover the next
+/// one, so a longer one is tried too.
+fn probes(hindrance: &Hindrance, plan: &Plan, cluster: &Cluster) -> Vec<Change> {
+    let mut probes = Vec::new();
+    for change in proposals(hindrance, &[], plan, cluster) {
+        let longer = match change {
+            Change::BrokerSetting { key, value } => {
+                Some(Change::BrokerSetting { key, value: value * 8 })
+            }
+            Change::RequestTimeout(timeout) => {
+                Some(Change::RequestTimeout(timeout.saturating_mul(6)))
+            }
+            _ => None,
+        };
+        if longer.is_some() || matches!(change, Change::TopicSetting { .. }) {
+            probes.extend([change].into_iter().chain(longer));
+        }
+    }
+    probes
 }
 
 /// Whether a guarantee fails only with the change. An unclean election is expected to lose
@@ -159,6 +263,10 @@ fn proposals(
             vec![Some(Change::RequestTimeout(Duration::from_secs(10)))]
         }
         Obstacle::NoQuorum { .. } => steps.iter().map(|step| spare_a_voter(step, plan)).collect(),
+        // Only a rule about bootstrap servers has an origin then.
+        Obstacle::None if hindrance.rule.origin.is_some() => {
+            vec![Some(Change::AllBootstrapServers)]
+        }
         _ => Vec::new(),
     };
     changes.into_iter().flatten().collect()
@@ -193,6 +301,11 @@ fn proposals_against_losses(plan: &Plan) -> Vec<Change> {
 }
 
 impl Change {
+    /// Whether it changes a fault instead of the cluster or its clients.
+    fn is_of_step(&self) -> bool {
+        matches!(self, Self::StopInOrder { .. } | Self::Spare { .. })
+    }
+
     fn apply(&self, plan: &mut Plan, cluster: &mut Cluster) {
         match self {
             Self::StopInOrder { step } => {
@@ -242,6 +355,12 @@ impl Change {
                 }
             }
             Self::NoDnsCache => cluster.hardware.dns_cache = Duration::ZERO,
+            Self::AllBootstrapServers => {
+                for client in plan.clients.iter_mut().filter(|it| it.work.topic().is_some()) {
+                    client.bootstrap =
+                        cluster.brokers.iter().map(|it| it.client_address()).collect();
+                }
+            }
             Self::AcksAll => {
                 for client in &mut plan.clients {
                     if let ClientWorkload::Produce(producer) = &mut client.work {
@@ -255,9 +374,9 @@ impl Change {
 
     fn price(&self) -> Option<&'static str> {
         Some(match self {
-            Self::StopInOrder { .. } | Self::Spare { .. } | Self::ReplicationFactor { .. } => {
-                return None;
-            }
+            Self::StopInOrder { .. } | Self::Spare { .. } => return None,
+            Self::ReplicationFactor { .. } => "each further replica needs disk space and bandwidth",
+            Self::AllBootstrapServers => "the list has to follow the brokers",
             Self::BrokerSetting { key: REPLICA_LAG, .. } => "slow followers leave the ISR sooner",
             Self::BrokerSetting { .. } => "a shorter pause then counts as the death of a broker",
             Self::TopicSetting { key: MIN_IN_SYNC, .. } => {
@@ -292,6 +411,7 @@ impl std::fmt::Display for Change {
                 write!(f, "request.timeout.ms={} for clients", timeout.as_millis())
             }
             Self::NoDnsCache => f.write_str("dns-cache=0s"),
+            Self::AllBootstrapServers => f.write_str("all brokers in bootstrap.servers"),
             Self::AcksAll => f.write_str("acks=all"),
         }
     }

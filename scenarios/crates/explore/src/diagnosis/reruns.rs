@@ -25,11 +25,16 @@ const RERUNS: std::ops::RangeInclusive<u64> = 3..=200;
 /// With the processes of an application, each takes seconds.
 const APPLICATION_RERUNS: u64 = 6;
 
+/// Enough to verify one mitigation.
+const VERIFICATIONS_MIN: u64 = 8;
+
 pub(super) struct Reruns<'a> {
     pub run: &'a Run,
     pub plan: &'a Plan,
     pub cluster: &'a Cluster,
     left: u64,
+    /// A second budget, so that looking for causes cannot prevent a verification.
+    verifications_left: u64,
     done: SortedMap<String, Rc<Rerun>>,
 }
 
@@ -40,6 +45,8 @@ pub(super) struct Rerun {
     pub violations: Vec<Violation>,
     /// Acknowledged records.
     pub lost: u64,
+    /// How often an ISR shrank or a leader changed.
+    pub partition_changes: u64,
     end: Duration,
 }
 
@@ -52,7 +59,8 @@ impl<'a> Reruns<'a> {
                 (EVENTS_MAX / run.statistics.events.max(1)).clamp(*RERUNS.start(), *RERUNS.end())
             }
         };
-        Self { run, plan, cluster, left, done: SortedMap::new() }
+        let verifications_left = if left == 0 { 0 } else { left.max(VERIFICATIONS_MIN) };
+        Self { run, plan, cluster, left, verifications_left, done: SortedMap::new() }
     }
 
     /// The run in which the steps with these ids do nothing; `None` if the budget is spent.
@@ -68,16 +76,34 @@ impl<'a> Reruns<'a> {
         name: &str,
         change: impl FnOnce(&mut Plan, &mut Cluster),
     ) -> Option<Rc<Rerun>> {
-        if let Some(rerun) = self.done.get(name) {
-            return Some(rerun.clone());
+        if !self.done.contains_key(name) {
+            self.left = self.left.checked_sub(1)?;
         }
-        self.left = self.left.checked_sub(1)?;
+        Some(self.run_once(name, change))
+    }
+
+    /// Like [`Self::with`], for a run that verifies a mitigation or a deciding setting.
+    pub fn verifying(
+        &mut self,
+        name: &str,
+        change: impl FnOnce(&mut Plan, &mut Cluster),
+    ) -> Option<Rc<Rerun>> {
+        if !self.done.contains_key(name) {
+            self.verifications_left = self.verifications_left.checked_sub(1)?;
+        }
+        Some(self.run_once(name, change))
+    }
+
+    fn run_once(&mut self, name: &str, change: impl FnOnce(&mut Plan, &mut Cluster)) -> Rc<Rerun> {
+        if let Some(rerun) = self.done.get(name) {
+            return rerun.clone();
+        }
         let mut plan = self.plan.clone();
         let mut cluster = self.cluster.clone();
         change(&mut plan, &mut cluster);
         let rerun = Rc::new(Rerun::of(&runner::run(&plan, &cluster, &mut RunObserver::default())));
         self.done.insert(name.to_owned(), rerun.clone());
-        Some(rerun)
+        rerun
     }
 }
 
@@ -87,6 +113,7 @@ impl Rerun {
             outages: run.impact.outages.clone(),
             violations: [&run.violations[..], &run.accepted].concat(),
             lost: run.impact.lost_records(),
+            partition_changes: run.impact.isr_shrinks + run.impact.leader_changes,
             end: run.end(),
         }
     }

@@ -7,6 +7,7 @@ use history::kafka::ObservedKafkaClient;
 use history::waits::INTERRUPTION_MIN;
 use invariants::obstacles::Obstacle;
 use kafka_client::GroupProtocol;
+use kafka_wire::error::ErrorCode;
 use machine::{Duration, Instant};
 use report::diagnosis::DecidingSetting;
 use runner::deploy::Deployment;
@@ -177,6 +178,24 @@ impl Rules<'_> {
                 let setting = Setting { key: "replication-factor", value: "1".to_owned(), origin };
                 setting.decides("no other broker has the records")
             }
+            Obstacle::NoReplica => fact(
+                "the loss of all replicas",
+                format!("no broker with a replica of {topic_name} is left, whatever the settings"),
+            ),
+            Obstacle::Rejected(ErrorCode::MESSAGE_TOO_LARGE) => {
+                let own = deployment.history.kafka.topic_config(topic_name, "max.message.bytes");
+                let key = if own.is_some() { "max.message.bytes" } else { "message.max.bytes" };
+                topic_setting(key, topic_name, own, cluster)
+                    .decides("the leader rejects larger batches with MESSAGE_TOO_LARGE")
+            }
+            Obstacle::Rejected(code) => {
+                fact(code.to_string(), "the leader rejects the records, and they are not retried")
+            }
+            Obstacle::KnownBrokersLost => fact(
+                "the client's metadata",
+                "all brokers in it are down, and the client does not return to its bootstrap \
+                 servers (KIP-899)",
+            ),
             Obstacle::NoInSyncReplica => self
                 .topic_setting(UNCLEAN_ELECTION, topic_name)
                 .decides("no in-sync replica is left, and electing another one would lose records"),
@@ -293,8 +312,17 @@ impl Rules<'_> {
                 "isolation.level=read_committed",
                 "nothing is read beyond an open transaction, until it ends or times out",
             ),
-            Obstacle::None => no_obstacle(),
+            Obstacle::None => self.dead_bootstrap_servers().unwrap_or_else(no_obstacle),
         }
+    }
+
+    /// For a process that has never reached a broker.
+    fn dead_bootstrap_servers(&self) -> Option<DecidingSetting> {
+        let client = self.deployment.history.kafka.client_on(self.client)?;
+        let value = self.deployment.dead_bootstrap_servers(self.client)?.join(",");
+        let origin = Origin::Derived("the client".to_owned());
+        let setting = Setting { key: "bootstrap.servers", value, origin };
+        (!client.waits.has_worked()).then(|| setting.decides("none of these brokers runs"))
     }
 
     fn consumer(&self) -> &ObservedKafkaClient {

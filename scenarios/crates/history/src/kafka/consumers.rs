@@ -93,8 +93,18 @@ impl KafkaState {
                     self.changes.push(StateChange::FetchTimedOut(client));
                 }
             }
-            KafkaClientEvent::FetchedNothing { partition } => {
+            KafkaClientEvent::FetchedNothing { partition, from } => {
                 let partition = self.key_or_insert(partition);
+                // A replaced leader answers, but will never have another record.
+                let observed = self.partition(partition);
+                if let Some(from) = from.and_then(|id| self.broker_by_id(id))
+                    && observed.confirmed_leader.is_some_and(|leader| leader != from)
+                    && observed
+                        .replica(from)
+                        .is_some_and(|it| it.role == super::ReplicaRole::Leading)
+                {
+                    return;
+                }
                 self.clients[index].fetched_nothing(partition, now);
                 self.members_with(index).for_each(|member| member.orphan_adopted(partition, now));
             }

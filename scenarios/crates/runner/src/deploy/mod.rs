@@ -664,6 +664,12 @@ impl Deployment {
         self.add_own_admin("final read-back".to_owned(), AdminToolCommand::ReadBack)
     }
 
+    /// The bootstrap servers of a Kafka client, if no process listens at any of them.
+    pub fn dead_bootstrap_servers(&self, client: NodeId) -> Option<Vec<String>> {
+        let servers = self.client_configs.get(&client)?.borrow().bootstrap.clone();
+        servers.iter().all(|it| self.world.listener_at(client, it).is_none()).then_some(servers)
+    }
+
     /// Whether a client finds a broker at the address that the broker advertises.
     pub(crate) fn is_advertised_to(&self, client: NodeId, broker: NodeId) -> bool {
         let mut addresses = self.broker_addresses.iter();

@@ -217,15 +217,28 @@ impl Survey {
         let size = columns.iter().map(|column| column.class.size).min()?;
         let mut parts: Vec<(String, Vec<String>)> = Vec::new();
         for column in columns.into_iter().filter(|column| column.class.size == size) {
-            let names = column.harmed(harm).into_iter().filter(|name| counts(name));
-            let subjects = if names_subjects {
-                format!("for {} ", self.describe_subjects(names))
-            } else {
-                String::new()
-            };
-            match parts.iter_mut().find(|(known, _)| *known == subjects) {
-                Some((_, losses)) => losses.extend(column.which(does_harm)),
-                None => parts.push((subjects, column.which(does_harm).into_iter().collect())),
+            // What every loss harms does not share a clause with what only some losses do.
+            let mut alike: Vec<(bool, Vec<&str>)> = Vec::new();
+            for name in column.harmed(harm).into_iter().filter(|name| counts(name)) {
+                let harms =
+                    |loss: &LossOutcome| !names_subjects || loss.does(harm, &|it| it == name);
+                let is_any = column.losses.iter().all(harms);
+                match alike.iter_mut().find(|(known, _)| *known == is_any) {
+                    Some((_, names)) => names.push(name),
+                    None => alike.push((is_any, vec![name])),
+                }
+            }
+            for (_, names) in alike {
+                let losses = column.which(|loss| loss.does(harm, &|it| names.contains(&it)));
+                let subjects = if names_subjects {
+                    format!("for {} ", self.describe_subjects(names))
+                } else {
+                    String::new()
+                };
+                match parts.iter_mut().find(|(known, _)| *known == subjects) {
+                    Some((_, known)) => known.extend(losses),
+                    None => parts.push((subjects, losses.into_iter().collect())),
+                }
             }
         }
         let part = |(subjects, losses): &(String, Vec<String>)| {

@@ -187,7 +187,7 @@ pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEv
                 next: Offset(offset.0 + 1),
             }
         }
-        "fetched" => FetchedNothing { partition: fields.next()? },
+        "fetched" => FetchedNothing { partition: fields.next()?, from: None },
         "processed" => Processed {
             source: fields.next()?,
             offset: Offset(fields.next()?),
