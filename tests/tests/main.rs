@@ -16,6 +16,7 @@ mod lying_peers;
 mod measured;
 mod negation;
 mod new_protocols;
+mod no_faults;
 mod node_changes;
 mod nothing_is_silent;
 mod outages;
