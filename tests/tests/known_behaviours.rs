@@ -5,6 +5,7 @@
 use std::fs;
 
 use explore::chaos::ChaosSource;
+use kafka_wire::release::KafkaRelease;
 use report::known::ViolationKind;
 use report::run::{Run, Verdict};
 use report::style::Style;
@@ -38,6 +39,7 @@ fn scenario_of(behaviour: KnownBehaviour) -> &'static str {
         EmptyEpochStallsFollower => "isr-follows-replicas--epoch-without-records",
         NewerBrokerEpochRejected => "broker-rejoins--refuses-what-comes-too-early",
         FollowerMissesTombstone => "compaction-keeps-latest--follower-misses-a-tombstone",
+        FollowerMissesMarker => "read-committed--follower-misses-a-marker",
         EpochStartCompacted => "replicas-agree--epoch-start-compacted",
         SnapshotHasOnlyLastBatch => "idempotent-once-in-order--snapshot-has-only-the-last-batch",
         ProducerForgottenInRestart => "idempotent-once-in-order--forgotten-in-a-restart",
@@ -168,6 +170,58 @@ fn recovery_fails_for_what_no_behaviour_explains() {
 }
 
 #[test]
+fn a_failure_of_dual_write_without_a_fault_is_not_known() {
+    let run = run_source(&source_of("dual-write-keeps-up--fails-without-a-fault"), "defect", 1);
+    assert_eq!((run.verdict, run.known_behaviours().len()), (Verdict::Fail, 0));
+}
+
+#[test]
+fn a_client_that_can_reach_no_broker_has_no_known_issue() {
+    let source = r#"
+        name = "firewall"
+        duration = "110s"
+        [cluster]
+        controllers = 1
+        brokers = 3
+        topics = [{ name = "t", replicas = [[1, 2, 3]] }]
+        [[clients]]
+        id = "p"
+        produce = { topic = "t", rate = "2/s" }
+        [timeline]
+        steps = [{ id = "wall", at = "10s", do = "isolate", nodes = "p" }]
+[expect]
+        outage = [{ operation = "produce(p)", may-begin = "0s..end" }]
+        recovers = { within = "90s after wall" }"#;
+    let run = run_accepting(source, "*");
+    assert_eq!((run.verdict, run.known_behaviours().len()), (Verdict::Fail, 0));
+}
+
+/// A release whose mechanisms were changed has the symptom, and not the issue.
+#[test]
+fn a_symptom_on_an_unaffected_release_is_not_known() {
+    let source = source_of(scenario_of(KnownBehaviour::MinIsrChangeErasesElr));
+    let other = "[cluster]\nkafka-version = '4.0'\n\
+                 kraft-mechanisms = { eligible-leader-replicas = 'on' }";
+    let lines = source.lines().filter(|line| !line.starts_with("kafka-version"));
+    let source = lines.collect::<Vec<_>>().join("\n").replace("[cluster]", other);
+    let run = run_accepting(&source, "*");
+    assert!(run.violations.iter().any(|it| it.check == "recovery"), "{}", problems(&run));
+    assert_eq!(run.accepted, []);
+}
+
+#[test]
+fn every_release_on_which_an_issue_was_seen_is_listed_as_affected() {
+    for behaviour in KnownBehaviour::ALL {
+        let description = behaviour.description();
+        for version in description.evidence.seen_on() {
+            let numbers: Vec<u32> = version.split('.').flat_map(str::parse).collect();
+            let release = KafkaRelease::for_version(numbers.try_into().expect("three numbers"));
+            assert!(description.releases.include_any(&[release], &[]), "{behaviour:?} {version}");
+        }
+    }
+}
+
+#[test]
 fn no_name_is_used_twice() {
     for behaviour in KnownBehaviour::ALL {
         assert_eq!(KnownBehaviour::named(behaviour.name()), Some(*behaviour));
@@ -180,6 +234,7 @@ const INTRODUCTION: &str = "# Known behaviours of Kafka
 Real Kafka and ZooKeeper break some of [the checks](checks.md), and so does a faithful simulation
 of them. These known behaviours have names. A violation gets one only if that rule has acted on the
 same partition, client or server, and still holds; the same check failing elsewhere stays a failure.
+A node must also have run an affected release, and the scenario must have provided the trigger.
 
 - A run with random faults reports them and passes, unless `--deny known` is given.
 - A scripted scenario fails, unless its `[expect]` table has `known = [\"NAME\"]`.
@@ -208,6 +263,8 @@ fn the_page_lists_every_behaviour() {
         for (label, fact) in known.facts() {
             page += &style.wrap_after("- ", &format!("**{label}**: {fact}"));
         }
+        let triggers = behaviour.description().triggers.iter().map(ToString::to_string);
+        page += &format!("- **trigger**: {}\n", triggers.collect::<Vec<_>>().join(", or "));
         page += &format!(
             "- **scenario**: [{}](../../scenarios/failing/{scenario}.toml)\n",
             check_named(scenario)

@@ -41,6 +41,8 @@ machine::declare_defects! {
     LoadsSnapshotWithoutConfigs,
     /// The copy from ZooKeeper leaves out the configs.
     CopiesWithoutConfigs,
+    /// In dual write, the driver fails at every change, although ZooKeeper works.
+    FailsDualWrite,
     /// A new leader becomes the active controller before it has applied the records of earlier
     /// epochs. It decides on outdated metadata.
     ActivatesBeforeReplay,

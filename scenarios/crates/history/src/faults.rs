@@ -202,6 +202,25 @@ impl Faults {
         })
     }
 
+    /// Whether a fault from `from` to `to` can have failed a request of a running `client` to one of
+    /// `servers`.
+    pub(super) fn can_fail_request(
+        &self,
+        client: NodeId,
+        servers: &[NodeId],
+        from: Instant,
+        to: Instant,
+    ) -> bool {
+        self.between(from, to).any(|fault| match fault.kind {
+            _ if servers.contains(&fault.node) => true,
+            FaultKind::Cut(host) | FaultKind::Latency(host, _) | FaultKind::BadLink(host) => {
+                fault.node == client || self.is_on(host, &[client])
+            }
+            FaultKind::Down | FaultKind::PowerLoss => false,
+            _ => fault.node == client,
+        })
+    }
+
     /// Whether the node's disk has ignored syncs after `from`, and since the power loss before the
     /// one at `now`.
     pub(super) fn has_ignored_syncs(&self, node: NodeId, from: Instant, now: Instant) -> bool {

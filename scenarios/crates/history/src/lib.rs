@@ -95,6 +95,9 @@ pub trait WorldQuery {
     }
 }
 
+/// After a fault, a ZooKeeper client reconnects and repeats its requests within this time.
+const RECONNECTION_TIME_MAX: machine::Duration = machine::Duration::from_secs(30);
+
 /// What a client needs from the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Service {
@@ -220,8 +223,12 @@ impl History {
                 self.kafka.on_controller_event(node, event);
             }
             NodeEvent::Broker(BrokerEvent::Migration(event)) => {
+                let servers: Vec<_> =
+                    self.members(self.kafka.ensemble).map(|(node, _)| node).collect();
+                let was_disturbed =
+                    self.faults.can_fail_request(node, &servers, now - RECONNECTION_TIME_MAX, now);
                 if let Some(migration) = &mut self.kafka.migration {
-                    migration.on_event(event);
+                    migration.on_event(event, was_disturbed);
                 }
             }
             NodeEvent::Broker(event) => {

@@ -34,6 +34,8 @@ pub enum Anomaly {
     RecordsDiffer(TopicPartition, Offset),
     /// The tombstone at this offset is gone, and an earlier value of its key is not.
     TombstoneMissing(TopicPartition, Offset),
+    /// Consumers get the records of a transaction as if its marker at this offset did not exist.
+    MarkerIgnored(TopicPartition, Offset),
 
     // -- of a broker and a partition
     OutdatedMetadata(NodeId, TopicPartition),
@@ -89,6 +91,7 @@ impl Anomaly {
             | Self::ReplicationFactorDiffers(name)
             | Self::RecordsDiffer(name, _)
             | Self::TombstoneMissing(name, _)
+            | Self::MarkerIgnored(name, _)
             | Self::OutdatedMetadata(_, name)
             | Self::TakesNoPart(_, name)
             | Self::CopiesNothing(_, name)
@@ -105,7 +108,8 @@ impl Anomaly {
     pub fn corrupts_data(&self) -> bool {
         matches!(
             self,
-            Self::CopyDiffers
+            Self::MarkerIgnored(..)
+                | Self::CopyDiffers
                 | Self::RollbackDiffers
                 | Self::HistoryGap(..)
                 | Self::EpochWithoutHistory(..)

@@ -100,5 +100,8 @@ pub fn describe_known(behaviour: KnownBehaviour) -> KnownBehaviourInfo {
     info.avoided_by = description.avoided_by.to_owned();
     info.seen_on = description.evidence.seen_on().iter().map(|it| (*it).to_owned()).collect();
     info.evidence = description.evidence.to_string();
+    if !info.seen_on.is_empty() {
+        info.evidence += " with a scenario written for this issue, not with your run";
+    }
     info
 }

@@ -11,6 +11,8 @@ use report::run::{
     Suspension, Violation,
 };
 use report::time::Micros;
+use scenario::action::Action;
+use scenario::known_behaviour::IssueTrigger;
 use scenario::plan::{Client, Plan, Trigger};
 use world::{NodeId, Panic};
 
@@ -64,7 +66,9 @@ impl Evaluator {
         let checks = if processes == Processes::Real { CHECKS_OF_REAL_RUNS } else { ALL_CHECKS };
         Self {
             checks: CheckSet::with_model(checks, KafkaModel::new(server_properties(cluster, plan))),
-            known: KnownCauses::default(),
+            known: KnownCauses::new(
+                cluster.zookeepers.iter().map(|server| server.release).collect(),
+            ),
             is_cut_short: false,
             late_start: None,
             expectations: ExpectationTracker::new(plan),
@@ -200,10 +204,20 @@ impl Evaluator {
     }
 
     pub fn process_started(&mut self, node: NodeId, plan: &Plan, deployment: &Deployment) {
+        if let Some(files) = deployment.files_of(node) {
+            self.known.note_release(files.release);
+            if deployment.controllers.contains(&node) && !files.has_migration_flag() {
+                self.known.note_triggers(&[IssueTrigger::ControllerWithoutFlag]);
+            }
+        }
         let clients = deployment.clients.iter().zip(&plan.clients);
         for (_, Client { work, .. }) in clients.filter(|(client, _)| **client == node) {
             self.checks.kafka_client_started(node, work.written_topics().chain(work.topic()));
         }
+    }
+
+    pub fn step_executed(&mut self, action: &Action) {
+        self.known.note_triggers(IssueTrigger::of(action));
     }
 
     pub fn process_exited(&mut self, node: NodeId, plan: &Plan, deployment: &Deployment) {

@@ -557,6 +557,9 @@ impl<'w> Runner<'w> {
         let Self { plan, deployment, schedule, steps, restart_manager, .. } = self;
         let PreparedStep { id, firing, faults, text } =
             steps.prepare(step, undo, plan, deployment, schedule, restart_manager);
+        if undo.is_none() {
+            self.evaluator.step_executed(&step.action);
+        }
         self.inject(&faults);
         let nodes: Vec<_> = firing.targets.iter().chain(&firing.peers).cloned().collect();
         self.recorder.on_step(now, &id, &text, &undo.unwrap_or(&step.action).kind, &nodes);

@@ -1,10 +1,16 @@
 //! Behaviours of Kafka and ZooKeeper that break a check although the simulation is faithful. Each
-//! has a name, by which reports tell it and `[expect]` accepts it. `checks::known` recognises them
+//! has a name, by which reports tell it and `[expect]` accepts it. `invariants::known` recognises them
 //! in a run, and `docs/reference/known-behaviours.md` is generated from this file.
 
 use std::fmt;
 
+use kafka_wire::release::KafkaRelease;
 use serde::{Deserialize, Serialize};
+use zookeeper::release::ZooKeeperRelease;
+
+use crate::action::{Action, ActionKind};
+use crate::admin::AdminToolCommand;
+use IssueTrigger::*;
 
 /// What reports and documents say about a known behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,12 +18,99 @@ pub struct KnownDescription {
     /// `hanging-transaction`
     pub name: &'static str,
     pub what_happens: &'static str,
-    /// The simulated releases that have it.
+    /// `releases` in words, with the modes and clients that have it.
     pub affects: &'static str,
+    /// A violation is attributed to it only if a node has run one of these releases,
+    pub releases: Releases,
+    /// and one of these triggers has occurred.
+    pub triggers: &'static [IssueTrigger],
     /// The ticket, the KIP or the Java method.
     pub source: &'static str,
     pub avoided_by: &'static str,
     pub evidence: Evidence,
+}
+
+/// The simulated releases that have a known issue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Releases {
+    All,
+    /// By their names.
+    Kafka(&'static [&'static str]),
+    /// Those that stand for this version of Kafka or a later one.
+    KafkaSince([u32; 3]),
+    /// By their names.
+    ZooKeeper(&'static [&'static str]),
+}
+
+const WITH_ZOOKEEPER: Releases = Releases::Kafka(&["2.3", "2.5", "2.8", "3.9"]);
+
+impl Releases {
+    pub fn include_any(self, kafka: &[&KafkaRelease], zookeeper: &[&ZooKeeperRelease]) -> bool {
+        match self {
+            Self::All => true,
+            Self::Kafka(names) => kafka.iter().any(|release| names.contains(&release.name())),
+            Self::KafkaSince(first) => kafka.iter().any(|release| release.first_version() >= first),
+            Self::ZooKeeper(names) => {
+                zookeeper.iter().any(|release| names.contains(&release.name()))
+            }
+        }
+    }
+}
+
+/// What a scenario must do to the cluster for a known issue to occur.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum IssueTrigger {
+    /// Any step that affects a process, a link, a disk, a clock or a request.
+    Fault,
+    PowerLoss,
+    EmptyDisk,
+    DiskFault,
+    Reassignment,
+    Election,
+    ConfigChange,
+    PartitionIncrease,
+    TopicDeletion,
+    /// A controller starts without `zookeeper.metadata.migration.enable`.
+    ControllerWithoutFlag,
+}
+
+impl IssueTrigger {
+    /// The triggers that an executed step provides.
+    pub fn of(action: &Action) -> &'static [Self] {
+        match &action.kind {
+            ActionKind::Nothing | ActionKind::AddMembers { .. } => &[],
+            ActionKind::Admin(admin) => match admin.command {
+                AdminToolCommand::ReassignPartitions { .. } => &[Reassignment],
+                AdminToolCommand::ElectLeaders { .. } => &[Election],
+                AdminToolCommand::AlterConfig { .. } => &[ConfigChange],
+                AdminToolCommand::AddPartitions { .. } => &[PartitionIncrease],
+                AdminToolCommand::DeleteTopic { .. } => &[TopicDeletion],
+                _ => &[],
+            },
+            ActionKind::PowerLoss => &[Fault, PowerLoss],
+            ActionKind::Wipe => &[Fault, EmptyDisk],
+            ActionKind::Disk(_) => &[Fault, DiskFault],
+            _ if action.change.iter().any(|change| change.needs_kafka()) => &[Fault, ConfigChange],
+            _ => &[Fault],
+        }
+    }
+}
+
+impl fmt::Display for IssueTrigger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Fault => "a fault",
+            PowerLoss => "a power loss",
+            EmptyDisk => "a wiped disk",
+            DiskFault => "a disk fault",
+            Reassignment => "a reassignment",
+            Election => "a requested election",
+            ConfigChange => "a config change",
+            PartitionIncrease => "a partition increase",
+            TopicDeletion => "a topic deletion",
+            ControllerWithoutFlag => "a controller that starts without the migration flag",
+        })
+    }
 }
 
 /// What real Kafka has done in the story `scenarios/real/known/NAME.toml`. A test compares this
@@ -94,6 +187,8 @@ known_behaviours! {
             log. If a later reassignment adds that broker again, it can be elected without any \
             records, and the whole partition is lost.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
+        releases: Releases::KafkaSince([4, 1, 0]),
+        triggers: &[Reassignment],
         source: "PartitionChangeBuilder.maybePopulateTargetElr",
         avoided_by: "Lower min.insync.replicas before a partition is reassigned to fewer replicas \
             than that. Since 4.3, also reassign only while the replicas that stay are in sync.",
@@ -106,6 +201,8 @@ known_behaviours! {
             but while it is listed, the last known leader is not elected either. After an unclean \
             shutdown of the remaining replicas, the partition has no leader.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
+        releases: Releases::KafkaSince([4, 1, 0]),
+        triggers: &[Reassignment],
         source: "PartitionChangeBuilder.maybePopulateTargetElr and canElectLastKnownLeader",
         avoided_by: "Keep min.insync.replicas at or below the number of replicas that a \
             reassignment leaves in sync. An unclean election \
@@ -118,6 +215,8 @@ known_behaviours! {
             last known leader, also of a partition that has no leader. When its replicas are back, \
             none of them is elected.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
+        releases: Releases::KafkaSince([4, 1, 0]),
+        triggers: &[ConfigChange],
         source: "ReplicationControlManager.removeTopicElrs, TopicDelta.maybeClearElr",
         avoided_by: "Change min.insync.replicas only while all partitions have a leader. An \
             unclean election gives the partition a leader, and may lose records.",
@@ -130,6 +229,8 @@ known_behaviours! {
             read it. A follower that leaves the ISR then becomes an eligible leader replica, while \
             the leader goes on committing records without it.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
+        releases: Releases::KafkaSince([4, 1, 0]),
+        triggers: &[ConfigChange],
         source: "PartitionChangeBuilder.maybePopulateTargetElr, Partition.maybeIncrementLeaderHW",
         avoided_by: "Raise min.insync.replicas only while all replicas are healthy and in sync.",
         evidence: Evidence::Seen(&["4.4.0"]),
@@ -143,6 +244,8 @@ known_behaviours! {
             that erases the eligible leader replicas. If it was the last leader, it is then \
             elected without any records, although another replica has all of them.",
         affects: "Kafka 4.1 and 4.2, with eligible leader replicas",
+        releases: Releases::Kafka(&["4.1", "4.2"]),
+        triggers: &[EmptyDisk],
         source: "ReplicationControlManager.handleAssignReplicasToDirs, pull request 20716",
         avoided_by: "Kafka 4.3 or later. Before that, start a broker with a new disk only when \
             its partitions have min.insync.replicas in sync.",
@@ -154,6 +257,8 @@ known_behaviours! {
             replicas are still assigned to the old one. Their assignment elects nobody either. A \
             partition without another candidate waits for the next periodic election.",
         affects: "Kafka 3.7 and later with KRaft",
+        releases: Releases::KafkaSince([3, 7, 0]),
+        triggers: &[EmptyDisk],
         source: "ReplicationControlManager.handleAssignReplicasToDirs and LeaderAcceptor",
         avoided_by: "It ends after leader.imbalance.check.interval.seconds, five minutes by \
             default, or when any broker is unfenced. The records of the old disk stay lost.",
@@ -168,6 +273,8 @@ known_behaviours! {
             that one if it removes none itself, and likewise that of adding replicas. So a replica \
             that was asked for is removed. Since 4.3, the reassignment may also never end.",
         affects: "Kafka with KRaft",
+        releases: Releases::KafkaSince([3, 0, 0]),
+        triggers: &[Reassignment],
         source: "ReplicationControlManager.changePartitionReassignment",
         avoided_by: "Cancel a reassignment before another one of the same partition is begun.",
         evidence: Evidence::Seen(&["3.9.2", "4.4.0"]),
@@ -178,6 +285,8 @@ known_behaviours! {
             others elect a leader in an earlier epoch. The broker ignores that leader. It gets no \
             metadata, and is fenced.",
         affects: "Kafka with KRaft, above all 3.9, whose lone voters keep raising their epoch",
+        releases: Releases::KafkaSince([3, 0, 0]),
+        triggers: &[Fault],
         source: "KafkaRaftClient.maybeHandleCommonResponse",
         avoided_by: "It ends when the quorum has reached that epoch: bring the lost controller \
             back.",
@@ -192,6 +301,8 @@ known_behaviours! {
             leader has lost the end of its log with the power, it writes these offsets again in \
             the same epoch, and its followers keep other records there.",
         affects: "Kafka with ZooKeeper",
+        releases: WITH_ZOOKEEPER,
+        triggers: &[PowerLoss, EmptyDisk, DiskFault],
         source: "PartitionStateMachine.initializePartitionState",
         avoided_by: "KRaft. With ZooKeeper, after all brokers were down, start a broker that has \
             lost power only when there is a controller.",
@@ -202,6 +313,8 @@ known_behaviours! {
         what_happens: "The controller gives up a new partition if its state znode exists already, \
             as it does after a lost reply. No broker is told to lead the partition.",
         affects: "Kafka with ZooKeeper",
+        releases: WITH_ZOOKEEPER,
+        triggers: &[Fault],
         source: "ZkPartitionStateMachine.initializeLeaderAndIsrForPartitions",
         avoided_by: "KRaft. With ZooKeeper, the next controller repairs it.",
         evidence: Evidence::Seen(&["3.9.2"]),
@@ -211,6 +324,8 @@ known_behaviours! {
         what_happens: "The cancellation of a reassignment deletes the new replicas, even if no \
             other replica is in sync. The partition then has no leader.",
         affects: "Kafka with ZooKeeper",
+        releases: WITH_ZOOKEEPER,
+        triggers: &[Reassignment],
         source: "KAFKA-14808",
         avoided_by: "Cancel or replace a reassignment only while one of the original replicas is \
             in sync.",
@@ -222,6 +337,8 @@ known_behaviours! {
             not those away from it. If the first ISR of a partition is formed then, and has all \
             new replicas, the reassignment is never completed.",
         affects: "Kafka with ZooKeeper",
+        releases: WITH_ZOOKEEPER,
+        triggers: &[Reassignment],
         source: "KafkaController.onBrokerStartup",
         avoided_by: "Reassign only partitions that have had a leader. The next controller \
             completes the reassignment.",
@@ -233,6 +350,8 @@ known_behaviours! {
             repeats it. A leader that is cut off while its partition is moved away still believes \
             that it leads, and gives its consumers empty answers.",
         affects: "Kafka with ZooKeeper",
+        releases: WITH_ZOOKEEPER,
+        triggers: &[Reassignment, TopicDeletion],
         source: "KIP-550",
         avoided_by: "Restart a broker that has missed a reassignment. Consumers find the new \
             leader after metadata.max.age.ms, five minutes by default.",
@@ -244,6 +363,8 @@ known_behaviours! {
             before the reply. It goes on committing without that follower, which can now be \
             elected.",
         affects: "Kafka 2.3 and 2.5",
+        releases: Releases::Kafka(&["2.3", "2.5"]),
+        triggers: &[Fault],
         source: "KIP-497, ReplicationUtils.updateLeaderAndIsr",
         avoided_by: "Kafka 2.7 or later, whose leaders also wait for the replicas that they have \
             proposed.",
@@ -256,6 +377,8 @@ known_behaviours! {
             proposal. The leader does not change that ISR again in its epoch, and the other \
             brokers do not learn of it.",
         affects: "Kafka 2.8 and 3.9 with ZooKeeper",
+        releases: Releases::Kafka(&["2.8", "3.9"]),
+        triggers: &[Fault],
         source: "KafkaController.tryProcessAlterPartition",
         avoided_by: "KRaft. With ZooKeeper, a new leader epoch repairs it: restart the leader.",
         evidence: Evidence::Seen(&["3.9.2"]),
@@ -266,6 +389,8 @@ known_behaviours! {
             whatever has happened since it was read. Of two requests, the later one can remove or \
             move the partitions of the other.",
         affects: "Kafka 2.3 to 3.9 with ZooKeeper",
+        releases: WITH_ZOOKEEPER,
+        triggers: &[PartitionIncrease],
         source: "KafkaZkClient.setTopicAssignment",
         avoided_by: "Let one change of a topic's partitions end before the next one begins.",
         evidence: Evidence::Seen(&["3.9.2"]),
@@ -276,6 +401,8 @@ known_behaviours! {
             ZooKeeper server and written back. If that server is behind, an earlier change is \
             undone, although both commands succeed.",
         affects: "Kafka with ZooKeeper",
+        releases: WITH_ZOOKEEPER,
+        triggers: &[ConfigChange],
         source: "ZkAdminManager.incrementalAlterConfigs, KafkaZkClient.setOrCreateEntityConfigs",
         avoided_by: "KRaft. With ZooKeeper, describe the configs after a change that was made \
             while the ensemble was disturbed.",
@@ -290,6 +417,8 @@ known_behaviours! {
             the next append. The records that were waiting for a larger ISR go on waiting until \
             their request times out.",
         affects: "Kafka 3.7 and later",
+        releases: Releases::KafkaSince([3, 7, 0]),
+        triggers: &[ConfigChange],
         source: "Partition.maybeIncrementLeaderHW, TopicConfigHandler.updateLogConfig",
         avoided_by: "A shorter request.timeout.ms of the producer ends the wait sooner.",
         evidence: Evidence::Seen(&["3.9.2", "4.0.2", "4.4.0"]),
@@ -300,6 +429,8 @@ known_behaviours! {
             caught up recently. If that follower is gone, the leader looks again only at the next \
             append or change of the ISR. Records wait until their request times out.",
         affects: "all releases",
+        releases: Releases::All,
+        triggers: &[Fault, Reassignment, Election],
         source: "Partition.maybeIncrementLeaderHW and updateFollowerFetchState",
         avoided_by: "A shorter request.timeout.ms of the producer ends the wait sooner.",
         evidence: Evidence::Seen(&["4.4.0"]),
@@ -309,6 +440,8 @@ known_behaviours! {
         what_happens: "A leader does not check the leader epoch in incremental fetches. A follower \
             that has missed a new epoch goes on fetching, and is added to the ISR.",
         affects: "Kafka 2.3",
+        releases: Releases::Kafka(&["2.3"]),
+        triggers: &[Fault, Reassignment, Election],
         source: "KAFKA-9338",
         avoided_by: "Kafka 2.5 or later.",
         evidence: Evidence::NotPlayable(
@@ -320,6 +453,8 @@ known_behaviours! {
         what_happens: "A former leader that appended nothing keeps its empty epoch when it \
             truncates. It asks for the end of that epoch again and again, and copies nothing.",
         affects: "Kafka 2.3 and 2.5",
+        releases: Releases::Kafka(&["2.3", "2.5"]),
+        triggers: &[Fault, Reassignment, Election],
         source: "KAFKA-10706",
         avoided_by: "Kafka 2.6.1 or later.",
         evidence: Evidence::Seen(&["2.5.0"]),
@@ -329,6 +464,8 @@ known_behaviours! {
         what_happens: "A broker rejects the controller's requests for a registration of which it \
             has not heard yet. They are not repeated, so it lacks roles and metadata.",
         affects: "Kafka 2.3 and 2.5",
+        releases: Releases::Kafka(&["2.3", "2.5"]),
+        triggers: &[Fault],
         source: "KAFKA-9839",
         avoided_by: "Kafka 2.5.1 or later. Before that, a restart of the broker repairs it.",
         evidence: Evidence::Seen(&["2.5.0"]),
@@ -339,10 +476,26 @@ known_behaviours! {
             follower has not copied it. That follower keeps the deleted value, and serves it when \
             it leads.",
         affects: "all releases",
+        releases: Releases::All,
+        triggers: &[Fault],
         source: "Cleaner.cleanSegments, and the documentation of delete.retention.ms",
         avoided_by: "Empty the disk of a broker that was away for longer than \
             delete.retention.ms, which is one day by default.",
         evidence: Evidence::Seen(&["4.4.0"]),
+    }
+    FollowerMissesMarker {
+        name: "follower-misses-marker",
+        what_happens: "The cleaner removes the marker of a transaction after delete.retention.ms, \
+            also if a follower has the records and not the marker. On that follower they end with \
+            the producer's next transaction. When it leads, consumers with read_committed get \
+            aborted records, or miss committed ones.",
+        affects: "all releases",
+        releases: Releases::All,
+        triggers: &[Fault],
+        source: "Cleaner.cleanInto",
+        avoided_by: "A delete.retention.ms that is longer than any absence of a broker. Empty the \
+            disk of a broker that was away for longer.",
+        evidence: Evidence::NotPlayable("it has no story yet"),
     }
     EpochStartCompacted {
         name: "epoch-start-compacted",
@@ -350,6 +503,8 @@ known_behaviours! {
             and takes that epoch to begin later. When it leads, a former leader truncates too \
             little, and keeps other records at these offsets.",
         affects: "all releases",
+        releases: Releases::All,
+        triggers: &[Fault, Reassignment, Election],
         source: "UnifiedLog.append, LeaderEpochFileCache.endOffsetFor",
         avoided_by: "A min.compaction.lag.ms that is longer than brokers are away.",
         evidence: Evidence::Seen(&["4.4.0"]),
@@ -363,6 +518,8 @@ known_behaviours! {
             loaded one takes the retry of an earlier batch for out of order. The producer begins a \
             new epoch, and writes these batches again.",
         affects: "all releases",
+        releases: Releases::All,
+        triggers: &[Fault],
         source: "ProducerStateManager.writeSnapshot",
         avoided_by: "max.in.flight.requests.per.connection=1.",
         evidence: Evidence::Seen(&["3.9.2", "4.4.0"]),
@@ -373,6 +530,8 @@ known_behaviours! {
             offset. It forgets a producer whose records have all expired, and appends the retry of \
             such a batch again.",
         affects: "all releases",
+        releases: Releases::All,
+        triggers: &[Fault],
         source: "ProducerStateManager.truncateAndReload",
         avoided_by: "A retention that is longer than delivery.timeout.ms.",
         evidence: Evidence::Seen(&["4.4.0"]),
@@ -382,6 +541,8 @@ known_behaviours! {
         what_happens: "A broker forgets a producer when retention deletes its last record. If the \
             producer is still retrying that batch, it is appended again.",
         affects: "Kafka 2.3",
+        releases: Releases::Kafka(&["2.3"]),
+        triggers: &[Fault, Reassignment, Election],
         source: "KAFKA-7190",
         avoided_by: "Kafka 2.4 or later, or a retention that is longer than delivery.timeout.ms.",
         evidence: Evidence::NotPlayable(
@@ -394,6 +555,8 @@ known_behaviours! {
             The batches that were overtaken are refused until they expire, or are written behind \
             the later ones.",
         affects: "Kafka 2.5 and later",
+        releases: Releases::KafkaSince([2, 5, 0]),
+        triggers: &[Fault, Reassignment, Election],
         source: "KAFKA-15591",
         avoided_by: "max.in.flight.requests.per.connection=1.",
         evidence: Evidence::Seen(&["4.4.0"]),
@@ -406,6 +569,8 @@ known_behaviours! {
             transaction then stays open, and consumers with read_committed do not get beyond it, \
             or it ends together with the producer's next one.",
         affects: "all releases",
+        releases: Releases::All,
+        triggers: &[Fault],
         source: "KIP-664, TransactionStateManager.loadTransactionMetadata",
         avoided_by: "Replicas that do not lose power together. `kafka-transactions.sh \
             find-hanging` and `abort` repair it.",
@@ -417,6 +582,8 @@ known_behaviours! {
             ends the producer's next transaction. That one can be committed in part, or although \
             the application aborts it.",
         affects: "Kafka up to 3.9, and 4.x with older clients or without transaction.version=2",
+        releases: Releases::All,
+        triggers: &[Fault, Reassignment, Election],
         source: "KAFKA-17754, KIP-890",
         avoided_by: "Kafka 4.0 or later with transaction.version=2, and clients of that age.",
         evidence: Evidence::Seen(&["3.9.2"]),
@@ -429,6 +596,8 @@ known_behaviours! {
         what_happens: "A client asks for metadata where it has or is opening a connection. Two \
             brokers that do not answer can keep it from a third one for minutes.",
         affects: "the Java client",
+        releases: Releases::All,
+        triggers: &[Fault],
         source: "NetworkClient.leastLoadedNode and isAnyNodeConnecting",
         avoided_by: "Restart the client. It does not happen if the addresses of lost brokers \
             refuse connections.",
@@ -439,6 +608,8 @@ known_behaviours! {
         what_happens: "A client has no timeout for opening a connection. It waits for a silent \
             broker until the operating system gives up, after 127 s on Linux.",
         affects: "the Java client of Kafka 2.3 and 2.5",
+        releases: Releases::All,
+        triggers: &[Fault],
         source: "KIP-601",
         avoided_by: "A client of Kafka 2.7 or later, which has socket.connection.setup.timeout.ms.",
         evidence: Evidence::Seen(&["2.5.0"]),
@@ -450,6 +621,8 @@ known_behaviours! {
             nothing of them for up to five minutes. Static members that restart get their old \
             assignment, and leave new partitions unread until the next rebalance.",
         affects: "the Java client",
+        releases: Releases::All,
+        triggers: &[PartitionIncrease, TopicDeletion],
         source: "Metadata.timeToNextUpdate, KAFKA-13435",
         avoided_by: "A shorter metadata.max.age.ms. For static members, a rebalance.",
         evidence: Evidence::Seen(&["4.4.0"]),
@@ -460,6 +633,8 @@ known_behaviours! {
             leader has become silent. It loses all that it sends until the socket's buffer is \
             full, and then waits for request.timeout.ms.",
         affects: "the Java client",
+        releases: Releases::All,
+        triggers: &[Fault],
         source: "the documentation of the producer's setting acks",
         avoided_by: "acks=1 or acks=all. A shorter metadata.max.age.ms ends it sooner.",
         evidence: Evidence::Seen(&["4.4.0"]),
@@ -470,6 +645,8 @@ known_behaviours! {
             5 s more. If the coordinator vanishes in a rebalance without closing the connection, \
             the consumer reads nothing for that long.",
         affects: "the Java client",
+        releases: Releases::All,
+        triggers: &[Fault],
         source: "AbstractCoordinator.sendJoinGroupRequest",
         avoided_by: "A max.poll.interval.ms below the default of five minutes shortens the wait.",
         evidence: Evidence::Seen(&["4.4.0"]),
@@ -481,6 +658,8 @@ known_behaviours! {
             healthy member looks for its coordinator there, it gets UNKNOWN_MEMBER_ID, and loses \
             its partitions without a commit.",
         affects: "all releases",
+        releases: Releases::All,
+        triggers: &[Fault],
         source: "KafkaApis.getCoordinator, CoordinatorRuntime.CoordinatorWriteEvent",
         avoided_by: "Stop a broker that clients can reach and the controller cannot.",
         evidence: Evidence::NotPlayable("its check needs the heartbeats of the members"),
@@ -494,6 +673,8 @@ known_behaviours! {
             controller on ZooKeeper has a lower one, and takes those states for a successor's. \
             It elects no leader for them.",
         affects: "Kafka 3.9 in a migration",
+        releases: Releases::Kafka(&["3.9"]),
+        triggers: &[Fault],
         source: "KAFKA-20488, ZkPartitionStateMachine.doElectLeaderForPartitions",
         avoided_by: "Before /controller is deleted, set /controller_epoch above \
             kraft_controller_epoch in /migration.",
@@ -505,6 +686,8 @@ known_behaviours! {
             migration as soon as it becomes active. Brokers that are still in ZooKeeper mode \
             hear nothing from then on, and there is no way back.",
         affects: "Kafka 3.9 in a migration",
+        releases: Releases::Kafka(&["3.9"]),
+        triggers: &[ControllerWithoutFlag],
         source: "KAFKA-20960, ActivationRecordsGenerator",
         avoided_by: "Keep the flag in the file of every controller until MigratingZkBrokerCount \
             is 0.",
@@ -516,6 +699,8 @@ known_behaviours! {
             copy. It then makes ZooKeeper equal to its own metadata, which is empty or outdated: \
             topics are deleted.",
         affects: "Kafka 3.9 in a migration",
+        releases: Releases::Kafka(&["3.9"]),
+        triggers: &[Fault],
         source: "KAFKA-17146, ZkMigrationLeadershipState.initialZkMigrationComplete",
         avoided_by: "In a rollback, delete /migration and the disks of the controllers.",
         evidence: Evidence::Seen(&["3.9.2"]),
@@ -526,6 +711,8 @@ known_behaviours! {
             controller died between the two, or the znode was deleted. Every later driver gives \
             up, and brokers in ZooKeeper mode have no controller.",
         affects: "Kafka 3.9 in a migration",
+        releases: Releases::Kafka(&["3.9"]),
+        triggers: &[Fault],
         source: "KRaftMigrationDriver.WaitForControllerQuorumEvent",
         avoided_by: "Roll back, empty the disks of the controllers, and begin again.",
         evidence: Evidence::NotPlayable("it has no story yet"),
@@ -536,6 +723,8 @@ known_behaviours! {
             in ZooKeeper mode. If the answer to a write of /migration is lost, all later changes \
             fail, too.",
         affects: "Kafka 3.9 in a migration",
+        releases: Releases::Kafka(&["3.9"]),
+        triggers: &[Fault],
         source: "KRaftMigrationDriver.MetadataChangeEvent",
         avoided_by: "After any trouble with ZooKeeper, restart the active controller, and watch \
             ZkWriteBehindLag.",
@@ -546,6 +735,8 @@ known_behaviours! {
         what_happens: "A broker in ZooKeeper mode is fenced while a topic is deleted. Nobody \
             tells it later, so it keeps the logs.",
         affects: "Kafka 3.9 in a migration",
+        releases: Releases::Kafka(&["3.9"]),
+        triggers: &[TopicDeletion],
         source: "MigrationPropagator.sendRPCsToBrokersFromMetadataDelta",
         avoided_by: "Delete no topics in hybrid mode, or restart the active controller when all \
             brokers are back.",
@@ -556,6 +747,8 @@ known_behaviours! {
         what_happens: "What KRaft has committed and not yet written to ZooKeeper is lost in a \
             rollback: leaders, ISRs, topics and producer ids go back.",
         affects: "Kafka 3.9 in a migration",
+        releases: Releases::Kafka(&["3.9"]),
+        triggers: &[Fault],
         source: "KRaftMigrationDriver, which the controller does not wait for",
         avoided_by: "Stop the controllers only while ZkWriteBehindLag is 0 and nothing else \
             happens.",
@@ -567,6 +760,8 @@ known_behaviours! {
             again, which differs from what its leader has from KRaft. The leader cannot change \
             its ISR, or ignores the controller, until it restarts.",
         affects: "Kafka 3.9 in a migration",
+        releases: Releases::Kafka(&["3.9"]),
+        triggers: &[Fault],
         source: "KafkaController.tryProcessAlterPartition, Partition.makeLeader",
         avoided_by: "Restart all brokers soon after a rollback, without waiting for full ISRs \
             for long.",
@@ -577,6 +772,8 @@ known_behaviours! {
         what_happens: "A disk that was replaced on a KRaft broker has version 1 in \
             meta.properties. The broker does not start in ZooKeeper mode without the flag.",
         affects: "Kafka 3.9 in a migration",
+        releases: Releases::Kafka(&["3.9"]),
+        triggers: &[EmptyDisk],
         source: "KAFKA-20762, MetaPropertiesEnsemble.verify",
         avoided_by: "Write version=0 and broker.id into that file, or empty the disk.",
         evidence: Evidence::NotPlayable("it has no story yet"),
@@ -589,6 +786,8 @@ known_behaviours! {
         what_happens: "A ZooKeeper follower keeps what it got from its leader only in a snapshot, \
             which it does not sync. After a power loss it starts with a gap in its history.",
         affects: "ZooKeeper 3.4",
+        releases: Releases::ZooKeeper(&["3.4.6", "3.4.14"]),
+        triggers: &[PowerLoss],
         source: "ZOOKEEPER-2872",
         avoided_by: "ZooKeeper 3.6.3 or later.",
         evidence: Evidence::NotPlayable("it needs a power loss"),
@@ -599,6 +798,8 @@ known_behaviours! {
             are on its disk. After a crash it has the epoch without them, and can win an election \
             against servers that have more.",
         affects: "ZooKeeper 3.4.14 and 3.6.3",
+        releases: Releases::ZooKeeper(&["3.4.14", "3.6.3"]),
+        triggers: &[Fault],
         source: "ZOOKEEPER-3911, ZOOKEEPER-4643",
         avoided_by: "ZooKeeper 3.9.3 or later.",
         evidence: Evidence::NotPlayable("it needs a crash between two writes of one process"),
@@ -609,6 +810,8 @@ known_behaviours! {
             the directory. After a power loss it can start with an earlier epoch than it has \
             promised.",
         affects: "all releases of ZooKeeper",
+        releases: Releases::All,
+        triggers: &[PowerLoss],
         source: "AtomicFileOutputStream.close",
         avoided_by: "A file system that makes renames durable at once (the mount option dirsync).",
         evidence: Evidence::NotPlayable("it needs a power loss"),
@@ -618,6 +821,8 @@ known_behaviours! {
         what_happens: "A full disk or a power loss leaves a transaction log without a header. The \
             ZooKeeper server then exits at every start.",
         affects: "ZooKeeper up to 3.9",
+        releases: Releases::All,
+        triggers: &[PowerLoss, DiskFault],
         source: "ZOOKEEPER-2332",
         avoided_by: "Remove the empty file, and start the server again.",
         evidence: Evidence::NotPlayable("it needs a full disk or a power loss"),

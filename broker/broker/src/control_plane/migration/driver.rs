@@ -307,6 +307,11 @@ impl KRaftMigrationDriver {
             }
             return Ok(());
         };
+        defect!(self.config.kraft_mechanisms, kraft::FailsDualWrite => {
+            if self.state == DriverState::DualWrite {
+                return Err("the change cannot be written".to_owned());
+            }
+        });
         let mut writer = self.writer();
         if !Arc::ptr_eq(&previous, &self.image) {
             writer.add_difference(&previous, &self.image);

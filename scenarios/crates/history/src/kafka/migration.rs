@@ -34,7 +34,8 @@ pub struct ObservedMigration {
     pub zk_brokers: SortedSet<NodeId>,
     /// Brokers that have formatted a new disk in KRaft mode.
     pub formatted_brokers: SortedSet<NodeId>,
-    /// What drivers have reported since one last began with dual write.
+    /// What drivers have reported since one last began with dual write. A failure counts only if a
+    /// fault can explain it.
     pub has_failed_event: bool,
     pub is_copy_unrecorded: bool,
     /// Whether the last takeover from a broker has found a `/migration` with a position.
@@ -94,9 +95,10 @@ impl ObservedMigration {
             && (is_blocked || self.has_failed_event || !self.is_dual_writing)
     }
 
-    pub(crate) fn on_event(&mut self, event: &MigrationEvent) {
+    /// `was_disturbed`: whether a fault has recently affected the driver's use of ZooKeeper.
+    pub(crate) fn on_event(&mut self, event: &MigrationEvent, was_disturbed: bool) {
         match event {
-            MigrationEvent::Failed(_) => self.has_failed_event = true,
+            MigrationEvent::Failed(_) => self.has_failed_event |= was_disturbed,
             MigrationEvent::CopyUnrecorded => self.is_copy_unrecorded = true,
             MigrationEvent::Transitioned(DriverState::DualWrite) => {
                 self.has_failed_event = false;

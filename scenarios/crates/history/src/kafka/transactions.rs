@@ -115,6 +115,14 @@ impl ObservedTransactions {
         }
     }
 
+    /// The offset of the first marker that any replica has had for a transactional batch.
+    pub fn marker_after(&self, batch: BatchKey) -> Option<Offset> {
+        let producer = (*self.batches.get(&batch)?)?;
+        let mut later =
+            self.markers.range((producer, batch)..(producer, (batch.0, Offset(i64::MAX), 0)));
+        later.next().map(|((_, (_, offset, _)), _)| *offset)
+    }
+
     /// The index of the transaction to which a producer sends.
     pub fn current(&self, producer: ProducerIdAndEpoch) -> Option<usize> {
         let mut sessions = self.producers.values().filter_map(|it| it.session.as_ref());

@@ -99,7 +99,10 @@ impl Check for ReadCommitted {
         let who = &kafka.client(client).name;
         let does = if is_dropped { "drops" } else { "gets" };
         let message = format!("{who} {does} {}, {what}", describe(batch, kafka));
-        cx.report(Detection::new(message).about([Subject::records_from(batch.0, batch.1)]));
+        let marker = kafka.transactions.marker_after(batch);
+        let anomaly = marker.map(|offset| Anomaly::MarkerIgnored(partition.name.clone(), offset));
+        let records = Subject::records_from(batch.0, batch.1);
+        cx.report(Detection::new(message).with(anomaly).about([records]));
     }
 }
 

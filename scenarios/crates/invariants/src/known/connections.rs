@@ -218,10 +218,17 @@ impl ConnectionCauses {
         let mut attempts = client.attempts.iter();
         let to_coordinator =
             attempts.find(|(to, _)| to.0 >= 0 && history.kafka.broker_by_id(**to).is_none());
+        // Without a broker that it could reach, no other client would do better.
+        let has_alternative = history.kafka.brokers.iter().any(|broker| {
+            world.is_up(broker.node)
+                && world.can_reach(node, broker.node)
+                && world.can_reach(broker.node, node)
+        });
         to_coordinator
             .and_then(|(_, attempt)| attempt.explain(now))
             .or_else(|| client.explain_metadata_wait(now))
             .or_else(|| client.last_metadata_wait?.explain(now))
+            .filter(|_| has_alternative)
     }
 
     /// Whether a client has been opening any connection for long.

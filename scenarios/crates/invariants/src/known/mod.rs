@@ -7,6 +7,9 @@
 //!
 //! A cause never excuses a check: the violation is reported in any case, with the name of the
 //! behaviour or without one. So another bug that breaks the same check elsewhere stays visible.
+//!
+//! Events come from the code under test, so they are not enough. The run must also have an affected
+//! release and a trigger of the issue, which the runner reports.
 
 mod connections;
 mod controller;
@@ -22,14 +25,16 @@ mod zookeeper;
 
 use std::sync::Arc;
 
+use ::zookeeper::release::ZooKeeperRelease;
 use broker::event::BrokerEvent;
 use history::kafka::{ObservedPartition, PartitionKey, StateChange};
 use history::{History, NodeEvent, Service, WorldQuery};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::TopicPartition;
+use kafka_wire::release::KafkaRelease;
 use machine::{SortedMap, SortedSet};
 use report::run::Symptom;
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_behaviour::{IssueTrigger, KnownBehaviour};
 use world::NodeId;
 
 use crate::anomaly::Anomaly;
@@ -48,6 +53,10 @@ use zookeeper::ZooKeeperCauses;
 /// Where known rules have acted in a run.
 #[derive(Debug, Default)]
 pub struct KnownCauses {
+    /// The releases that nodes have run so far.
+    kafka_releases: Vec<&'static KafkaRelease>,
+    zookeeper_releases: Vec<&'static ZooKeeperRelease>,
+    triggers: SortedSet<IssueTrigger>,
     connections: ConnectionCauses,
     controller: ControllerCauses,
     coordinators: CoordinatorCauses,
@@ -67,6 +76,26 @@ pub struct KnownCauses {
 }
 
 impl KnownCauses {
+    pub fn new(zookeeper_releases: Vec<&'static ZooKeeperRelease>) -> Self {
+        Self { zookeeper_releases, ..Self::default() }
+    }
+
+    /// A broker or a controller starts with this release.
+    pub fn note_release(&mut self, release: &'static KafkaRelease) {
+        self.kafka_releases.push(release);
+    }
+
+    pub fn note_triggers(&mut self, triggers: &[IssueTrigger]) {
+        self.triggers.extend(triggers.iter().copied());
+    }
+
+    /// Whether the run has had an affected release and a trigger.
+    fn is_possible(&self, issue: KnownBehaviour) -> bool {
+        let description = issue.description();
+        description.releases.include_any(&self.kafka_releases, &self.zookeeper_releases)
+            && description.triggers.iter().any(|trigger| self.triggers.contains(trigger))
+    }
+
     /// Must be called for every event, after the history and before the checks.
     #[inline(always)]
     pub fn on_event(&mut self, node: NodeId, event: &NodeEvent, history: &History) {
@@ -221,6 +250,10 @@ struct Inquiry<'a> {
 
 impl Inquiry<'_> {
     fn explain(&self, anomaly: &Anomaly) -> Option<KnownBehaviour> {
+        self.recognise(anomaly).filter(|issue| self.causes.is_possible(*issue))
+    }
+
+    fn recognise(&self, anomaly: &Anomaly) -> Option<KnownBehaviour> {
         let Self { causes, history, world } = *self;
         let kafka = &self.history.kafka;
         match anomaly {

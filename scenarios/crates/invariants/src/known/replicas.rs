@@ -175,6 +175,11 @@ impl ReplicaCauses {
         self.hidden_epoch_starts.retain(|(name, _)| is_other(name));
     }
 
+    fn was_compacted_unseen(&self, name: &TopicPartition, offset: Offset) -> bool {
+        let mut unseen = self.compacted_unseen.iter();
+        unseen.any(|((of, from), to)| of == name && (*from..*to).contains(&offset))
+    }
+
     pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBehaviour> {
         match anomaly {
             Anomaly::RecordsDiffer(name, offset) if self.is_kept_in_gap(name, *offset, kafka) => {
@@ -183,12 +188,12 @@ impl ReplicaCauses {
             Anomaly::RecordsDiffer(name, offset) => self
                 .is_in_reused_epoch(name, *offset, kafka)
                 .then_some(KnownBehaviour::EpochReusedAfterPowerLoss),
-            Anomaly::TombstoneMissing(name, offset) => {
-                let mut unseen = self.compacted_unseen.iter();
-                let is_cause =
-                    unseen.any(|((of, from), to)| of == name && (from..to).contains(&offset));
-                is_cause.then_some(KnownBehaviour::FollowerMissesTombstone)
-            }
+            Anomaly::TombstoneMissing(name, offset) => self
+                .was_compacted_unseen(name, *offset)
+                .then_some(KnownBehaviour::FollowerMissesTombstone),
+            Anomaly::MarkerIgnored(name, offset) => self
+                .was_compacted_unseen(name, *offset)
+                .then_some(KnownBehaviour::FollowerMissesMarker),
             Anomaly::ElectableWithoutRecords(node, name)
                 if self.has_joined_unnoticed(*node, name, kafka) =>
             {
