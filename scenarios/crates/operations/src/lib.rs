@@ -86,7 +86,10 @@ pub fn rehearse(
         played_partitions: partitions(&planner.trials.cluster),
         blockers: preflight::blockers(operation, &whole),
         notes: preflight::notes(operation, &whole),
-        undisturbed: named("undisturbed", planner.worst_of_seeds(&planner.undisturbed)),
+        undisturbed: named(
+            "undisturbed",
+            planner.trials.with_safety_criteria(planner.worst_of_seeds(&planner.undisturbed)),
+        ),
         point_of_no_return: planner
             .stages
             .iter()

@@ -9,7 +9,7 @@ use scenario::Scenario;
 use serde::Serialize;
 
 /// Moving a leader takes less than this, in µs.
-const INTERRUPTION_MAX: u64 = 10_000_000;
+pub(crate) const INTERRUPTION_MAX: u64 = 10_000_000;
 
 /// The worst that has happened to any partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

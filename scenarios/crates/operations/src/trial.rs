@@ -4,21 +4,22 @@ use cluster::Cluster;
 use explore::runbook::{DUAL_WRITE, FINISHED, Operation, Runbook, Safeguard, Stage};
 use history::kafka::StateChange;
 use history::{History, NodeEvent};
+use kafka_wire::id::TopicPartition;
 use machine::Duration;
 use report::known::ViolationKind;
-use report::run::{Outage, Run, StepEffect};
+use report::run::{Outage, Run, StepEffect, Verdict};
 use report::time::Micros;
 use runner::RunObserver;
 use scenario::action::ActionKind;
-use scenario::build::{self, Builder, time_of};
+use scenario::build::{self, Builder, END, time_of};
 use scenario::cluster_query::MigrationPhase;
 use scenario::condition::{ClientMetric, Condition, NumericExpr};
 use scenario::plan::make_plan;
-use scenario::selector::Selector;
+use scenario::selector::{NodeState, Role, Selector};
 use scenario::{Scenario, TargetCluster};
 
 use super::failure::{FAILURE, Failure, HEALED, weakest_pair};
-use crate::plan_report::{Harm, Outcome};
+use crate::plan_report::{Harm, INTERRUPTION_MAX, Outcome};
 
 /// The ids of the steps before the operation, and after a rollback.
 const BEGIN: &str = "begin";
@@ -144,6 +145,45 @@ impl Trials<'_> {
             .steps(steps)
             .expect(build::recovers(recovery_time, time_of(FINISHED)).nodes(nodes).ends_run(true));
         Some((scenario.try_into().expect("each step has one time"), description))
+    }
+
+    /// Adds the criteria of [`Outcome::is_safe`] to the scenario as expectations, so that running it
+    /// gives the verdict of the plan. The outcome is safe only if that run passes.
+    pub fn with_safety_criteria(&self, mut outcome: Outcome) -> Outcome {
+        let mut scenario = outcome.scenario;
+        scenario.expect.known.clear();
+        scenario.expect.denies_data_loss = true;
+        for outage in &mut scenario.expect.outages {
+            outage.lasts.max = Some(Duration::from_micros(INTERRUPTION_MAX));
+        }
+        let all_are_down = Selector::Brokers.is(NodeState::Down);
+        let mut conditions = vec![NumericExpr::OfflinePartitions.equals(0), all_are_down.negated()];
+        for topic in &self.cluster.topics {
+            for (number, replicas) in &topic.assignment {
+                let needed = self.cluster.min_insync_replicas(topic).min(replicas.len());
+                let needed = if replicas.len() > 2 { needed.max(2) } else { needed };
+                let isr = Selector::role(Role::Isr(TopicPartition::new(&*topic.name, *number)));
+                let has_enough = NumericExpr::Size(isr).exceeds(needed.saturating_sub(1) as u64);
+                conditions.extend((needed > 1).then_some(has_enough));
+            }
+        }
+        let scenario =
+            conditions.into_iter().fold(Builder::from(scenario), |scenario, condition| {
+                scenario.expect(build::always(condition).during(time_of(BEGIN)..=END))
+            });
+        outcome.scenario = scenario.try_into().expect("only expectations were added");
+        if outcome.is_safe() {
+            let cluster = self.target.resolve(&outcome.scenario).expect("it has been run");
+            let plan = make_plan(&outcome.scenario, &cluster, outcome.seed);
+            let run = runner::run(&plan, &cluster, &mut RunObserver::default());
+            if run.verdict != Verdict::Pass {
+                let violations = run.violations.iter().map(|it| it.message.clone());
+                outcome.violation = violations
+                    .chain(run.inconclusive_reasons.iter().map(ToString::to_string))
+                    .next();
+            }
+        }
+        outcome
     }
 
     pub fn run(&self, trial: &Trial<'_>) -> Option<Outcome> {

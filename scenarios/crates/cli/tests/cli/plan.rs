@@ -82,3 +82,25 @@ fn what_no_run_shows_still_fails_the_plan() {
     let removal = plan(&["remove", ON_KRAFT, "--node", "broker-1"]);
     assert_has(&removal["blockers"].to_string(), &["too few brokers", "__consumer_offsets"]);
 }
+
+#[test]
+#[ignore = "full suite"]
+fn the_saved_scenario_and_its_page_have_the_verdict_of_the_plan() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    let cluster = "[cluster]\ncontrollers = 1\nbrokers = 3\n\
+                   topics = [{ name = 't', replicas = [[1, 2, 3]], min-insync-replicas = 2 }]";
+    std::fs::write(path("cluster.toml"), cluster).expect("it is writable");
+    for (catch_up, code) in [("1m", 1), ("1ms", 0)] {
+        let saved = path(catch_up);
+        let options = ["--by", "shell", "--catch-up", catch_up, "--save", &saved];
+        let plan = rehearsal(&[&["plan", "restart", &path("cluster.toml")], &options[..]].concat());
+        assert_eq!(plan.code, Some(code), "{}{}", plan.out, plan.err);
+        let run = rehearsal(&["run", "--quiet", &format!("{saved}/undisturbed.toml")]);
+        assert_eq!(run.code, Some(code), "{}{}", run.out, run.err);
+        let page = std::fs::read_to_string(format!("{saved}/undisturbed.html")).expect("a page");
+        let (_, main) = page.split_once("<main>").expect("the page has a text");
+        let (text, _) = main.split_once("<aside").expect("and then a glossary");
+        assert_eq!(text.contains("Passed"), code == 0, "{text}");
+    }
+}
