@@ -46,6 +46,7 @@ fn scenario_of(behaviour: KnownBehaviour) -> &'static str {
         ProducerForgottenWithRecords => "idempotent-once-in-order--forgotten-with-its-records",
         FirstBatchOvertaken => "idempotent-once-in-order--first-batch-overtaken",
         HangingTransaction => "recovery--hanging-transaction",
+        ProducerEpochReused => "acknowledged-offset--producer-epoch-reused",
         LateEndOfTransaction => "transaction-is-atomic--late-end-of-transaction",
         SilentBrokersBlockMetadata => "recovery--client-waits-for-two-silent-brokers",
         NoConnectionTimeout => "recovery--no-timeout-for-a-connection",

@@ -202,8 +202,8 @@ impl Faults {
         })
     }
 
-    /// Whether a fault from `from` to `to` can have failed a request of a running `client` to one of
-    /// `servers`.
+    /// Whether a fault from `from` to `to` can have failed a request of a running `client` to one
+    /// of `servers`.
     pub(super) fn can_fail_request(
         &self,
         client: NodeId,

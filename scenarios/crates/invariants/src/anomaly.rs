@@ -36,6 +36,8 @@ pub enum Anomaly {
     TombstoneMissing(TopicPartition, Offset),
     /// Consumers get the records of a transaction as if its marker at this offset did not exist.
     MarkerIgnored(TopicPartition, Offset),
+    /// This client has an acknowledgement for a batch that was not appended there.
+    AckedWithoutAppend(NodeId, TopicPartition),
 
     // -- of a broker and a partition
     OutdatedMetadata(NodeId, TopicPartition),
@@ -92,6 +94,7 @@ impl Anomaly {
             | Self::RecordsDiffer(name, _)
             | Self::TombstoneMissing(name, _)
             | Self::MarkerIgnored(name, _)
+            | Self::AckedWithoutAppend(_, name)
             | Self::OutdatedMetadata(_, name)
             | Self::TakesNoPart(_, name)
             | Self::CopiesNothing(_, name)
@@ -109,6 +112,7 @@ impl Anomaly {
         matches!(
             self,
             Self::MarkerIgnored(..)
+                | Self::AckedWithoutAppend(..)
                 | Self::CopyDiffers
                 | Self::RollbackDiffers
                 | Self::HistoryGap(..)

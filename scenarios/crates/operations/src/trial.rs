@@ -147,8 +147,8 @@ impl Trials<'_> {
         Some((scenario.try_into().expect("each step has one time"), description))
     }
 
-    /// Adds the criteria of [`Outcome::is_safe`] to the scenario as expectations, so that running it
-    /// gives the verdict of the plan. The outcome is safe only if that run passes.
+    /// Adds the criteria of [`Outcome::is_safe`] to the scenario as expectations, so that running
+    /// it gives the verdict of the plan. The outcome is safe only if that run passes.
     pub fn with_safety_criteria(&self, mut outcome: Outcome) -> Outcome {
         let mut scenario = outcome.scenario;
         scenario.expect.known.clear();

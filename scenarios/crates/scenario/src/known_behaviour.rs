@@ -1,6 +1,6 @@
 //! Behaviours of Kafka and ZooKeeper that break a check although the simulation is faithful. Each
-//! has a name, by which reports tell it and `[expect]` accepts it. `invariants::known` recognises them
-//! in a run, and `docs/reference/known-behaviours.md` is generated from this file.
+//! has a name, by which reports tell it and `[expect]` accepts it. `invariants::known` recognises
+//! them in a run, and `docs/reference/known-behaviours.md` is generated from this file.
 
 use std::fmt;
 
@@ -36,12 +36,12 @@ pub enum Releases {
     All,
     /// By their names.
     Kafka(&'static [&'static str]),
-    /// Those that stand for this version of Kafka or a later one.
-    KafkaSince([u32; 3]),
     /// By their names.
     ZooKeeper(&'static [&'static str]),
 }
 
+const WITH_ELR: Releases = Releases::Kafka(&["4.1", "4.2", "4.3", "4.4"]);
+const SINCE_3_9: Releases = Releases::Kafka(&["3.9", "4.0", "4.1", "4.2", "4.3", "4.4"]);
 const WITH_ZOOKEEPER: Releases = Releases::Kafka(&["2.3", "2.5", "2.8", "3.9"]);
 
 impl Releases {
@@ -49,7 +49,6 @@ impl Releases {
         match self {
             Self::All => true,
             Self::Kafka(names) => kafka.iter().any(|release| names.contains(&release.name())),
-            Self::KafkaSince(first) => kafka.iter().any(|release| release.first_version() >= first),
             Self::ZooKeeper(names) => {
                 zookeeper.iter().any(|release| names.contains(&release.name()))
             }
@@ -187,7 +186,7 @@ known_behaviours! {
             log. If a later reassignment adds that broker again, it can be elected without any \
             records, and the whole partition is lost.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
-        releases: Releases::KafkaSince([4, 1, 0]),
+        releases: WITH_ELR,
         triggers: &[Reassignment],
         source: "PartitionChangeBuilder.maybePopulateTargetElr",
         avoided_by: "Lower min.insync.replicas before a partition is reassigned to fewer replicas \
@@ -201,7 +200,7 @@ known_behaviours! {
             but while it is listed, the last known leader is not elected either. After an unclean \
             shutdown of the remaining replicas, the partition has no leader.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
-        releases: Releases::KafkaSince([4, 1, 0]),
+        releases: WITH_ELR,
         triggers: &[Reassignment],
         source: "PartitionChangeBuilder.maybePopulateTargetElr and canElectLastKnownLeader",
         avoided_by: "Keep min.insync.replicas at or below the number of replicas that a \
@@ -215,7 +214,7 @@ known_behaviours! {
             last known leader, also of a partition that has no leader. When its replicas are back, \
             none of them is elected.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
-        releases: Releases::KafkaSince([4, 1, 0]),
+        releases: WITH_ELR,
         triggers: &[ConfigChange],
         source: "ReplicationControlManager.removeTopicElrs, TopicDelta.maybeClearElr",
         avoided_by: "Change min.insync.replicas only while all partitions have a leader. An \
@@ -229,7 +228,7 @@ known_behaviours! {
             read it. A follower that leaves the ISR then becomes an eligible leader replica, while \
             the leader goes on committing records without it.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
-        releases: Releases::KafkaSince([4, 1, 0]),
+        releases: WITH_ELR,
         triggers: &[ConfigChange],
         source: "PartitionChangeBuilder.maybePopulateTargetElr, Partition.maybeIncrementLeaderHW",
         avoided_by: "Raise min.insync.replicas only while all replicas are healthy and in sync.",
@@ -257,7 +256,7 @@ known_behaviours! {
             replicas are still assigned to the old one. Their assignment elects nobody either. A \
             partition without another candidate waits for the next periodic election.",
         affects: "Kafka 3.7 and later with KRaft",
-        releases: Releases::KafkaSince([3, 7, 0]),
+        releases: SINCE_3_9,
         triggers: &[EmptyDisk],
         source: "ReplicationControlManager.handleAssignReplicasToDirs and LeaderAcceptor",
         avoided_by: "It ends after leader.imbalance.check.interval.seconds, five minutes by \
@@ -273,7 +272,7 @@ known_behaviours! {
             that one if it removes none itself, and likewise that of adding replicas. So a replica \
             that was asked for is removed. Since 4.3, the reassignment may also never end.",
         affects: "Kafka with KRaft",
-        releases: Releases::KafkaSince([3, 0, 0]),
+        releases: SINCE_3_9,
         triggers: &[Reassignment],
         source: "ReplicationControlManager.changePartitionReassignment",
         avoided_by: "Cancel a reassignment before another one of the same partition is begun.",
@@ -285,7 +284,7 @@ known_behaviours! {
             others elect a leader in an earlier epoch. The broker ignores that leader. It gets no \
             metadata, and is fenced.",
         affects: "Kafka with KRaft, above all 3.9, whose lone voters keep raising their epoch",
-        releases: Releases::KafkaSince([3, 0, 0]),
+        releases: SINCE_3_9,
         triggers: &[Fault],
         source: "KafkaRaftClient.maybeHandleCommonResponse",
         avoided_by: "It ends when the quorum has reached that epoch: bring the lost controller \
@@ -417,7 +416,7 @@ known_behaviours! {
             the next append. The records that were waiting for a larger ISR go on waiting until \
             their request times out.",
         affects: "Kafka 3.7 and later",
-        releases: Releases::KafkaSince([3, 7, 0]),
+        releases: SINCE_3_9,
         triggers: &[ConfigChange],
         source: "Partition.maybeIncrementLeaderHW, TopicConfigHandler.updateLogConfig",
         avoided_by: "A shorter request.timeout.ms of the producer ends the wait sooner.",
@@ -555,7 +554,7 @@ known_behaviours! {
             The batches that were overtaken are refused until they expire, or are written behind \
             the later ones.",
         affects: "Kafka 2.5 and later",
-        releases: Releases::KafkaSince([2, 5, 0]),
+        releases: Releases::Kafka(&["2.5", "2.8", "3.9", "4.0", "4.1", "4.2", "4.3", "4.4"]),
         triggers: &[Fault, Reassignment, Election],
         source: "KAFKA-15591",
         avoided_by: "max.in.flight.requests.per.connection=1.",
@@ -575,6 +574,18 @@ known_behaviours! {
         avoided_by: "Replicas that do not lose power together. `kafka-transactions.sh \
             find-hanging` and `abort` repair it.",
         evidence: Evidence::Seen(&["4.4.0"]),
+    }
+    ProducerEpochReused {
+        name: "producer-epoch-reused",
+        what_happens: "The transaction log loses its end, and the coordinator hands out producer \
+            epochs again. A leader that still has a batch of such an epoch takes a new one with \
+            the same sequence numbers for a retry. It acknowledges the batch without appending it.",
+        affects: "all releases",
+        releases: Releases::All,
+        triggers: &[PowerLoss, EmptyDisk],
+        source: "ProducerStateEntry.findDuplicateBatch",
+        avoided_by: "Replicas of __transaction_state that do not lose power together.",
+        evidence: Evidence::NotPlayable("it needs a power loss"),
     }
     LateEndOfTransaction {
         name: "late-end-of-transaction",

@@ -48,10 +48,12 @@ impl Check for AckedOffset {
                     return;
                 }
                 let (who, number, at) = describe(batch, kafka);
-                cx.fail(format!(
+                let message = format!(
                     "{who} is told that its batch {number} is at {at}, but no leader has \
                      acknowledged it there"
-                ));
+                );
+                let client = kafka.client(batch.client).node;
+                cx.fail_with(Anomaly::AckedWithoutAppend(client, partition.name.clone()), message);
             }
             StateChange::AckSent { at, base, last, is_in_log: false, .. } => {
                 let who = kafka.describe_replica(*at);

@@ -267,6 +267,13 @@ impl Inquiry<'_> {
                 let producer = *causes.producer_ids.get(&client.node)?;
                 causes.transactions.explain_split(*transaction, producer, kafka)
             }
+            Anomaly::AckedWithoutAppend(client, _) => {
+                let id = kafka.client_on(*client)?.transactional_id.as_ref()?;
+                causes
+                    .transactions
+                    .has_reused_epoch(id)
+                    .then_some(KnownBehaviour::ProducerEpochReused)
+            }
             Anomaly::MemberRejected(group) => {
                 causes.coordinators.explain_rejection(group, history.now)
             }

@@ -36,11 +36,20 @@ pub(super) struct TransactionCauses {
     ids: SortedMap<i64, Arc<str>>,
     /// By transactional id: what its coordinator has last stored or loaded.
     producers: SortedMap<Arc<str>, ProducerIdAndEpoch>,
+    /// The same before `__transaction_state` last lost records.
+    producers_before_loss: SortedMap<Arc<str>, ProducerIdAndEpoch>,
 }
 
 impl TransactionCauses {
     pub fn producer_of(&self, transactional_id: &Arc<str>) -> Option<ProducerIdAndEpoch> {
         self.producers.get(transactional_id).copied()
+    }
+
+    /// Whether the producer of a transactional id has an epoch that was used before a loss.
+    pub fn has_reused_epoch(&self, transactional_id: &Arc<str>) -> bool {
+        let before = self.producers_before_loss.get(transactional_id);
+        let both = self.producer_of(transactional_id).zip(before);
+        both.is_some_and(|(now, before)| now.id == before.id && now.epoch <= before.epoch)
     }
 
     pub fn end_sent(&mut self, producer: ProducerIdAndEpoch) {
@@ -93,6 +102,7 @@ impl TransactionCauses {
                 let loss = &kafka.losses()[*index];
                 if *loss.topic == *TRANSACTION_STATE && loss.cause.is_some() {
                     self.forgotten.extend(self.unfinished.iter().copied());
+                    self.producers_before_loss.clone_from(&self.producers);
                 }
             }
             _ => {}
