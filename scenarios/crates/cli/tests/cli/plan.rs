@@ -91,9 +91,9 @@ fn the_saved_scenario_and_its_page_have_the_verdict_of_the_plan() {
     let cluster = "[cluster]\ncontrollers = 1\nbrokers = 3\n\
                    topics = [{ name = 't', replicas = [[1, 2, 3]], min-insync-replicas = 2 }]";
     std::fs::write(path("cluster.toml"), cluster).expect("it is writable");
-    for (catch_up, code) in [("1m", 1), ("1ms", 0)] {
-        let saved = path(catch_up);
-        let options = ["--by", "shell", "--catch-up", catch_up, "--save", &saved];
+    for (tool, code) in [("shell", 1), ("runbook", 0)] {
+        let saved = path(tool);
+        let options = ["--by", tool, "--catch-up", "1m", "--save", &saved];
         let plan = rehearsal(&[&["plan", "restart", &path("cluster.toml")], &options[..]].concat());
         assert_eq!(plan.code, Some(code), "{}{}", plan.out, plan.err);
         let run = rehearsal(&["run", "--quiet", &format!("{saved}/undisturbed.toml")]);
