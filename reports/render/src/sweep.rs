@@ -32,6 +32,10 @@ pub struct SweptRun {
     pub story: String,
     /// The coverage marks that were reached.
     pub marks: Vec<String>,
+    /// The invariants whose premise the run never met.
+    pub not_evaluated: Vec<String>,
+    /// The exemptions that it has used, each once.
+    pub exemptions: Vec<String>,
     pub impact: ImpactDigest,
     pub events: u64,
     pub simulated_seconds: f64,
@@ -55,6 +59,7 @@ impl From<&Run> for SweptRun {
             (None, None) => (None, String::new()),
         };
         let known_failure = first.and_then(|one| one.kind.known()).map(|known| known.name.clone());
+        let exemptions: BTreeSet<_> = run.exemptions.iter().map(|it| it.exemption).collect();
         Self {
             scenario: run.title(),
             seed: run.seed,
@@ -66,6 +71,8 @@ impl From<&Run> for SweptRun {
             report_command: run.report_command().map(str::to_owned),
             known: run.known_behaviours().into_iter().cloned().collect(),
             marks: run.marks.clone(),
+            not_evaluated: run.invariants.not_evaluated.iter().map(|it| (*it).to_owned()).collect(),
+            exemptions: exemptions.into_iter().map(str::to_owned).collect(),
             impact: ImpactDigest::from(&run.impact),
             events: run.statistics.events,
             simulated_seconds: run.statistics.simulated_seconds,
@@ -85,7 +92,10 @@ pub struct SweepSummary {
     impact: ImpactCounts,
     /// Why the runs are not all that were asked for.
     incomplete: Option<String>,
-    marks: BTreeMap<String, u64>,
+    /// By invariant: the number of runs that did not evaluate it.
+    not_evaluated: BTreeMap<String, u64>,
+    /// By exemption: the number of runs that used it.
+    exemptions: BTreeMap<String, u64>,
     simulated_seconds: f64,
     cpu_seconds: f64,
 }
@@ -137,8 +147,11 @@ impl SweepSummary {
         self.runs += 1;
         self.simulated_seconds += run.simulated_seconds;
         self.cpu_seconds += run.cpu_seconds;
-        for mark in &run.marks {
-            *self.marks.entry(mark.clone()).or_default() += 1;
+        for name in &run.not_evaluated {
+            *self.not_evaluated.entry(name.clone()).or_default() += 1;
+        }
+        for name in &run.exemptions {
+            *self.exemptions.entry(name.clone()).or_default() += 1;
         }
         self.known.add(run);
         self.impact.add(run.seed, &run.impact);
@@ -162,6 +175,8 @@ impl SweepSummary {
             report_command: None,
             known: Vec::new(),
             marks: Vec::new(),
+            not_evaluated: Vec::new(),
+            exemptions: Vec::new(),
             impact: ImpactDigest::default(),
             events: 0,
             simulated_seconds: 0.0,
@@ -246,6 +261,20 @@ impl SweepSummary {
         self.impact.data_loss_text().filter(|_| is_pass).into_iter().chain(self.accepted_text())
     }
 
+    /// What the runs have not verified.
+    fn coverage_lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        let never = self.not_evaluated.values().filter(|runs| **runs == self.runs).count() as u64;
+        if never > 0 {
+            let invariants = pluralize(never, "invariant", "invariants");
+            lines.push(format!("no run met the premise of {invariants}; `--json` lists them"));
+        }
+        for (name, runs) in &self.exemptions {
+            lines.push(format!("{} used the exemption {name}", pluralize(*runs, "run", "runs")));
+        }
+        lines
+    }
+
     /// The answer, for a terminal.
     pub fn render(&self, style: &Style) -> String {
         let verdict = match self.verdict() {
@@ -268,6 +297,11 @@ impl SweepSummary {
             }
         }
         text.push_str(&self.impact.render(style));
+        let coverage = self.coverage_lines();
+        if !coverage.is_empty() {
+            text.push_str(&format!("\n{}\n", style.paint(Paint::Bold, "Not verified")));
+            text.extend(coverage.iter().map(|line| style.wrap_after("  - ", line)));
+        }
         text.push_str(&self.known.render(style));
         let hours = self.simulated_seconds / 3600.0;
         let cpu = self.cpu_seconds;
@@ -304,6 +338,8 @@ impl SweepSummary {
             "incomplete": self.why_incomplete(),
             "failed_runs": self.failed_runs(),
             "impact": self.impact.to_json(),
+            "runs_not_evaluating_invariant": self.not_evaluated,
+            "runs_using_exemption": self.exemptions,
             "failures": self.groups().iter().map(failure).collect::<Vec<_>>(),
             "known_behaviours": self.known.sorted().iter().map(known).collect::<Vec<_>>(),
             "simulated_seconds": self.simulated_seconds,

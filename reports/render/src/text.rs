@@ -7,8 +7,8 @@ use report::diagnosis::{Diagnosis, Subject};
 use report::known::UNEXPLAINED;
 use report::recording;
 use report::run::{
-    AllowedMetadataLoss, ClientSummary, Expectation, ExpectationStatus, Outage, ReaderSummary, Run,
-    Suspension, Verdict, Violation,
+    AllowedMetadataLoss, ClientSummary, Expectation, ExpectationStatus, InvariantResults, Outage,
+    ReaderSummary, Run, Suspension, Verdict, Violation,
 };
 use report::style::{
     Paint, Style, escape_control_chars, first_names, format_length, format_seconds, group_digits,
@@ -72,6 +72,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
     page.list("Partitions", &impact::partition_lines(run));
     page.losses();
     page.main_diagnosis();
+    page.list("Invariants", &invariant_lines(&run.invariants));
     page.list(EXEMPTED, &suspensions(&run.exemptions, true));
     page.list(SUSPENDED, &suspensions(&run.suspensions, true));
     page.heading("Timeline", "! fault   ~ clients are interrupted, or work again   x failure");
@@ -517,6 +518,19 @@ pub(crate) fn client_summary(client: &ClientSummary) -> String {
     parts.join(", ")
 }
 
+/// The number and the names of the invariants with each result.
+fn invariant_lines(results: &InvariantResults) -> Vec<String> {
+    let groups = [
+        ("violated", &results.violated),
+        ("held", &results.held),
+        ("not evaluated, because the run never met their premise", &results.not_evaluated),
+    ];
+    let groups = groups.into_iter().filter(|(_, names)| !names.is_empty());
+    groups
+        .map(|(result, names)| format!("{} {result}: {}", names.len(), names.join(", ")))
+        .collect()
+}
+
 /// One sentence for each suspension. Unless `is_complete`, those with the same reason and checks
 /// share one, and routine ones are left out.
 pub(crate) fn suspensions(all: &[Suspension], is_complete: bool) -> Vec<String> {
@@ -656,14 +670,12 @@ fn explain_verdict(run: &Run) -> String {
                     format!("{}{expected}", pluralize(count, "interruption", "interruptions"))
                 }
             };
+            let invariants = pluralize(run.invariants.held.len() as u64, "invariant", "invariants");
             let known = match run.known_behaviours().len() as u64 {
-                0 => "no check failed".to_owned(),
-                count => {
-                    let count = pluralize(count, "known behaviour", "known behaviours");
-                    format!("{count} and no other failed check")
-                }
+                0 => String::new(),
+                count => format!("{}, ", pluralize(count, "known behaviour", "known behaviours")),
             };
-            format!("OK: {held}{outages}, {known} in {events}.")
+            format!("OK: {held}{outages}, {known}{invariants} held in {events}.")
         }
         Verdict::Fail => {
             let mut checks: Vec<&str> = Vec::new();

@@ -71,6 +71,8 @@ pub struct Run {
     /// One for each interruption and for each check that failed, if reasons were asked for.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub diagnoses: Vec<Diagnosis>,
+    /// The result of each invariant.
+    pub invariants: InvariantResults,
     /// The exemptions that kept a violation from failing the run, in order.
     pub exemptions: Vec<Suspension>,
     /// When invariants were not evaluated, in order.
@@ -142,6 +144,19 @@ pub struct Violation {
     /// The events that led to the violation, oldest first.
     #[serde(skip)]
     pub preceding_steps: Vec<String>,
+}
+
+/// The names of all invariants, by their result. [`Run::suspensions`] has the subjects and
+/// intervals for which an invariant was not evaluated although it was elsewhere.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct InvariantResults {
+    /// The run met their premise, and did not violate them.
+    pub held: Vec<&'static str>,
+    /// They have a violation in [`Run::violations`] or [`Run::accepted`], or an allowed loss.
+    pub violated: Vec<&'static str>,
+    /// The run never met their premise: it had no transaction, no election, no ZooKeeper.
+    pub not_evaluated: Vec<&'static str>,
 }
 
 /// Why a run is inconclusive. In JSON it is only the message.
@@ -536,6 +551,7 @@ impl Run {
             readers: Vec::new(),
             application: None,
             diagnoses: Vec::new(),
+            invariants: InvariantResults::default(),
             exemptions: Vec::new(),
             suspensions: Vec::new(),
             steps: Vec::new(),

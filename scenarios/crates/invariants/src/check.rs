@@ -1,13 +1,16 @@
 //! The interface of invariant checks: the methods they implement and the state they can read.
 
+use std::cell::Cell;
+use std::fmt::Display;
 use std::sync::Arc;
 
 use guarantees::{Finding, KafkaModel};
 use history::kafka::StateChange;
 use history::raft::RaftReplica;
 use history::{CommittedState, History, ObservedZkClient, ObservedZkServer, WorldQuery};
+use kafka_client::cluster_contents::ClusterContents;
 use kraft::raft::RaftEvent;
-use machine::Instant;
+use machine::{Duration, Instant};
 use report::failure_id::FailureReason;
 use scenario::expect::LossCause;
 use world::NodeId;
@@ -19,6 +22,7 @@ use crate::detection::{Detection, Subject};
 use crate::exemption::{self, Exemption, UsedExemption};
 use crate::stability::{StabilityTracker, UnsettledPartitions};
 use crate::suspension::SuspensionCause;
+use crate::timers::{ConditionKey, ConditionTimers};
 
 /// What reports and documents say about a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,6 +122,9 @@ pub trait Check {
     /// What a client has seen contradicts the model. Called for all checks.
     fn on_finding(&mut self, _finding: &Finding, _cx: &mut CheckContext<'_>) {}
 
+    /// A client has read the cluster back, and the model has compared that. Called for all checks.
+    fn on_read_back(&mut self, _contents: &ClusterContents, _cx: &mut CheckContext<'_>) {}
+
     /// Called twice per simulated second, for everything that must happen within a time limit.
     fn on_tick(&mut self, _cx: &mut CheckContext<'_>) {}
 
@@ -160,14 +167,59 @@ pub struct CheckContext<'a> {
     pub stability: &'a StabilityTracker,
     pub unsettled: &'a UnsettledPartitions,
     pub(crate) failures: Vec<CheckFailure>,
-    /// The check that is being called.
-    pub(crate) check: &'static CheckDescription,
+    /// The index of the check that is being called.
+    pub(crate) index: usize,
+    pub(crate) progress: &'a mut [CheckProgress],
     /// The change that it is being called for, if the event has caused several.
     pub(crate) change: Option<&'a StateChange>,
     pub(crate) used_exemptions: &'a mut Vec<UsedExemption>,
 }
 
+/// What a run has shown about one invariant so far.
+pub(crate) struct CheckProgress {
+    pub description: &'static CheckDescription,
+    pub is_evaluated: Cell<bool>,
+    pub timers: ConditionTimers,
+}
+
 impl CheckContext<'_> {
+    /// Records that the run has met the premise of the invariant, so that it could have been
+    /// violated here. An invariant that never calls this is reported as not evaluated.
+    #[inline]
+    pub fn mark_evaluated(&self) {
+        self.progress[self.index].is_evaluated.set(true);
+    }
+
+    #[inline]
+    pub fn mark_evaluated_if(&self, is_premise_met: bool) {
+        if is_premise_met {
+            self.mark_evaluated();
+        }
+    }
+
+    /// The time limits of the invariant. A condition that ends in time marks it as evaluated.
+    pub(crate) fn timers(&mut self) -> &mut ConditionTimers {
+        &mut self.progress[self.index].timers
+    }
+
+    /// See [`ConditionTimers::has_exceeded`].
+    pub(crate) fn has_exceeded(
+        &mut self,
+        key: ConditionKey,
+        subject: &dyn Display,
+        limit: Duration,
+        applies: bool,
+    ) -> bool {
+        let now = self.state.now;
+        self.timers().has_exceeded(key, subject, limit, applies, now)
+    }
+
+    /// See [`ConditionTimers::pause`].
+    pub(crate) fn pause(&mut self, key: ConditionKey, subject: &dyn Display) {
+        let state = self.state;
+        self.timers().pause(key, subject, state.kafka.limits.brief_fault_time(), state.now);
+    }
+
     /// Reports a violation, if `message` is `Some`. Each call site is a separate
     /// [`FailureReason`], so report different ways to violate an invariant in different statements.
     #[inline]
@@ -193,7 +245,7 @@ impl CheckContext<'_> {
             let changed = || Subject::of_change(self.change.or(kafka.changes.first())?, kafka);
             detection.subjects.extend(named.map_or_else(changed, |it| Subject::named(it, kafka)));
         }
-        let check = self.check;
+        let check = self.progress[self.index].description;
         if let Some((exemption, scope)) = exemption::find(check.exemptions, &detection, self.state)
         {
             let now = self.state.now;

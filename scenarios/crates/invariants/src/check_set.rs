@@ -1,6 +1,7 @@
 //! Calls the checks of a run. A run has millions of events, so each check is only called for those
 //! to which it has subscribed.
 
+use std::cell::Cell;
 use std::mem::{Discriminant, discriminant};
 
 use broker::event::BrokerEvent;
@@ -15,14 +16,15 @@ use report::failure_id::FailureReason;
 use world::NodeId;
 
 use crate::check::{
-    Check, CheckContext, CheckDefinition, CheckFailure, ClientEvent, ClientReply, PermissibleLoss,
-    RaftReplicaEvent, ServerEvent, Subscription,
+    Check, CheckContext, CheckDefinition, CheckFailure, CheckProgress, ClientEvent, ClientReply,
+    PermissibleLoss, RaftReplicaEvent, ServerEvent, Subscription,
 };
 use crate::exemption::UsedExemption;
 use crate::metadata_loss;
 use crate::registry::ALL_CHECKS;
 use crate::stability::{StabilityTracker, UnsettledPartitions};
 use crate::suspension::{Suspension, SuspensionCause, SuspensionLog};
+use crate::timers::{ConditionTimers, OpenCondition};
 
 /// A check with the state that it has in one run.
 struct RunningCheck {
@@ -49,6 +51,8 @@ impl OutdatedAnswer {
 /// All checks of a run, in the order in which they are called.
 pub struct CheckSet {
     checks: Vec<RunningCheck>,
+    /// One for each of `checks`.
+    progress: Vec<CheckProgress>,
     on_server_event: CheckIndexSet,
     on_client_event: CheckIndexSet,
     on_raft_event: CheckIndexSet,
@@ -120,7 +124,13 @@ impl CheckSet {
             check: (definition.new)(),
         };
         let checks: Vec<_> = definitions.into_iter().map(start).collect();
+        let progress = checks.iter().map(|one| CheckProgress {
+            description: &one.definition.description,
+            is_evaluated: Cell::new(false),
+            timers: ConditionTimers::default(),
+        });
         Self {
+            progress: progress.collect(),
             on_server_event: indices(&checks, |sees| {
                 matches!(sees, Subscription::Servers | Subscription::ZooKeeper)
             }),
@@ -296,6 +306,7 @@ impl CheckSet {
         if let KafkaClientEvent::ReadBack(contents) = event {
             self.read_brokers = contents.topics.keys().copied().collect();
             self.outdated_answers.clear();
+            self.call(self.all(), state, world, |check, cx| check.on_read_back(contents, cx));
         }
         let mut failures = Vec::new();
         for finding in self.model.observe(state.now, ClientId(node.0), event) {
@@ -348,7 +359,11 @@ impl CheckSet {
         self.stability.update(state, world);
         self.unsettled.update(&state.kafka, world);
         self.suspensions.update(state, world);
-        self.call(self.all(), state, world, |check, cx| check.on_tick(cx))
+        self.call(self.all(), state, world, |check, cx| {
+            check.on_tick(cx);
+            let has_ended = cx.timers().end_tick(state.now);
+            cx.mark_evaluated_if(has_ended);
+        })
     }
 
     /// Calls `Check::finish` at the end of the run.
@@ -383,15 +398,15 @@ impl CheckSet {
             stability,
             unsettled,
             failures: Vec::new(),
-            check: &ALL_CHECKS[0].description,
+            index: 0,
+            progress: &mut self.progress,
             change: None,
             used_exemptions: &mut self.used_exemptions,
         };
         let checks = &mut self.checks[..];
         wanted.for_each(|index| {
-            let registered = &mut checks[index];
-            cx.check = &registered.definition.description;
-            call(&mut *registered.check, &mut cx);
+            cx.index = index;
+            call(&mut *checks[index].check, &mut cx);
         });
         cx.failures
     }
@@ -402,6 +417,18 @@ impl CheckSet {
         kafka: &'a KafkaState,
     ) -> impl Iterator<Item = (usize, &'a ObservedPartition)> {
         self.unsettled.iter(kafka)
+    }
+
+    /// The names of the invariants whose premise the run has met.
+    pub fn evaluated(&self) -> impl Iterator<Item = &'static str> {
+        self.progress.iter().filter(|it| it.is_evaluated.get()).map(|it| it.description.name)
+    }
+
+    /// The conditions whose time limits are undecided, each with the name of its invariant.
+    pub fn open_conditions(&self) -> impl Iterator<Item = (&'static str, OpenCondition)> {
+        self.progress.iter().flat_map(|progress| {
+            progress.timers.open_conditions().map(|open| (progress.description.name, open))
+        })
     }
 
     /// The exemptions that have kept violations from being reported, in order.

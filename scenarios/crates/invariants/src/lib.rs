@@ -10,7 +10,9 @@
 //!   compares a final read-back with all requests and responses and knows nothing about faults.
 //! - An invariant only detects, and reports a `Detection` with its subjects. `exemption.rs` is the
 //!   one place that decides whether a fault explains it.
-//! - `stability.rs` has the clocks of time limits, and `suspension.rs` records when they paused.
+//! - An invariant has held only if it has marked itself as evaluated: the run met its premise.
+//! - `timers.rs` and `stability.rs` have the clocks of time limits, and `suspension.rs` records
+//!   when they paused.
 //! - `known` recognises a violation that follows from a known issue of the release. It labels the
 //!   violation and never suppresses it.
 //! - `obstacles.rs` records what blocked a waiting client, for the diagnosis.
@@ -32,6 +34,7 @@ mod stability;
 mod suspension;
 #[cfg(test)]
 mod tests;
+mod timers;
 mod zk;
 
 pub use anomaly::Anomaly;
@@ -42,3 +45,4 @@ pub use exemption::{Exemption, UsedExemption};
 pub use known::KnownCauses;
 pub use registry::{ALL_CHECKS, CHECKS_OF_REAL_RUNS};
 pub use suspension::{Suspension, SuspensionCause};
+pub use timers::OpenCondition;

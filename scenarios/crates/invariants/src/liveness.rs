@@ -14,7 +14,6 @@ use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
-use crate::stability::ConditionTimers;
 
 declare_check! {
     /// If a quorum of servers is up, healthy and connected without interruption, there is a
@@ -62,7 +61,9 @@ impl Check for EnsembleLeader {
             let quorum = healthy_quorum(ensemble, state, world);
             // Additional servers do not restart the time limit, but lost ones do.
             let continues = !wait.quorum.is_empty() && wait.quorum.is_subset(&quorum);
-            if !continues || state.leader(ensemble, world).is_some() {
+            let has_leader = state.leader(ensemble, world).is_some();
+            cx.mark_evaluated_if(has_leader);
+            if !continues || has_leader {
                 *wait = LeaderlessEnsemble { quorum, since: state.now, is_reported: false };
                 continue;
             }
@@ -141,9 +142,7 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct PartitionLeader {
-    overdue: ConditionTimers,
-}
+pub struct PartitionLeader;
 
 impl Check for PartitionLeader {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
@@ -170,7 +169,7 @@ impl Check for PartitionLeader {
                 partition.isr.iter().chain(partition.elr.iter().filter(is_replica));
             // The time before an unclean election does not count.
             if candidates.clone().all(|key| stability.broker_stable_for(*key, state).is_none()) {
-                self.overdue.pause((index, 0), kafka.limits.brief_fault_time(), state.now);
+                cx.pause((index, 0), &partition.name);
                 continue;
             }
             let elected = partition.state.as_ref().map_or(BrokerId::NONE, |state| state.leader);
@@ -178,14 +177,14 @@ impl Check for PartitionLeader {
             let is_cut_off = |key| is_up(key) && stability.broker_stable_for(key, state).is_none();
             let mut involved = kafka.controller().into_iter().chain([elected]);
             if involved.any(|id| kafka.broker_by_id(id).is_some_and(is_cut_off)) {
-                self.overdue.pause((index, 0), kafka.limits.brief_fault_time(), state.now);
+                cx.pause((index, 0), &partition.name);
                 continue;
             }
             let applies = kafka.controller().is_none_or(is_stable_or_down)
                 && is_stable_or_down(elected)
                 && stability.partition_stable_for(partition, state) > Some(limit)
                 && candidates.any(|member| is_stable(*member));
-            if self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
+            if cx.has_exceeded((index, 0), &partition.name, limit, applies) {
                 let name = &partition.name;
                 cx.fail_with(
                     Anomaly::NoLeader(name.clone()),
@@ -195,7 +194,6 @@ impl Check for PartitionLeader {
                 );
             }
         }
-        self.overdue.end_tick(state.now);
     }
 }
 
@@ -272,9 +270,7 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct BrokerRejoin {
-    overdue: ConditionTimers,
-}
+pub struct BrokerRejoin;
 
 const LOG_LOADING_TIME: Duration = Duration::from_secs(10);
 
@@ -305,9 +301,7 @@ impl Check for BrokerRejoin {
             } else {
                 stability.connected_for(broker.node, state) >= Some(limit)
             };
-            if unregistered
-                && self.overdue.has_exceeded(condition, limit, could_register, state.now)
-            {
+            if unregistered && cx.has_exceeded(condition, name, limit, could_register) {
                 cx.fail_with(
                     Anomaly::NotRegistered(broker.node),
                     format!("{name} is healthy but has not been registered for {limit}"),
@@ -325,7 +319,7 @@ impl Check for BrokerRejoin {
                 }
                 let applies =
                     controlled && stability.stable_leader(partition, limit, state).is_some();
-                if self.overdue.has_exceeded((index, place), limit, applies, state.now) {
+                if cx.has_exceeded((index, place), &partition.name, limit, applies) {
                     let partition = &partition.name;
                     let old = replica.filter(|replica| replica.role != ReplicaRole::None);
                     let anomaly = Anomaly::TakesNoPart(broker.node, partition.clone());
@@ -347,7 +341,6 @@ impl Check for BrokerRejoin {
                 }
             }
         }
-        self.overdue.end_tick(state.now);
     }
 }
 
@@ -371,7 +364,6 @@ declare_check! {
 
 #[derive(Default)]
 pub struct IsrMembership {
-    overdue: ConditionTimers,
     /// The log ends of followers that lack committed records, by partition and broker.
     lagging: SortedMap<(usize, usize), Offset>,
     /// The controller epoch, and since when it has been seen.
@@ -424,7 +416,7 @@ impl Check for IsrMembership {
                     let applies = stable.is_some_and(|stable| stable > join_limit)
                         && stability.stable_leader(partition, join_limit, state).is_some();
                     if self.lagging.get(&(place, index)) == Some(&end)
-                        && self.overdue.has_exceeded(condition, join_limit, applies, state.now)
+                        && cx.has_exceeded(condition, name, join_limit, applies)
                     {
                         let anomaly = Anomaly::CopiesNothing(broker.node, name.clone());
                         cx.fail_with(
@@ -439,7 +431,7 @@ impl Check for IsrMembership {
                         && stability.stable_leader(partition, join_limit, state).is_some()
                         && can_write_isr;
                     let condition = (place, 3 * index);
-                    if self.overdue.has_exceeded(condition, join_limit, applies, state.now) {
+                    if cx.has_exceeded(condition, name, join_limit, applies) {
                         let anomaly = Anomaly::NotInIsr(broker.node, name.clone());
                         cx.fail_with(
                             anomaly,
@@ -451,7 +443,7 @@ impl Check for IsrMembership {
                     let condition = (place, 3 * index + 1);
                     let applies = controlled
                         && stability.partition_stable_for(partition, state) > Some(leave_limit);
-                    if self.overdue.has_exceeded(condition, leave_limit, applies, state.now) {
+                    if cx.has_exceeded(condition, name, leave_limit, applies) {
                         cx.fail_with(
                             Anomaly::DeadInIsr(name.clone()),
                             format!("{who} is dead but still in the ISR of {name}"),
@@ -461,7 +453,6 @@ impl Check for IsrMembership {
             }
         }
         self.lagging = lagging;
-        self.overdue.end_tick(state.now);
     }
 }
 
@@ -498,7 +489,6 @@ pub struct ProduceResponse {
     /// By client and broker: when the oldest unanswered request was sent, and since when it is the
     /// oldest.
     oldest_requests: SortedMap<(usize, BrokerId), (Instant, Instant)>,
-    overdue: ConditionTimers,
     healthy_pairs: HealthyPairs,
 }
 
@@ -558,7 +548,9 @@ impl Check for ProduceResponse {
                 && !world.is_retransmitting(client, kafka.broker(leader).node);
             in_order.then_some((index, key.index(), leader.index()))
         });
+
         self.healthy_pairs.update(state.now, pairs);
+        cx.mark_evaluated_if(!self.healthy_pairs.0.is_empty());
         self.update_oldest_requests(cx);
         for (index, client) in kafka.clients.iter().enumerate() {
             let stuck = client.pending_batches().filter(|batch| {
@@ -574,7 +566,7 @@ impl Check for ProduceResponse {
             });
             for batch in stuck {
                 let condition = (index, batch.partition.index());
-                if self.overdue.has_exceeded(condition, Duration::ZERO, true, state.now) {
+                if cx.has_exceeded(condition, &client.name, Duration::ZERO, true) {
                     let who = &client.name;
                     let name = &kafka.partition(batch.partition).name;
                     cx.fail_with(
@@ -584,7 +576,6 @@ impl Check for ProduceResponse {
                 }
             }
         }
-        self.overdue.end_tick(state.now);
     }
 }
 
@@ -659,7 +650,6 @@ declare_check! {
 #[derive(Default)]
 pub struct PreferredLeader {
     controller_epoch: ControllerEpoch,
-    overdue: ConditionTimers,
 }
 
 const REBALANCE_SLACK: Duration = Duration::from_secs(15);
@@ -676,7 +666,8 @@ impl Check for PreferredLeader {
         if self.controller_epoch != kafka.controller_epoch()
             || kafka.topics.values().any(|topic| !topic.reassignments.is_empty())
         {
-            *self = Self { controller_epoch: kafka.controller_epoch(), ..Self::default() };
+            self.controller_epoch = kafka.controller_epoch();
+            cx.timers().restart();
         }
         for (index, broker) in kafka.brokers.iter().enumerate() {
             let prefers =
@@ -694,7 +685,7 @@ impl Check for PreferredLeader {
                 elsewhere.len() * 100 > all * kafka.limits.imbalance_percentage as usize;
             let stable = stability.stable_for(broker.node, state).is_some_and(|one| one > limit);
             let applies = controlled && stable;
-            if unbalanced && self.overdue.has_exceeded((index, 0), limit, applies, state.now) {
+            if unbalanced && cx.has_exceeded((index, 0), &broker.name, limit, applies) {
                 let name = &broker.name;
                 let leads = all - elsewhere.len();
                 let message = format!(
@@ -704,7 +695,6 @@ impl Check for PreferredLeader {
                 cx.fail_with(Anomaly::NotHandedOver((*first).clone()), message);
             }
         }
-        self.overdue.end_tick(state.now);
     }
 }
 
@@ -725,9 +715,7 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct IsolatedServer {
-    overdue: ConditionTimers,
-}
+pub struct IsolatedServer;
 
 impl Check for IsolatedServer {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
@@ -756,13 +744,12 @@ impl Check for IsolatedServer {
             let ticks = config.init_limit + config.sync_limit + 2;
             let limit = config.tick_time.saturating_mul(ticks * 3 / 2);
             let condition = (node.0 as usize, 0);
-            if self.overdue.has_exceeded(condition, limit, world.is_healthy(*node), state.now) {
+            if cx.has_exceeded(condition, &server.name, limit, world.is_healthy(*node)) {
                 let name = &server.name;
                 cx.fail(format!(
                     "{name} still {role}, although it has had no {support} for {limit}"
                 ));
             }
         }
-        self.overdue.end_tick(state.now);
     }
 }

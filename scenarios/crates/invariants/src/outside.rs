@@ -8,7 +8,8 @@ use broker::event::GroupEvent;
 use guarantees::{Finding, Guarantee, Subject};
 use history::kafka::{BatchInfo, BrokerKey, ClientKey, KafkaState, ReplicaRole, StateChange};
 use kafka_client::Command;
-use kafka_wire::id::TopicPartition;
+use kafka_client::cluster_contents::{ClusterContents, Visibility};
+use kafka_wire::id::{Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
@@ -107,6 +108,7 @@ pub struct ReplicationFactor;
 impl Check for ReplicationFactor {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::AssignmentChanged { topic, was, now } = change else { return };
+        cx.mark_evaluated();
         let mut changed =
             now.iter().filter(|(number, replicas)| was.get(*number) != Some(replicas));
         let judge =
@@ -146,6 +148,10 @@ declare_check! {
 pub struct TopicsAsRequested;
 
 impl Check for TopicsAsRequested {
+    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated_if(contents.topics.values().any(|topics| !topics.is_empty()));
+    }
+
     fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
         match (finding.guarantee, &finding.subject) {
             (Guarantee::Topics, Subject::Config(topic, key)) => {
@@ -180,6 +186,10 @@ declare_check! {
 pub struct LogHasWhatWasWritten;
 
 impl Check for LogHasWhatWasWritten {
+    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated_if(contents.logs.values().any(|log| !log.batches.is_empty()));
+    }
+
     fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
         if finding.guarantee == Guarantee::Records {
             report(finding, None, cx);
@@ -208,6 +218,13 @@ declare_check! {
 pub struct CompactionKeepsLatest;
 
 impl Check for CompactionKeepsLatest {
+    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        let mut read =
+            contents.logs.keys().filter_map(|it| kafka.find_partition(&it.topic, it.partition));
+        cx.mark_evaluated_if(read.any(|partition| partition.cleaned_before > Offset::ZERO));
+    }
+
     fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
         let anomaly = match (finding.guarantee, &finding.subject) {
             (Guarantee::LatestValues, _) => None,
@@ -242,6 +259,11 @@ declare_check! {
 pub struct ExactlyOnce;
 
 impl Check for ExactlyOnce {
+    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut CheckContext<'_>) {
+        let mut batches = contents.logs.values().flat_map(|log| &log.batches);
+        cx.mark_evaluated_if(batches.any(|batch| batch.visibility == Visibility::Marker));
+    }
+
     fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
         let applies = match finding.guarantee {
             Guarantee::Transactions => true,
@@ -283,6 +305,10 @@ pub struct GroupOffsetsAsCommitted {
 }
 
 impl Check for GroupOffsetsAsCommitted {
+    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated_if(contents.offsets.values().any(|offsets| !offsets.is_empty()));
+    }
+
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         match change {
             StateChange::CommandStarted(tool, command) => {
@@ -374,6 +400,7 @@ impl Check for HealthyMemberStays {
                 self.misled_at.insert(group.clone(), cx.state.now);
             }
             GroupEvent::HeartbeatAccepted(_) => {
+                cx.mark_evaluated();
                 let partition = cx.state.kafka.offsets_partition(group);
                 if partition.is_some_and(|it| it.confirmed_leader != Some(*by)) {
                     self.misled_at.insert(group.clone(), cx.state.now);

@@ -1,5 +1,5 @@
 //! The clocks of time limits: how long a node and the nodes that a subject needs have been
-//! available, how long a condition has been true, and which partitions need to be checked.
+//! available, and which partitions need to be checked.
 
 use history::kafka::{BrokerKey, KafkaState, ObservedPartition, ObservedReplica};
 use history::{History, WorldQuery};
@@ -251,66 +251,5 @@ impl UnsettledPartitions {
         kafka: &'a KafkaState,
     ) -> impl Iterator<Item = (usize, &'a ObservedPartition)> {
         self.indices.iter().map(|index| (*index, &kafka.partitions[*index]))
-    }
-}
-
-/// The time since which conditions have been true without interruption, measured at ticks.
-#[derive(Debug, Default)]
-pub struct ConditionTimers(SortedMap<(usize, usize), HeldCondition>);
-
-#[derive(Debug)]
-struct HeldCondition {
-    since: Instant,
-    last_seen: Instant,
-    is_reported: bool,
-    /// The start of the current pause.
-    paused_at: Option<Instant>,
-}
-
-impl ConditionTimers {
-    /// Must be called at every tick at which the condition is true. Returns `true` once: when the
-    /// condition has been true for `limit`, and `applies` is set.
-    pub fn has_exceeded(
-        &mut self,
-        condition: (usize, usize),
-        limit: Duration,
-        applies: bool,
-        now: Instant,
-    ) -> bool {
-        let fresh =
-            HeldCondition { since: now, last_seen: now, is_reported: false, paused_at: None };
-        let held = self.0.entry(condition).or_insert(fresh);
-        held.last_seen = now;
-        if let Some(paused_at) = held.paused_at.take() {
-            held.since = (held.since + now.duration_since(paused_at).saturating_mul(2)).min(now);
-        }
-        let exceeded = applies && !held.is_reported && now.duration_since(held.since) >= limit;
-        held.is_reported |= exceeded;
-        exceeded
-    }
-
-    /// Must be called instead of [`Self::has_exceeded`] while a node that the condition needs has a
-    /// fault. Its time restarts if that lasts for longer than `brief`.
-    pub fn pause(&mut self, condition: (usize, usize), brief: Duration, now: Instant) {
-        if let Some(held) = self.0.get_mut(&condition)
-            && now.duration_since(*held.paused_at.get_or_insert(now)) <= brief
-        {
-            held.last_seen = now;
-        }
-    }
-
-    /// The violation of a condition was exempted, so it is reported again at the next tick.
-    pub fn rearm(&mut self, condition: (usize, usize)) {
-        self.0.get_mut(&condition).into_iter().for_each(|held| held.is_reported = false);
-    }
-
-    /// For how long a condition has been true, if it is now.
-    pub fn held_for(&self, condition: (usize, usize), now: Instant) -> Duration {
-        self.0.get(&condition).map_or(Duration::ZERO, |held| now.duration_since(held.since))
-    }
-
-    /// Removes conditions that were not true at this tick.
-    pub fn end_tick(&mut self, now: Instant) {
-        self.0.retain(|_, held| held.last_seen == now);
     }
 }

@@ -125,7 +125,11 @@ impl Evaluator {
                 return;
             }
             let history = &deployment.history;
-            let Some(failure) = self.metadata_loss.judge(failure, at, history) else { continue };
+            let name = failure.check.name;
+            let Some(failure) = self.metadata_loss.judge(failure, at, history) else {
+                log.allowed_violations.insert(name);
+                continue;
+            };
             if invariants::metadata_loss::explains(failure.check, at, history) {
                 log.add_violation(failure, at, is_event);
                 continue;
@@ -293,11 +297,7 @@ impl Evaluator {
         obstacles.update(history, &SimWorldQuery(world));
         let failures = self.checks.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false, deployment, log);
-        let (losses, violations) = verdict::judge_losses(plan, &mut self.checks);
-        for (failure, at) in violations {
-            log.add_violation(failure, at, false);
-        }
-        losses
+        verdict::judge_losses(plan, &mut self.checks, log)
     }
 
     fn finish_expectations(

@@ -52,6 +52,8 @@ pub(crate) struct RunLog {
     pub violations: Vec<Violation>,
     /// The violations by known behaviours that the scenario accepts.
     pub accepted: Vec<Violation>,
+    /// The invariants that were violated by a loss that the scenario allows.
+    pub allowed_violations: SortedSet<&'static str>,
     /// How many of `violations` are not by known behaviours.
     pub other_violations: usize,
     accepted_behaviours: Vec<KnownBehaviour>,

@@ -694,6 +694,10 @@ impl<'w> Runner<'w> {
         let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed);
         run.is_complete = is_complete;
         run.fingerprint = fingerprint;
+        run.invariants = summary::invariants(&self.evaluator.checks, |name| {
+            let mut violations = self.log.violations.iter().chain(&self.log.accepted);
+            violations.any(|it| it.check == name) || self.log.allowed_violations.contains(name)
+        });
         run.violations = self.log.violations;
         run.accepted = self.log.accepted;
         run.inconclusive_reasons = undecided;

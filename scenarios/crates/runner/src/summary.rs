@@ -2,16 +2,17 @@
 
 use history::MetadataOwner;
 use history::kafka::{KafkaState, PartitionSummary, Reader, ReaderCounts};
-use invariants::{CheckSet, Scope, SuspensionCause, UsedExemption};
+use invariants::{CheckSet, OpenCondition, Scope, SuspensionCause, UsedExemption};
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::BrokerId;
 use machine::{Instant, Machine};
-use report::run::{ClientSummary, ReaderSummary, Statistics, Suspension, Table};
+use report::run::{ClientSummary, InvariantResults, ReaderSummary, Statistics, Suspension, Table};
 use report::time::duration;
 use scenario::cluster_query::GroupMetric;
 use scenario::plan::{Client, Plan};
 use world::NodeId;
 
+use crate::check_list;
 use crate::deploy::{Deployment, NodeView};
 
 pub fn final_state(plan: &Plan, deployment: &Deployment) -> Vec<Table> {
@@ -238,7 +239,38 @@ pub fn suspensions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension
         summary.is_routine = cause == SuspensionCause::Disturbed;
         summary
     };
-    checks.suspensions().into_iter().map(summary).collect()
+    let undecided = |(check, open): (_, OpenCondition)| {
+        let (name, reason) = if open.is_blocked {
+            ("time-limit-paused", "a node that it needs had a fault, so its time limit was paused")
+        } else {
+            ("time-limit-open", "the run ended before its time limit")
+        };
+        let from = duration(open.since.as_micros());
+        let mut summary = Suspension::new(name, reason, from, vec![check]);
+        summary.subject = Some(open.subject);
+        summary.is_routine = true;
+        summary
+    };
+    let intervals = checks.suspensions().into_iter().map(summary);
+    let mut all: Vec<_> = intervals.chain(checks.open_conditions().map(undecided)).collect();
+    all.dedup();
+    all
+}
+
+/// The result of each invariant. `is_violated` is asked with its name.
+pub fn invariants(checks: &CheckSet, is_violated: impl Fn(&str) -> bool) -> InvariantResults {
+    let evaluated: Vec<_> = checks.evaluated().collect();
+    let mut results = InvariantResults::default();
+    for name in check_list::invariants().map(|check| check.name) {
+        if is_violated(name) {
+            results.violated.push(name);
+        } else if evaluated.contains(&name) {
+            results.held.push(name);
+        } else {
+            results.not_evaluated.push(name);
+        }
+    }
+    results
 }
 
 /// Formats the topics like `kafka-topics --describe`.

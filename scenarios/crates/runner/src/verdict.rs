@@ -2,7 +2,6 @@
 //! losses, and the results of admin tools.
 
 use invariants::{CheckFailure, CheckSet};
-use machine::Instant;
 use report::failure_id::FailureReason;
 use report::run::{AllowedLoss, Expectation, ExpectationKind, ExpectationStatus};
 use scenario::action::ActionKind;
@@ -10,21 +9,23 @@ use scenario::plan::Plan;
 
 use crate::check_list::EXPECT;
 use crate::cluster_view::ClusterView;
+use crate::run_log::RunLog;
 
-/// Returns the allowed losses, each with the number of records that were actually lost, and the
-/// losses that the scenario does not allow. Results of the application are left to its own
+/// Returns the allowed losses, each with the number of records that were actually lost, and logs
+/// the losses that the scenario does not allow. Results of the application are left to its own
 /// verdict, which knows whether it has written them again.
 pub(crate) fn judge_losses(
     plan: &Plan,
     checks: &mut CheckSet,
-) -> (Vec<AllowedLoss>, Vec<(CheckFailure, Instant)>) {
+    log: &mut RunLog,
+) -> Vec<AllowedLoss> {
     let allowed = &plan.expectations.allowed_losses;
     let allowed_loss = |loss: &scenario::expect::LossEntry| {
         AllowedLoss::new(loss.topic.clone(), loss.exception.keyword().to_owned())
     };
     let mut losses: Vec<AllowedLoss> = allowed.iter().map(allowed_loss).collect();
-    let mut violations = Vec::new();
     for (mut failure, loss) in checks.permissible_losses() {
+        log.allowed_violations.insert(failure.check.name);
         let is_allowed = |one: &scenario::expect::LossEntry| {
             *one.topic == *loss.topic && loss.cause.is_allowed_by(one.exception)
         };
@@ -35,10 +36,10 @@ pub(crate) fn judge_losses(
             failure
                 .message
                 .push_str(&format!("; `allowed-losses` with rule {cause} would allow it"));
-            violations.push((failure, loss.first_detected_at));
+            log.add_violation(failure, loss.first_detected_at, false);
         }
     }
-    (losses, violations)
+    losses
 }
 
 /// Compares the results of admin tools with the expectations of their steps. Returns all

@@ -29,6 +29,8 @@ const SCHEMA: &str = "
         report_command TEXT,
         known TEXT NOT NULL,
         impact TEXT NOT NULL,
+        not_evaluated TEXT NOT NULL,
+        exemptions TEXT NOT NULL,
         PRIMARY KEY (scenario, seed)
     ) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS scenarios (name TEXT PRIMARY KEY, digest TEXT NOT NULL);";
@@ -69,7 +71,7 @@ impl SweepStore {
     pub fn add(&mut self, runs: &[SweptRun]) -> Result<()> {
         let transaction = self.0.transaction()?;
         {
-            let insert = "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)";
+            let insert = "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)";
             let mut insert = transaction.prepare(insert)?;
             for run in runs {
                 let verdict = VERDICTS.iter().find(|(_, verdict)| *verdict == run.verdict);
@@ -91,6 +93,8 @@ impl SweepStore {
                     run.report_command,
                     serde_json::to_string(&run.known).expect("text is always JSON"),
                     serde_json::to_string(&run.impact).expect("numbers are always JSON"),
+                    run.not_evaluated.join(" "),
+                    run.exemptions.join(" "),
                 ])?;
             }
         }
@@ -109,7 +113,10 @@ fn read(row: &Row<'_>) -> Result<SweptRun> {
     let verdict = VERDICTS.iter().find(|(name, _)| *name == verdict);
     let (check, message): (Option<String>, Option<String>) =
         (row.get("failed_check")?, row.get("message")?);
-    let marks: String = row.get("marks")?;
+    let words = |column| {
+        let text: String = row.get(column)?;
+        Result::<_>::Ok(text.split_whitespace().map(str::to_owned).collect())
+    };
     let known = serde_json::from_str(&row.get::<_, String>("known")?);
     let known = known.map_err(|error| FromSqlError::Other(error.into()))?;
     let impact = serde_json::from_str(&row.get::<_, String>("impact")?);
@@ -124,7 +131,9 @@ fn read(row: &Row<'_>) -> Result<SweptRun> {
         report_command: row.get("report_command")?,
         known,
         story: row.get("story")?,
-        marks: marks.split_whitespace().map(str::to_owned).collect(),
+        marks: words("marks")?,
+        not_evaluated: words("not_evaluated")?,
+        exemptions: words("exemptions")?,
         events: row.get::<_, i64>("events")?.cast_unsigned(),
         simulated_seconds: row.get("simulated_seconds")?,
         cpu_seconds: row.get("cpu_seconds")?,

@@ -16,7 +16,6 @@ use machine::{Duration, Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
-use crate::stability::ConditionTimers;
 
 /// The limit of the checks in this file: a failover and one request timeout between brokers.
 fn time_limit(kafka: &KafkaState) -> Duration {
@@ -89,6 +88,7 @@ impl Check for CommandEffects {
             StateChange::CommandSucceeded(client) => {
                 let index = self.unacknowledged.iter().rposition(|it| it.client == *client);
                 let Some(started) = index.map(|it| self.unacknowledged.remove(it)) else { return };
+                cx.mark_evaluated_if(started.before.is_some());
                 let Some((what, anomaly)) = started.missing_effect(kafka) else { return };
                 let message = format!("{} has succeeded, but {what}", kafka.client(*client).name);
                 match anomaly {
@@ -183,7 +183,6 @@ declare_check! {
 pub struct OperationCompletion {
     /// Each controller gets the whole time.
     controller_epoch: ControllerEpoch,
-    overdue: ConditionTimers,
 }
 
 impl Check for OperationCompletion {
@@ -191,7 +190,8 @@ impl Check for OperationCompletion {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         if self.controller_epoch != kafka.controller_epoch() {
-            *self = Self { controller_epoch: kafka.controller_epoch(), ..Self::default() };
+            self.controller_epoch = kafka.controller_epoch();
+            cx.timers().restart();
         }
         for (index, (name, topic)) in kafka.topics.iter().enumerate() {
             if !topic.exists {
@@ -203,7 +203,7 @@ impl Check for OperationCompletion {
                 let applies = cx.stability.has_stable_controller(limit, state);
                 let condition = (index, *number as usize);
                 if topic.target_replicas(*number).iter().all(|id| isr.contains(id))
-                    && self.overdue.has_exceeded(condition, limit, applies, state.now)
+                    && cx.has_exceeded(condition, name, limit, applies)
                 {
                     let partition = TopicPartition::new(name.clone(), *number);
                     cx.fail_with(
@@ -223,14 +223,13 @@ impl Check for OperationCompletion {
                 let applies = topic.assignment.values().flatten().all(|id| {
                     kafka.broker_by_id(*id).is_some_and(|key| is_controlled(key, limit, cx))
                 });
-                if self.overdue.has_exceeded((index, usize::MAX), limit, applies, state.now) {
+                if cx.has_exceeded((index, usize::MAX), name, limit, applies) {
                     cx.fail(format!(
                         "{name} is not deleted, although its brokers have been healthy for {limit}"
                     ));
                 }
             }
         }
-        self.overdue.end_tick(state.now);
     }
 }
 
@@ -300,9 +299,12 @@ impl BrokerCleanup {
         });
     }
 
-    fn remove(&mut self, broker: BrokerKey, topic: &str, partition: Option<i32>) {
+    /// Returns whether the broker had to remove it.
+    fn remove(&mut self, broker: BrokerKey, topic: &str, partition: Option<i32>) -> bool {
+        let before = self.leftovers.len();
         self.leftovers
             .retain(|it| (it.broker, &*it.topic, it.partition) != (broker, topic, partition));
+        self.leftovers.len() < before
     }
 }
 
@@ -344,11 +346,11 @@ impl Check for BrokerCleanup {
             }
             StateChange::TopicUnlisted(by, topic) => {
                 self.listed.remove(&(*by, topic.clone()));
-                self.remove(*by, topic, None);
+                cx.mark_evaluated_if(self.remove(*by, topic, None));
             }
             StateChange::ReplicaDeleted(at) => {
                 let name = &kafka.partition(at.partition).name;
-                self.remove(at.broker, &name.topic, Some(name.partition));
+                cx.mark_evaluated_if(self.remove(at.broker, &name.topic, Some(name.partition)));
             }
             _ => {}
         }
@@ -406,23 +408,21 @@ pub struct ConfigPropagation {
     in_effect: SortedMap<(PartitionKey, BrokerKey), Arc<TopicConfig>>,
     /// The logs that lack a value of their topic; `None` after a change.
     outdated: Option<Vec<(PartitionKey, BrokerKey)>>,
-    overdue: ConditionTimers,
 }
 
 impl Check for ConfigPropagation {
-    fn on_change(&mut self, change: &StateChange, _: &mut CheckContext<'_>) {
+    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         match change {
             StateChange::LogConfigured(at, config) => {
                 self.in_effect.insert((at.partition, at.broker), config.clone());
             }
-            StateChange::ConfigAnnounced => self.overdue = ConditionTimers::default(),
+            StateChange::ConfigAnnounced => cx.timers().restart(),
             _ => return,
         }
         self.outdated = None;
     }
 
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
-        let state = cx.state;
         let kafka = &cx.state.kafka;
         let announced = |partition: PartitionKey| {
             let name = &kafka.partition(partition).name.topic;
@@ -432,6 +432,7 @@ impl Check for ConfigPropagation {
         let outdated = self.outdated.get_or_insert_with(|| {
             let outdated = self.in_effect.iter().filter_map(|(key, config)| {
                 let own = announced(key.0).filter(|own| !own.is_empty())?;
+                cx.mark_evaluated();
                 (config.with_overrides(own).ok()? != **config).then_some(*key)
             });
             outdated.collect()
@@ -443,14 +444,13 @@ impl Check for ConfigPropagation {
             let condition = (key.index(), broker.index());
             if partition.assigned_replicas.contains(&kafka.broker(broker).id)
                 && partition.replica(broker).is_some_and(|it| it.role != ReplicaRole::None)
-                && self.overdue.has_exceeded(condition, limit, applies, state.now)
+                && cx.has_exceeded(condition, &partition.name, limit, applies)
             {
                 let who = &kafka.broker(broker).name;
                 let name = &partition.name;
                 cx.fail(format!("{who} has used an outdated config for {name} for {limit}"));
             }
         }
-        self.overdue.end_tick(state.now);
     }
 }
 
@@ -508,6 +508,7 @@ impl Check for LeadershipHandover {
             }
             StateChange::ShutdownAnswered(from) => {
                 for handover in self.possible.iter().filter(|it| it.from == from) {
+                    cx.mark_evaluated();
                     let partition = &kafka.partitions[handover.partition];
                     let successor = kafka.broker(handover.to);
                     let name = &partition.name;

@@ -2,8 +2,8 @@
 //! consumed records do not change.
 
 use history::kafka::{
-    BrokerKey, ClientBatch, ClientKey, ConsumedBatch, KafkaState, PartitionKey, ReceivedAck,
-    StateChange,
+    BrokerKey, ClientBatch, ClientKey, ConsumedBatch, KafkaState, ObservedKafkaClient,
+    PartitionKey, ReceivedAck, StateChange,
 };
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::Offset;
@@ -41,6 +41,7 @@ impl Check for AckedOffset {
                 let key = (batch.client, batch.partition, partition.deletions);
                 let is_recreated = partition.deletions > 0;
                 if partition.was_acked(batch.base, *crc) {
+                    cx.mark_evaluated();
                     self.on_new_topic.extend(is_recreated.then_some(key));
                     return;
                 }
@@ -81,11 +82,14 @@ pub struct ProducerOrder;
 
 impl Check for ProducerOrder {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let StateChange::AckReceived(ReceivedAck { batch, overtaken_by: Some(later), .. }) = change
-        else {
+        let StateChange::AckReceived(ReceivedAck { batch, overtaken_by, .. }) = change else {
             return;
         };
-        if cx.state.kafka.client(batch.client).keeps_order {
+        if !cx.state.kafka.client(batch.client).keeps_order {
+            return;
+        }
+        cx.mark_evaluated();
+        if let Some(later) = overtaken_by {
             let (who, number, at) = describe(batch, &cx.state.kafka);
             cx.fail(format!("the batch {number} of {who} is at {at}, behind its batch {later}"));
         }
@@ -112,6 +116,7 @@ impl Check for OnceInOrder {
         let StateChange::AckReceived(ack @ ReceivedAck { batch, copies, .. }) = change else {
             return;
         };
+        cx.mark_evaluated_if(ack.is_idempotent);
         if !ack.is_idempotent || *copies == 1 && is_in_order(ack, &cx.state.kafka) {
             return;
         }
@@ -171,6 +176,7 @@ impl Check for RefusedBatches {
         if batch.attempts > 1 || !NOT_APPENDED.contains(&error) {
             return;
         }
+        cx.mark_evaluated();
         let since = replica.log.from_index(batch.receiver_batches_before);
         let Some(found) = since.iter().find(|appended| appended.crc == batch.crc) else { return };
         let batch =
@@ -215,6 +221,7 @@ impl Check for RefusalReasons {
         let kafka = &cx.state.kafka;
         let client = kafka.client(*client);
         let Some(replica) = kafka.replica(*by) else { return };
+        cx.mark_evaluated();
         let is_remembered = || {
             let recent =
                 replica.log.len().saturating_sub(BATCHES_RETAINED)..batch.receiver_batches_before;
@@ -302,6 +309,7 @@ impl Check for ReadBelowHighWatermark {
         };
         let partition = cx.state.kafka.partition(partition);
         let name = &partition.name;
+        cx.mark_evaluated();
         let committed = partition.max_high_watermark;
         if last >= committed {
             let who = &cx.state.kafka.client(client).name;
@@ -330,6 +338,7 @@ impl Check for ConsumerOrder {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::Consumed(batch) = change else { return };
         let ConsumedBatch { client, partition, base, last, position, .. } = batch;
+        cx.mark_evaluated_if(position.is_some());
         if let Some(position) = position.filter(|position| last < position) {
             let kafka = &cx.state.kafka;
             let who = &kafka.client(*client).name;
@@ -356,6 +365,7 @@ pub struct ConsumerGaps;
 impl Check for ConsumerGaps {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::Consumed(batch) = change else { return };
+        cx.mark_evaluated_if(batch.position.is_some());
         let ConsumedBatch { client, partition, base, skipped: Some(skipped), .. } = batch else {
             return;
         };
@@ -403,6 +413,7 @@ impl Check for ConsumerPositions {
         }
         let who = &client.name;
         let name = &partition.name;
+        cx.mark_evaluated();
         let end = client.committed_at_start.get(&key).copied().unwrap_or_default();
         if matches!(change, StateChange::PositionRejected { .. }) {
             let message = format!("{who} must give up its position {name}:{offset}, which exists");
@@ -444,6 +455,13 @@ pub struct FetchWait {
 const FETCH_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
 impl Check for FetchWait {
+    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+        let is_watched =
+            |client: &&ObservedKafkaClient| client.request_timeout >= FETCH_TIMEOUT_MIN;
+        let mut clients = cx.state.kafka.clients.iter().filter(is_watched);
+        cx.mark_evaluated_if(clients.any(|client| client.positions().next().is_some()));
+    }
+
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::FetchTimedOut(key) = *change else { return };
         let state = cx.state;
@@ -503,6 +521,7 @@ pub struct RepeatableReads {
 impl Check for RepeatableReads {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::Consumed(batch) = change else { return };
+        cx.mark_evaluated();
         let ConsumedBatch { client, partition, last, differs_at: Some(from), .. } = batch else {
             return;
         };

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use history::MetadataOwner;
 use history::kafka::{
-    BrokerKey, KafkaState, ObservedReplica, PartitionKey, ReplicaKey, ReplicaRole, StateChange,
+    BrokerKey, ClientKey, KafkaState, ObservedPartition, ObservedReplica, PartitionKey, ReplicaKey,
+    ReplicaRole, StateChange,
 };
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap};
@@ -37,6 +38,12 @@ impl PermissibleLosses {
     }
 }
 
+/// Whether a partition with committed records has had more than one leader epoch.
+fn has_had_election(partition: &ObservedPartition) -> bool {
+    partition.max_high_watermark > Offset::ZERO
+        && partition.state.as_ref().is_some_and(|state| state.leader_epoch > LeaderEpoch(0))
+}
+
 declare_check! {
     /// This is the purpose of acks=all. To break it: respond to a producer before the followers
     /// have its records, and lose the leader; truncate to high watermarks (KAFKA-1211); add a
@@ -58,6 +65,10 @@ pub struct LeaderCompleteness {
 }
 
 impl Check for LeaderCompleteness {
+    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated_if(cx.state.kafka.partitions.iter().any(has_had_election));
+    }
+
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::RecordsLost { index, records } = change else { return };
         let loss = &cx.state.kafka.losses()[*index];
@@ -109,6 +120,13 @@ pub struct AcksOne {
 }
 
 impl Check for AcksOne {
+    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        let mut elected = kafka.partitions.iter().filter(|it| has_had_election(it));
+        let has_acks_one = |client: &ClientKey| kafka.client(*client).needs_only_leader;
+        cx.mark_evaluated_if(elected.any(|partition| partition.clients.iter().any(has_acks_one)));
+    }
+
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::RecordsLost { index, records } = change else { return };
         let loss = &cx.state.kafka.losses()[*index];
@@ -238,6 +256,7 @@ impl Check for CommittedAcks {
         let StateChange::AckSent { at, last, is_all: true, .. } = *change else { return };
         let kafka = &cx.state.kafka;
         let Some(replica) = kafka.replica(at) else { return };
+        cx.mark_evaluated();
         let committed = replica.max_high_watermark;
         if last >= committed {
             let who = kafka.describe_replica(at);
@@ -277,6 +296,7 @@ impl Check for JoiningReplicas {
         {
             return;
         }
+        cx.mark_evaluated();
         let committed = leader.high_watermark.max(partition.committed.end());
         let who = kafka.describe_replica(at);
         let name = &kafka.broker(joining).name;
@@ -305,11 +325,11 @@ fn check_records(member: BrokerKey, at: ReplicaKey, to: Offset, cx: &mut CheckCo
     let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
     let Some(leader) = partition.replica(at.broker) else { return };
-    if member != at.broker
-        && to > leader.log_start
-        && !partition.has_all_of(member, leader, to)
-        && !kafka.is_being_removed(partition, member)
-    {
+    if member == at.broker || to <= leader.log_start {
+        return;
+    }
+    cx.mark_evaluated();
+    if !partition.has_all_of(member, leader, to) && !kafka.is_being_removed(partition, member) {
         report_missing_records(member, at, to, cx);
     }
 }
@@ -359,6 +379,7 @@ impl Check for HighWatermarkOrder {
             _ => return,
         };
         let Some(replica) = kafka.replica(at) else { return };
+        cx.mark_evaluated();
         let start = replica.log_start;
         let end = replica.log.end();
         let epoch = replica.epoch;
@@ -402,6 +423,7 @@ impl Check for CommittedTruncation {
         let end = committed.end();
         let is_in_sync =
             partition.isr.contains(&at.broker) && !kafka.is_being_removed(partition, at.broker);
+        cx.mark_evaluated_if(is_in_sync && !lost_data);
         if *to >= end || to >= was || !is_in_sync || lost_data {
             return;
         }
@@ -459,6 +481,7 @@ impl Check for MaximalIsr {
         if partition.confirmed_leader != Some(at.broker) {
             return;
         }
+        cx.mark_evaluated();
         if let Some(one) = partition.isr.iter().find(|one| !leader.isr_keys.contains(one)) {
             let who = kafka.describe_replica(*at);
             let name = &kafka.broker(*one).name;
@@ -509,6 +532,7 @@ impl Check for MinInSyncReplicas {
         let topic = &kafka.partition(at.partition).name.topic;
         let in_sync = leader.isr_keys.len();
         let needed = kafka.lowest_min_isr(kafka.partition(at.partition));
+        cx.mark_evaluated_if(needed > 1);
         if in_sync < needed
             && leader.role == ReplicaRole::Leading
             && self.committed_before.get(&key).is_some_and(|before| last >= *before)
@@ -544,6 +568,7 @@ impl Check for CommittedRetention {
         let Some(replica) = partition.replica(at.broker) else { return };
         let leads = replica.role == ReplicaRole::Leading;
         let committed = if leads { high_watermark } else { partition.max_high_watermark };
+        cx.mark_evaluated();
         if to > committed {
             let who = cx.state.kafka.describe_replica(at);
             cx.fail(format!("{who} now starts at {to}, above the high watermark {committed}"));
@@ -615,6 +640,7 @@ impl Check for RetentionTime {
                 }
                 let topic = &kafka.partition(at.partition).name.topic;
                 let leads = kafka.replica(at).is_some_and(|it| it.role == ReplicaRole::Leading);
+                cx.mark_evaluated_if(leads && newest.is_some() && kafka.retention(topic).is_some());
                 // The age of a record is the broker's time minus its producer's.
                 let clocks =
                     || kafka.clients.iter().map(|it| it.node).chain([kafka.broker(at.broker).node]);

@@ -14,7 +14,6 @@ use machine::{Duration, SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
-use crate::stability::ConditionTimers;
 
 declare_check! {
     /// All requests of one controller epoch come from the same broker, and brokers only accept
@@ -40,6 +39,7 @@ impl Check for OneControllerPerEpoch {
         let broker = |key: BrokerKey| cx.state.kafka.broker(key);
         match change {
             StateChange::ControlSent { by, epoch, api, .. } => {
+                cx.mark_evaluated();
                 let first = *self.senders.entry(*epoch).or_insert(*by);
                 if first != *by {
                     let who = &broker(*by).name;
@@ -82,9 +82,7 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct ControllerEpochs {
-    overdue: ConditionTimers,
-}
+pub struct ControllerEpochs;
 
 impl Check for ControllerEpochs {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
@@ -99,16 +97,16 @@ impl Check for ControllerEpochs {
             let who = &broker.name;
             let limit = kafka.limits.max_failover_time();
             let stable = cx.stability.stable_for(broker.node, state).is_some_and(|it| it > limit);
-            if self.overdue.has_exceeded((index, 0), limit, stable, state.now) {
+            if cx.has_exceeded((index, 0), who, limit, stable) {
                 cx.fail(format!(
                     "{who} was replaced, but still acts as controller of epoch {epoch}"
                 ));
             }
         }
-        self.overdue.end_tick(state.now);
     }
 
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated_if(matches!(change, StateChange::ControllerChanged(_)));
         match change {
             StateChange::ControllerChanged(ControllerChange { elected, epoch }) => match epoch {
                 // The operator raises it in a rollback.
@@ -168,6 +166,7 @@ const METADATA_AGE_MAX: Duration = Duration::from_secs(30);
 impl Check for ReplicaDistribution {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         if let StateChange::AssignmentChanged { topic, was, now } = change {
+            cx.mark_evaluated();
             cx.fail(wrong_assignment(topic, was, now, cx.state));
         }
     }
@@ -274,6 +273,7 @@ impl Check for PartitionGrowth {
             self.targets.entry(name).or_default().push(target.clone());
         }
         let StateChange::AssignmentChanged { topic, was, now } = change else { return };
+        cx.mark_evaluated_if(!was.is_empty());
         let before = was.len();
         let after = now.len();
         let anomaly = || Anomaly::AssignmentReplaced {
@@ -314,11 +314,13 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct TopicDeletion {
-    overdue: ConditionTimers,
-}
+pub struct TopicDeletion;
 
 impl Check for TopicDeletion {
+    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated_if(cx.state.kafka.topics.values().any(|topic| topic.deletions > 0));
+    }
+
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
@@ -326,7 +328,7 @@ impl Check for TopicDeletion {
         for (broker, partition) in kafka.retired_replicas.keys() {
             let condition = (broker.index(), partition.index());
             if cx.stability.broker_stable_for(*broker, state).is_some()
-                && self.overdue.has_exceeded(condition, limit, true, state.now)
+                && cx.has_exceeded(condition, &kafka.partition(*partition).name, limit, true)
             {
                 let who = &kafka.broker(*broker).name;
                 let name = &kafka.partition(*partition).name;
@@ -335,7 +337,6 @@ impl Check for TopicDeletion {
                 cx.fail_with(anomaly, format!("{who} still has {name}, which was deleted"));
             }
         }
-        self.overdue.end_tick(state.now);
     }
 
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
@@ -443,6 +444,7 @@ impl Check for ReassignmentOrder {
             else {
                 return !adding.is_empty();
             };
+            cx.mark_evaluated_if(!removing.is_empty());
             let removed = removing.iter().find(|id| !partition.assigned_replicas.contains(id));
             cx.fail(removed.map(|old| {
                 format!("{} leaves broker {old} before broker {new} is in sync", partition.name)

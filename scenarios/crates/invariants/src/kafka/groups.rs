@@ -14,7 +14,6 @@ use report::run::Symptom;
 
 use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject};
-use crate::stability::ConditionTimers;
 
 /// The partition that stores a group, unless an operator has deleted it or lets retention do so.
 pub fn durable_partition<'a>(group: &str, cx: &CheckContext<'a>) -> Option<&'a ObservedPartition> {
@@ -110,6 +109,7 @@ impl Check for GroupProgress {
                 if durable_partition(group, cx).is_some() =>
             {
                 let member = kafka.client(*client);
+                cx.mark_evaluated();
                 let one = &member.name;
                 let when = format!("in generation {generation} of {group}");
                 for ((id, of, partition), (owner, started_at)) in &self.owners {
@@ -207,6 +207,7 @@ impl Check for GenerationFencing {
         let stored = self.stored.entry(group.clone()).or_default();
         let is_current =
             durable_partition(group, cx).is_some_and(|it| it.confirmed_leader == Some(*by));
+        cx.mark_evaluated_if(is_current && *stored > 0);
         match **event {
             GroupEvent::Removed => *stored = 0,
             _ if !is_current => {}
@@ -255,6 +256,7 @@ impl Check for CoordinatorLeads {
                 if matches!(**event, GroupEvent::CommitAcknowledged(..)) => {}
             StateChange::GroupChanged { by, group, .. } if now > self.roles_changed_at => {
                 let Some(partition) = kafka.offsets_partition(group) else { return };
+                cx.mark_evaluated();
                 if partition.replica(*by).is_none_or(|it| it.role != ReplicaRole::Leading) {
                     let who = &kafka.broker(*by).name;
                     let name = &partition.name;
@@ -303,6 +305,10 @@ impl Check for OffsetRetention {
             self.changed_at.retain(|(on, _), _| *on != at.broker);
         }
         let StateChange::GroupChanged { by, group, event } = change else { return };
+        cx.mark_evaluated_if(matches!(
+            **event,
+            GroupEvent::OffsetsRemoved { have_expired: true, .. }
+        ));
         let known = self.members.entry((*by, group.clone())).or_default();
         match **event {
             GroupEvent::GenerationStarted { members, .. } => {
@@ -390,6 +396,7 @@ impl Check for MemberSessions {
             GroupEvent::GenerationStarted { .. } => known.is_rebalancing = false,
             GroupEvent::EpochBumped { .. } => known.unbalanced_since = None,
             GroupEvent::MemberExpired(member) => {
+                cx.mark_evaluated();
                 known.unbalanced_since = (!known.is_rebalancing).then_some(cx.state.now);
                 let Some(heard_at) = known.last_heartbeats.remove(member) else { return };
                 let who = &broker.name;
@@ -432,7 +439,6 @@ declare_check! {
 #[derive(Default)]
 pub struct JoinResponses {
     waiting: Vec<WaitingJoin>,
-    overdue: ConditionTimers,
 }
 
 struct WaitingJoin {
@@ -446,6 +452,7 @@ struct WaitingJoin {
 impl Check for JoinResponses {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         if let StateChange::JoinAnswered { by, request } = *change {
+            cx.mark_evaluated();
             self.waiting.retain(|it| (it.at, it.request) != (by, request));
         }
         let StateChange::GroupChanged { by, group, event } = change else { return };
@@ -468,7 +475,6 @@ impl Check for JoinResponses {
 
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
-        let now = cx.state.now;
         for WaitingJoin { at, incarnation, request, group, has_generation } in &self.waiting {
             let broker = kafka.broker(*at);
             let key = (at.index(), *request as usize);
@@ -476,7 +482,7 @@ impl Check for JoinResponses {
             if (*has_generation || replica.is_none_or(|it| it.role != ReplicaRole::Leading))
                 && broker.incarnation == *incarnation
                 && cx.world.is_healthy(broker.node)
-                && self.overdue.has_exceeded(key, Duration::from_secs(1), true, now)
+                && cx.has_exceeded(key, group, Duration::from_secs(1), true)
             {
                 let who = &broker.name;
                 cx.fail(format!(
@@ -484,7 +490,6 @@ impl Check for JoinResponses {
                 ));
             }
         }
-        self.overdue.end_tick(now);
     }
 }
 
@@ -558,7 +563,7 @@ impl Check for AllPartitionsAssigned {
                 if waits.iter().any(|wait| wait.symptom == Symptom::NoAnswer) {
                     return;
                 }
-                let problem = self.heartbeat_answered(*client, &cx.state.kafka);
+                let problem = self.heartbeat_answered(*client, cx);
                 cx.fail(problem);
             }
             _ => {}
@@ -567,14 +572,15 @@ impl Check for AllPartitionsAssigned {
 }
 
 impl AllPartitionsAssigned {
-    fn heartbeat_answered(&mut self, client: ClientKey, kafka: &KafkaState) -> Option<String> {
-        let group = kafka.client(client).group.as_ref()?;
+    fn heartbeat_answered(&mut self, client: ClientKey, cx: &CheckContext<'_>) -> Option<String> {
+        let group = cx.state.kafka.client(client).group.as_ref()?;
         let Generation { number, size, members } = self.generations.get_mut(group)?;
         let member = members.get_mut(&client)?;
         member.found_before = member.found_at_last;
         member.found_at_last = *self.found.get(&client)?;
         let found = members.values().map(|member| member.found_before).min()?;
         let assigned: usize = members.values().map(|member| member.assigned).sum();
+        cx.mark_evaluated_if(members.len() == *size);
         if members.len() != *size || assigned >= found as usize {
             return None;
         }
@@ -623,6 +629,7 @@ impl Check for OffsetsGoWithTopic {
                 let deleted =
                     self.stored.iter().filter(|(on, _, name)| on == by && name.topic == *topic);
                 self.deleted.extend(deleted.cloned());
+                cx.mark_evaluated_if(!self.deleted.is_empty());
             }
             StateChange::GroupChanged { by, group, event } => match &**event {
                 GroupEvent::OffsetCommitted(name, _) => {

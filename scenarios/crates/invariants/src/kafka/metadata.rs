@@ -85,6 +85,7 @@ impl Check for MetadataPropagation {
                         && isr.iter().all(|member| truth.isr.contains(member))
                 };
                 if cache.get(&partition.name).is_some_and(is_true) {
+                    cx.mark_evaluated();
                     continue;
                 }
                 let earlier = before.get(&(*key, index)).filter(|(state, _)| state == truth);

@@ -11,7 +11,6 @@ use scenario::cluster_query::MigrationPhase;
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
-use crate::stability::ConditionTimers;
 
 declare_check! {
     /// Topics with their ids, replicas, configs, leaders, epochs and ISRs are compared when KRaft
@@ -30,6 +29,7 @@ impl Check for MetadataCopy {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
         let Some(migration) = kafka.migration.as_ref().filter(|it| it.is_claimed) else { return };
+        cx.mark_evaluated_if(matches!(change, StateChange::OwnerChanged));
         let problem = match (change, kafka.metadata_owner()) {
             (StateChange::OwnerChanged, _) => migration.copy_difference.clone(),
             (StateChange::TopicRemoved(topic), MetadataOwner::ZooKeeper) => {
@@ -59,7 +59,6 @@ declare_check! {
 
 #[derive(Default)]
 pub struct DualWrite {
-    behind: ConditionTimers,
     compared: Offset,
     is_reported: bool,
 }
@@ -78,12 +77,11 @@ impl Check for DualWrite {
             && do_both_quorums_work(cx)
         {
             let limit = kafka.limits.max_failover_time() + POLL_INTERVAL_MAX;
-            if self.behind.has_exceeded((offset.0 as usize, 0), limit, true, state.now) {
+            if cx.has_exceeded((offset.0 as usize, 0), &"ZooKeeper", limit, true) {
                 let message = format!("ZooKeeper has got no change for {limit}, though it works");
                 cx.fail_with(Anomaly::DualWriteBehind, message);
             }
         }
-        self.behind.end_tick(state.now);
         if is_due
             && phase == MigrationPhase::DualWrite
             && self.compared != migration.last_change
@@ -91,6 +89,7 @@ impl Check for DualWrite {
                 .znode()
                 .is_some_and(|it| it.kraft_metadata_offset >= migration.last_change.0)
         {
+            cx.mark_evaluated();
             self.compared = migration.last_change;
             let difference = migration.difference(&kafka.metadata);
             let was_reported = std::mem::replace(&mut self.is_reported, difference.is_some());
@@ -135,6 +134,7 @@ impl Check for Finalization {
         if let StateChange::RecordCommitted(_, record) = change
             && **record == MetadataRecord::zk_migration_state(ZkMigrationState::PostMigration)
         {
+            cx.mark_evaluated();
             let left =
                 cx.state.kafka.metadata.brokers.values().filter(|it| it.is_migrating_zk_broker);
             let left: Vec<_> = left.map(|broker| broker.broker_id).collect();
@@ -167,6 +167,7 @@ impl Check for Rollback {
     fn on_change(&mut self, _: &StateChange, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
         let Some(migration) = kafka.migration.as_ref().filter(|it| !it.is_claimed) else { return };
+        cx.mark_evaluated();
         let own = kafka.controller_epoch();
         let ahead = kafka.metadata.partitions().find_map(|(topic, partition)| {
             let name = TopicPartition::new(topic.clone(), partition.partition_id);

@@ -31,6 +31,7 @@ impl Check for LeaderInIsr {
         let StateChange::PartitionStateChanged { partition, now, .. } = change else { return };
         let partition = cx.state.kafka.partition(*partition);
         let name = &partition.name;
+        cx.mark_evaluated();
         let isr = &now.isr;
         let leader = now.leader;
         if isr.is_empty() && !cx.state.kafka.metadata.is_elr_enabled() {
@@ -73,6 +74,7 @@ impl Check for OneLeaderPerEpoch {
         let kafka = &cx.state.kafka;
         match change {
             StateChange::Appended { at, batch, as_leader: true } => {
+                cx.mark_evaluated();
                 cx.fail(self.wrong_leader(*at, batch, kafka));
             }
             // A new topic with the same name starts at epoch 0.
@@ -149,6 +151,7 @@ impl Check for EpochFencing {
         match change {
             StateChange::PartitionStateChanged { partition, was: Some(was), now } => {
                 let name = &kafka.partition(*partition).name;
+                cx.mark_evaluated();
                 let old = was.leader_epoch;
                 let new = now.leader_epoch;
                 if new < old {
@@ -237,6 +240,7 @@ impl Check for NewLeaderEpochs {
         };
         let name = &kafka.partition(*partition).name;
         let epoch = now.leader_epoch;
+        cx.mark_evaluated();
         if was.leader_epoch != epoch {
             return;
         }
@@ -274,6 +278,7 @@ impl Check for StaleLeader {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         match *change {
             StateChange::RoleChanged(at, role) if role.is_leader => {
+                cx.mark_evaluated_if(role.epoch > LeaderEpoch(0));
                 if let Some(message) = second_leader(at, &cx.state.kafka) {
                     // It depends on no record.
                     let offsets = Offset::ZERO..Offset::ZERO;
@@ -350,6 +355,10 @@ declare_check! {
 pub struct LeaderFromIsr;
 
 impl Check for LeaderFromIsr {
+    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated_if(cx.state.kafka.partitions.iter().any(|it| it.leader_changes > 0));
+    }
+
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::LedFromOutsideIsr { partition, was, now } = change else {
             return;

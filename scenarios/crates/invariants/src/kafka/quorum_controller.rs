@@ -63,6 +63,7 @@ impl Check for ActiveIsrMembers {
         self.fenced_in_copy.retain(|id| !kafka.metadata.is_active(*id));
         for (topic, partition) in affected_partitions(change, kafka) {
             let PartitionRegistration { partition_id, isr, leader, .. } = partition;
+            cx.mark_evaluated();
             if let Some(id) = isr
                 .iter()
                 .find(|id| !kafka.metadata.is_active(**id) && !self.fenced_in_copy.contains(id))
@@ -101,6 +102,7 @@ impl Check for EligibleReplicas {
         let kafka = &cx.state.kafka;
         let partitions = affected_partitions(change, kafka);
         for (topic, PartitionRegistration { partition_id, isr, elr, .. }) in &partitions {
+            cx.mark_evaluated_if(!elr.is_empty());
             let can_commit = isr.len() >= kafka.min_insync_replicas(topic);
             if elr.iter().any(|id| can_commit || isr.contains(id)) {
                 let isr = BrokerIds(isr);
@@ -161,6 +163,7 @@ impl Check for BrokerEpochs {
         match change {
             StateChange::RecordCommitted(offset, record) => match &**record {
                 MetadataRecord::RegisterBroker(broker) => {
+                    cx.mark_evaluated();
                     let id = broker.broker_id;
                     let epoch = broker.broker_epoch;
                     let previous = self.incarnations.insert(id, broker.incarnation_id);
@@ -234,6 +237,7 @@ impl Check for BrokerSessions {
                 self.last_contacts.insert((*by, Some(broker)), now);
             }
             ControllerEvent::SessionExpired(broker) => {
+                cx.mark_evaluated();
                 let contact = |with| self.last_contacts.get(&(*by, with)).copied();
                 let silence =
                     now.duration_since(contact(Some(broker)).or(contact(None)).unwrap_or(now));
@@ -267,6 +271,7 @@ impl Check for CommittedResponses {
         let StateChange::ControllerActed { by, event } = change else { return };
         let ControllerEvent::WriteAnswered { api, offset } = **event else { return };
         let controller = &cx.state.kafka.controllers[*by];
+        cx.mark_evaluated();
         let committed = cx.state.raft.replica(controller.node).and_then(|it| it.high_watermark);
         if committed.is_some_and(|committed| committed <= offset) {
             let who = &controller.name;
@@ -294,6 +299,7 @@ pub struct BootstrapRecords {
 impl Check for BootstrapRecords {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::RecordCommitted(offset, record) = change else { return };
+        cx.mark_evaluated();
         let is_first = !std::mem::replace(&mut self.has_records, true);
         let begins = match &**record {
             MetadataRecord::BeginTransaction(it) => it.name.as_deref() != Some("ZK Migration"),
@@ -334,8 +340,9 @@ impl LastingEligibility {
     fn dropped_replica(
         &self,
         change: &PartitionChangeRecord,
-        kafka: &KafkaState,
+        cx: &CheckContext<'_>,
     ) -> Option<(BrokerId, TopicPartition)> {
+        let kafka = &cx.state.kafka;
         let topic = self.image.topic_name(change.topic_id)?;
         let name = TopicPartition::new(topic.clone(), change.partition_id);
         let was = self.image.partition(&name)?;
@@ -349,6 +356,7 @@ impl LastingEligibility {
         if now.isr.len() >= min_isr || (may_be_unclean && now.leader != was.leader) {
             return None;
         }
+        cx.mark_evaluated();
         // A registration follows the changes that it causes, in the same batch.
         let registers = |id: BrokerId| {
             let process =
@@ -368,7 +376,7 @@ impl Check for LastingEligibility {
         let StateChange::RecordCommitted(_, record) = change else { return };
         if let MetadataRecord::PartitionChange(change) = &**record
             && self.image.is_elr_enabled()
-            && let Some((id, name)) = self.dropped_replica(change, &cx.state.kafka)
+            && let Some((id, name)) = self.dropped_replica(change, cx)
         {
             let message =
                 format!("broker {id} has all committed records of {name}, but may not lead it");
@@ -401,6 +409,7 @@ impl Check for PartitionEpochFencing {
         let ControllerEvent::IsrAccepted { partition, partition_epoch } = &**event else { return };
         let kafka = &cx.state.kafka;
         let controller = &kafka.controllers[*by];
+        cx.mark_evaluated();
         // A replaced controller accepts anything that fits its own state, but cannot commit it.
         if controller.active_epoch == Some(kafka.controller_epoch())
             && let Some(latest) = kafka.metadata.partition(partition).map(|it| it.partition_epoch)

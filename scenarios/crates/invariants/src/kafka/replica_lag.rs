@@ -8,7 +8,6 @@ use machine::{Duration, Instant, SortedSet};
 
 use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject};
-use crate::stability::ConditionTimers;
 
 declare_check! {
     /// A leader asks to remove a follower from the ISR when it has lagged for
@@ -38,7 +37,6 @@ declare_check! {
 pub struct ReplicaLag {
     /// By partition, since its leader or its ISR last changed.
     progress: Vec<Option<IsrProgress>>,
-    overdue: ConditionTimers,
 }
 
 struct IsrProgress {
@@ -123,6 +121,7 @@ impl Check for ReplicaLag {
                         .fail(format!("{who} shrinks its ISR, whose members have all records"));
                 }
                 let Some(since) = progress.and_then(|it| it.caught_up_at) else { return };
+                cx.mark_evaluated();
                 let lag = now.duration_since(since);
                 let limit = kafka.limits.replica_lag_max.0;
                 let leader = [kafka.broker(at.broker).node];
@@ -177,8 +176,8 @@ impl Check for ReplicaLag {
             {
                 // The time at which a follower caught up is that of the leader's wall clock.
                 let condition = (at.partition.index(), 0);
-                let late = self.overdue.held_for(condition, now).saturating_sub(limit);
-                if !self.overdue.has_exceeded(condition, limit, late > Duration::ZERO, now) {
+                let late = cx.timers().held_for(condition, now).saturating_sub(limit);
+                if !cx.has_exceeded(condition, &partition.name, limit, late > Duration::ZERO) {
                     continue;
                 }
                 let who = kafka.describe_replica(at);
@@ -186,10 +185,9 @@ impl Check for ReplicaLag {
                     format!("{who} keeps a follower in its ISR that has lagged for {limit}");
                 let detection = Detection::new(message).about([Subject::whole_log(at.partition)]);
                 if !cx.report(detection.off_by(late, [broker.node], Instant::ZERO)) {
-                    self.overdue.rearm(condition);
+                    cx.timers().rearm(condition);
                 }
             }
         }
-        self.overdue.end_tick(now);
     }
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use broker::event::CheckpointKind;
 use history::kafka::{
-    BrokerKey, DiskDamage, KafkaState, ObservedReplica, OpenedReplica, PartitionKey, ReplicaKey,
-    ReplicaRole, StateChange,
+    BrokerKey, DiskDamage, KafkaState, ObservedPartition, ObservedReplica, OpenedReplica,
+    PartitionKey, ReplicaKey, ReplicaRole, StateChange,
 };
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
 use machine::{Instant, SortedMap, SortedSet};
@@ -35,6 +35,13 @@ declare_check! {
 pub struct ReplicaAgreement;
 
 impl Check for ReplicaAgreement {
+    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+        let is_replicated = |partition: &ObservedPartition| {
+            partition.replicas.iter().filter(|it| it.max_high_watermark > Offset::ZERO).count() > 1
+        };
+        cx.mark_evaluated_if(cx.state.kafka.partitions.iter().any(is_replicated));
+    }
+
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::Diverged { at, from } = change else { return };
         let kafka = &cx.state.kafka;
@@ -82,7 +89,8 @@ pub struct LogMatching;
 
 impl Check for LogMatching {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
-        let StateChange::Appended { at, batch, .. } = change else { return };
+        let StateChange::Appended { at, batch, as_leader } = change else { return };
+        cx.mark_evaluated_if(!as_leader);
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
         let base = batch.base_offset;
@@ -130,6 +138,7 @@ pub struct LeaderEpochOrder;
 
 impl Check for LeaderEpochOrder {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated_if(matches!(change, StateChange::Appended { .. }));
         match change {
             StateChange::Appended { at, .. } => cx.fail(epoch_decreases(*at, &cx.state.kafka)),
             StateChange::Truncated { at, to, last_epoch_start: Some(start), .. } if start >= to => {
@@ -228,6 +237,7 @@ impl Check for LogRecovery {
         if end < point {
             self.outdated.push((*at, point, end));
         }
+        cx.mark_evaluated_if(opened.was_known && opened.disk_damage <= DiskDamage::PowerLoss);
         if let Some(what) = recovery_error(opened, flushed) {
             let who = cx.state.kafka.describe_replica(*at);
             cx.fail(format!("{who} {what}"));
@@ -341,6 +351,7 @@ impl Check for Checkpoints {
                 .filter(|one| one.deletions == before.recreated.get(name).copied().unwrap_or(0));
             let Some(partition) = partition else { continue };
             let Some(replica) = partition.replica(*by) else { continue };
+            cx.mark_evaluated();
             let (what, limit) = match kind {
                 CheckpointKind::HighWatermark if deleted.contains(&name) => {
                     ("high watermark", partition.max_high_watermark)
@@ -442,6 +453,7 @@ impl Check for FlushBeforeAck {
             if kafka.broker(*member).incarnation > 1 {
                 continue;
             }
+            cx.mark_evaluated();
             let base = replica.segments.last().copied().unwrap_or_default();
             if base <= last
                 && replica.log.end() == Offset(last.0 + 1)
@@ -481,6 +493,7 @@ pub struct RecoveredHighWatermark;
 impl Check for RecoveredHighWatermark {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::ReplicaOpened(at, opened) = change else { return };
+        cx.mark_evaluated_if(opened.was_known);
         let log = &opened.recovered;
         let start = log.start;
         let end = log.end;
@@ -512,6 +525,10 @@ declare_check! {
 pub struct RecordChecksums;
 
 impl Check for RecordChecksums {
+    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated_if(cx.state.kafka.clients.iter().any(|client| client.counts.read > 0));
+    }
+
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::CorruptBatch { client, partition, base } = change else { return };
         let kafka = &cx.state.kafka;
@@ -552,6 +569,7 @@ impl Check for LogDeletion {
         let broker = kafka.broker(at.broker);
         let who = &broker.name;
         let name = &partition.name;
+        cx.mark_evaluated();
         if partition.assigned_replicas.contains(&broker.id)
             && partition.deletions == 0
             && !kafka.topics_to_be_deleted.contains(&name.topic)

@@ -19,7 +19,6 @@ use world::NodeId;
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject, clocks_of};
-use crate::stability::ConditionTimers;
 
 /// What the coordinator of a client has stored of it.
 fn state_of(client: &ObservedKafkaClient, kafka: &KafkaState) -> Option<Subject> {
@@ -85,6 +84,9 @@ impl Check for ReadCommitted {
         let StateChange::Filtered { client, batch, is_dropped } = *change else { return };
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(batch.0);
+        cx.mark_evaluated_if(
+            kafka.client(client).reads_committed && !kafka.transactions.ids.is_empty(),
+        );
         let what = match (kafka.transactions.outcome(batch, partition), is_dropped) {
             (BatchOutcome::Open, _) if partition.is_of_this_topic(batch.1, batch.2) => {
                 "whose transaction is open"
@@ -132,6 +134,7 @@ impl Check for Atomicity {
         let kafka = &cx.state.kafka;
         let known = &kafka.transactions.transactions[index];
         let who = &kafka.client(known.client).name;
+        cx.mark_evaluated();
         let at = |batch| describe(batch, kafka);
         let message = match (known.committed, known.aborted) {
             (Some(one), Some(other)) => {
@@ -206,6 +209,7 @@ impl Check for ZombieFencing {
         }
         let StateChange::TransactionEnded(index) = *change else { return };
         let known = &cx.state.kafka.transactions.transactions[index];
+        cx.mark_evaluated_if(known.fenced_by.is_some());
         if let (Some(later), Some(Commit), true) =
             (known.fenced_by, known.requested, known.is_confirmed)
         {
@@ -247,6 +251,7 @@ impl Check for ProducerEpochs {
             }
         }
         let StateChange::ProducerReplaced { id, was, now } = change else { return };
+        cx.mark_evaluated();
         let is_later =
             if was.id == now.id { now.epoch > was.epoch } else { was.epoch >= i16::MAX - 1 };
         if !is_later {
@@ -272,9 +277,7 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct TransactionCompletion {
-    overdue: ConditionTimers,
-}
+pub struct TransactionCompletion;
 
 impl Check for TransactionCompletion {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
@@ -289,25 +292,24 @@ impl Check for TransactionCompletion {
             }
             let condition = (index, 0);
             if !can_write_markers(id, cx) {
-                self.overdue.pause(condition, kafka.limits.brief_fault_time(), state.now);
+                cx.pause(condition, id);
                 continue;
             }
             let limit = kafka.limits.transaction_abort_interval
                 + kafka.limits.socket_timeout
                 + kafka.limits.max_failover_time();
-            let late = self.overdue.held_for(condition, state.now).saturating_sub(limit);
-            if self.overdue.has_exceeded(condition, limit, late > Duration::ZERO, state.now) {
+            let late = cx.timers().held_for(condition, state.now).saturating_sub(limit);
+            if cx.has_exceeded(condition, id, limit, late > Duration::ZERO) {
                 let message = format!("the transaction of {id} is open {limit} after its timeout");
                 let detection = Detection::new(message)
                     .with(known.producer.map(|producer| Anomaly::TransactionOpen(producer.id)))
                     .about(Subject::transactional_id(id, kafka))
                     .off_by(late, coordinators(id, kafka), Instant::ZERO);
                 if !cx.report(detection) {
-                    self.overdue.rearm(condition);
+                    cx.timers().rearm(condition);
                 }
             }
         }
-        self.overdue.end_tick(state.now);
     }
 }
 
@@ -333,6 +335,7 @@ impl Check for UniqueProducerIds {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let StateChange::ProducerIdGenerated { by, id } = *change else { return };
         let kafka = &cx.state.kafka;
+        cx.mark_evaluated_if(!self.generated_by.is_empty());
         if let Some(first) = self.generated_by.insert(id, by) {
             let who = &kafka.broker(by).name;
             let first = &kafka.broker(first).name;
@@ -392,6 +395,7 @@ impl Check for MarkersBeforeCompletion {
             TransactionState::Empty | TransactionState::Complete(_) => {
                 for ((_, key), added) in self.added_at.extract_if(|(of, _), _| *of == producer) {
                     let partition = kafka.partition(key);
+                    cx.mark_evaluated();
                     let marker = kafka.transactions.next_marker(producer, key, added.committed_end);
                     if marker.is_none_or(|at| at >= partition.max_high_watermark)
                         && added.deletions == Some(partition.deletions)
@@ -446,6 +450,7 @@ impl Check for CoordinatorAborts {
         let StateChange::ProducerFenced { by, id, epoch, has_timed_out } = change else { return };
         let Some((stored, idle_at)) = self.known.get(&(*by, id.clone())) else { return };
         let who = &cx.state.kafka.broker(*by).name;
+        cx.mark_evaluated();
         let timeout = stored.timeout;
         let age = cx.state.now.duration_since(*idle_at);
         if *epoch <= stored.producer.epoch {
@@ -509,6 +514,7 @@ impl Check for FatalProducerErrors {
         let client = kafka.client(client);
         let id = client.transactional_id.as_ref().expect("it has transactions");
         let Some(stored) = kafka.transactions.ids.get(id) else { return };
+        cx.mark_evaluated();
         let is_later =
             |other: &ProducerIdAndEpoch| other.id == producer.id && other.epoch > producer.epoch;
         let is_fenced = stored.producer != Some(producer)

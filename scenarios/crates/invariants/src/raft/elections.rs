@@ -40,6 +40,7 @@ impl RaftCheck for SingleQuorumLeader {
         if !replica.leads() {
             return None;
         }
+        cx.mark_evaluated();
         if let Some(first) = self.leaders.insert(epoch, id) {
             return Some(format!("leads epoch {epoch}, which node {first} has led before"));
         }
@@ -66,13 +67,14 @@ declare_check! {
 pub struct DurableElectionState;
 
 impl RaftCheck for DurableElectionState {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, _: &CheckContext<'_>) -> Option<String> {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
         let RaftReplicaEvent { before, replica, kind } = event;
         if let RaftEvent::VoteGranted { candidate, epoch } = *kind {
             return ((replica.epoch, replica.voted) != (epoch, Some(candidate)))
                 .then(|| format!("grants {candidate} a vote in epoch {epoch} that is not stored"));
         }
         let RaftEvent::Transitioned { role, .. } = kind else { return None };
+        cx.mark_evaluated();
         // Once the leader of an epoch is known, a vote in it may be dropped.
         let has_found_leader = replica.voted.is_none() && replica.leader != before.leader;
         let stands = matches!(role, RaftRole::Prospective | RaftRole::Candidate);
@@ -119,6 +121,7 @@ impl RaftCheck for SingleVoterChanges {
         let replica = event.replica;
         match event.kind {
             RaftEvent::VotersChanged { voters, appended_at: Some(offset) } => {
+                cx.mark_evaluated_if(replica.leads() && !event.before.voters.is_empty());
                 self.written.push((replica.end(), voters.clone()));
                 replica.leads().then(|| self.change_violation(event, *offset))?
             }
@@ -186,7 +189,9 @@ impl RaftCheck for PreVoteMajority {
         if let RaftEvent::PreVoteGranted { candidate, epoch } = kind {
             self.pre_votes.insert((*epoch, *candidate, replica.id));
         }
-        let is_premature = stands_after_pre_vote(event, cx)
+        let stands = stands_after_pre_vote(event, cx);
+        cx.mark_evaluated_if(stands);
+        let is_premature = stands
             && !cx.state.raft.is_majority(&replica.voters, &|_, it| {
                 it.id == replica.id || self.pre_votes.contains(&(before.epoch, replica.id, it.id))
             });
@@ -214,7 +219,9 @@ pub struct StableLeadership;
 impl RaftCheck for StableLeadership {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
         let before = event.before;
-        let is_disruptive = stands_after_pre_vote(event, cx)
+        let stands = stands_after_pre_vote(event, cx);
+        cx.mark_evaluated_if(stands && before.epoch > LeaderEpoch(0));
+        let is_disruptive = stands
             && cx.state.raft.is_majority(&before.voters, &|_, it| {
                 it.appends_since.is_some_and(|since| since < before.state_since)
             });

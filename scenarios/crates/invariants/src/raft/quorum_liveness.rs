@@ -6,7 +6,6 @@ use kraft::raft::RaftRole;
 use machine::Duration;
 
 use crate::check::{Check, CheckContext, declare_check};
-use crate::stability::ConditionTimers;
 use crate::suspension::is_too_slow_to_vote;
 
 /// The longest time from the loss of a leader to the end of the first election.
@@ -34,15 +33,12 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct IsolatedQuorumLeader {
-    overdue: ConditionTimers,
-}
+pub struct IsolatedQuorumLeader;
 
 impl Check for IsolatedQuorumLeader {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
         let raft = &cx.state.raft;
         let world = cx.world;
-        let now = cx.state.now;
         for (node, leader) in raft.controllers().filter(|(_, it)| it.leads()) {
             let has_majority = raft.is_majority(&leader.voters, &|other, _| {
                 other == node || (world.is_up(other) && world.can_reach(other, node))
@@ -53,11 +49,10 @@ impl Check for IsolatedQuorumLeader {
             let limit = leader.config.quorum.check_quorum_timeout().saturating_mul(2)
                 + Duration::from_secs(5);
             let progress = (node.0 as usize, leader.high_watermark.unwrap_or_default().0 as usize);
-            if self.overdue.has_exceeded(progress, limit, true, now) {
+            if cx.has_exceeded(progress, &format_args!("node {}", leader.id), limit, true) {
                 cx.fail(format!("node {} still leads after {limit} without a majority", leader.id));
             }
         }
-        self.overdue.end_tick(now);
     }
 }
 
@@ -79,15 +74,12 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct QuorumProgress {
-    overdue: ConditionTimers,
-}
+pub struct QuorumProgress;
 
 impl Check for QuorumProgress {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
         let raft = &cx.state.raft;
         let world = cx.world;
-        let now = cx.state.now;
         let running = || raft.controllers().filter(|(node, _)| world.is_up(*node));
         let Some(round) = running().map(|(_, it)| election_round(it)).max() else { return };
         let leader = raft.leader(world).and_then(|node| raft.replica(node));
@@ -100,12 +92,12 @@ impl Check for QuorumProgress {
                     && running().all(|(b, _)| a == b || world.has_healthy_link(a, b))
             })
             && raft.election_obstacle(&|node| world.is_up(node)).is_none();
+        cx.mark_evaluated_if(raft.high_watermark().0 > 0);
         let progress = (0, raft.high_watermark().0 as usize);
         let limit = round.saturating_mul(5);
-        if is_stuck && self.overdue.has_exceeded(progress, limit, true, now) {
+        if is_stuck && cx.has_exceeded(progress, &"the quorum", limit, true) {
             cx.fail(format!("a healthy majority of the voters has committed nothing for {limit}"));
         }
-        self.overdue.end_tick(now);
     }
 }
 
@@ -125,15 +117,12 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct VoterCatchUp {
-    overdue: ConditionTimers,
-}
+pub struct VoterCatchUp;
 
 impl Check for VoterCatchUp {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
         let raft = &cx.state.raft;
         let world = cx.world;
-        let now = cx.state.now;
         let is_fast = |node, cx: &CheckContext<'_>| {
             world.is_healthy(node) && !is_too_slow_to_vote(node, cx.state)
         };
@@ -158,7 +147,9 @@ impl Check for VoterCatchUp {
                     && raft.voters().contains(&node);
                 let progress = (node.0 as usize, voter.log_end.0 as usize);
                 let limit = election_round(voter).saturating_mul(2);
-                if lags && self.overdue.has_exceeded(progress, limit, true, now) {
+                if lags
+                    && cx.has_exceeded(progress, &format_args!("node {}", voter.id), limit, true)
+                {
                     let id = voter.id;
                     cx.fail(format!(
                         "node {id} reaches the leader, but copied nothing for {limit}"
@@ -166,6 +157,5 @@ impl Check for VoterCatchUp {
                 }
             }
         }
-        self.overdue.end_tick(now);
     }
 }

@@ -31,6 +31,9 @@ impl RaftCheck for QuorumLeaderCompleteness {
         let committed = raft.committed();
         let end = leader.end();
         let epoch = leader.epoch;
+        let is_elected =
+            matches!(event.kind, RaftEvent::Transitioned { role: RaftRole::Leader, .. });
+        cx.mark_evaluated_if(is_elected && committed.offset > Offset::ZERO);
         let mut message = match event.kind {
             RaftEvent::Transitioned { role: RaftRole::Leader, .. }
                 if epoch > committed.epoch && !raft.contains(end, committed) =>
@@ -72,6 +75,7 @@ impl RaftCheck for MajorityReachedHighWatermark {
         let (RaftEvent::HighWatermarkMoved(offset), true) = (event.kind, leader.leads()) else {
             return None;
         };
+        cx.mark_evaluated();
         let committed = raft.prefix(leader.end(), *offset);
         let is_durable = raft.is_majority(&leader.voters, &|_, voter| {
             voter.is_damaged
@@ -102,6 +106,7 @@ impl RaftCheck for MonotonicHighWatermark {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
         let RaftEvent::HighWatermarkMoved(offset) = *event.kind else { return None };
         let replica = event.replica;
+        cx.mark_evaluated();
         let old = event.before.high_watermark.unwrap_or_default();
         let end = replica.end();
         let epoch = replica.epoch;
@@ -133,6 +138,7 @@ impl RaftCheck for MetadataLogMatching {
     fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
         let raft = &cx.state.raft;
         let before = event.before.end();
+        cx.mark_evaluated_if(matches!(event.kind, RaftEvent::AppendedAsFollower { .. }));
         match *event.kind {
             RaftEvent::AppendedAsFollower { end, crc } => (raft.written_batch(end)
                 != Some((before, crc)))
@@ -163,7 +169,7 @@ declare_check! {
 pub struct CommittedMetadataStays;
 
 impl RaftCheck for CommittedMetadataStays {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, _: &CheckContext<'_>) -> Option<String> {
+    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
         let before = event.before;
         let end = event.replica.log_end;
         let kept = match event.kind {
@@ -173,6 +179,7 @@ impl RaftCheck for CommittedMetadataStays {
             }
             _ => return None,
         };
+        cx.mark_evaluated();
         (end < kept).then(|| format!("has lost the committed offsets from {end} to {kept}"))
     }
 }
@@ -211,6 +218,7 @@ impl RaftCheck for SnapshotAtLogStart {
                 None
             }
             RaftEvent::SnapshotCreated(id) | RaftEvent::SnapshotFetched(id) => {
+                cx.mark_evaluated();
                 self.snapshots.insert((node, id.offset));
                 (!cx.state.raft.is_committed(*id))
                     .then(|| format!("has a snapshot at the uncommitted {id}"))
@@ -274,6 +282,7 @@ impl Check for StateMachineSafety {
                 self.records.push((*offset, (**record).clone()));
             }
             StateChange::ImageUsed { node, end, checksum } => {
+                cx.mark_evaluated();
                 self.last_end = *end;
                 if let Some(id) = raft.replica(*node).map(|replica| replica.id)
                     && self.image_at(*end).checksum() != *checksum

@@ -59,6 +59,7 @@ impl Check for LinearizableWrites {
     fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
         let ClientReply { committed, ensemble, zxid, .. } = *reply;
         let Some(min_zxids) = self.min_zxids.remove(&(reply.node, reply.op)) else { return };
+        cx.mark_evaluated();
         let last = &mut self.last_completed[ensemble];
         *last = (*last).max(zxid);
         let min = min_zxids[ensemble];
@@ -249,6 +250,7 @@ impl Check for SessionOrder {
     fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
         let now = (reply.session, reply.op, reply.zxid);
         let Some((session, op, zxid)) = self.last.insert(reply.node, now) else { return };
+        cx.mark_evaluated_if(session == reply.session);
         if session == reply.session && reply.op <= op {
             cx.fail(format!("answered after #{op} ({})", reply.describe()));
         }
@@ -290,6 +292,7 @@ impl Check for ConsistentReads {
         {
             cx.fail(format!("older than the session's own write {written} ({})", reply.describe()));
         }
+        cx.mark_evaluated();
         let is_transaction = reply.zxid.counter() != 0;
         if is_transaction && reply.committed.digest(reply.zxid).is_none() {
             cx.fail(format!("shows a transaction never committed ({})", reply.describe()));
@@ -369,6 +372,7 @@ impl Check for Syncs {
         let Some(committed) = self.committed.remove(&(reply.node, reply.op)) else { return };
         let committed = committed[reply.ensemble];
         let succeeded = matches!(reply.outcome, OperationOutcome::Succeeded { .. });
+        cx.mark_evaluated_if(succeeded);
         if succeeded && reply.zxid < committed && reply.zxid.epoch() == committed.epoch() {
             cx.fail(format!("{committed} was committed before ({})", reply.describe()));
         }
@@ -411,6 +415,7 @@ impl Check for SequentialZnodes {
         let given = self.suffixes.entry(parent).or_default();
         let earlier = given.range(..reply.zxid).next_back();
         let later = given.range((Bound::Excluded(reply.zxid), Bound::Unbounded)).next();
+        cx.mark_evaluated_if(earlier.is_some());
         let wrong = earlier.filter(|(_, number)| **number >= suffix);
         for (zxid, number) in wrong.into_iter().chain(later.filter(|(_, one)| **one <= suffix)) {
             cx.fail(format!("number {number} was given at {zxid} ({})", reply.describe()));
@@ -437,6 +442,7 @@ impl Check for MultiAtomicity {
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
         let QuorumPeerEvent::Applied { record, .. } = event.kind else { return };
         let Txn::Multi(parts) = &record.txn else { return };
+        cx.mark_evaluated();
         let done = applied_parts(&record.txn);
         let all = parts.len();
         if txn_error(&record.txn).is_some() && done > 0 {
@@ -487,6 +493,7 @@ pub struct ReadOnlyZnodes {
 
 impl Check for ReadOnlyZnodes {
     fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated_if(matches!(reply.operation, Operation::Create { .. }));
         if let Operation::Create { acl: requested, .. } = reply.operation
             && let Some(record) = reply.committed.record(reply.zxid)
             && let Txn::Create { acl, .. } = &record.txn
@@ -541,6 +548,7 @@ const PROPOSAL_DELAY_MS: u64 = 1_000;
 
 impl Check for TransactionTimes {
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated_if(matches!(event.kind, QuorumPeerEvent::Proposed(_)));
         if let QuorumPeerEvent::Proposed(record) = event.kind
             && let Some(now) = cx.world.wall_time(event.node).map(|now| now.as_millis())
             && now.abs_diff(record.header.time_ms) > PROPOSAL_DELAY_MS

@@ -57,6 +57,7 @@ impl Check for Durability {
                 }
             }
             QuorumPeerEvent::Committed { zxid } => {
+                cx.mark_evaluated();
                 cx.fail(self.without_quorum(*zxid, server, cx.state));
             }
             QuorumPeerEvent::LeaderEstablished { .. } | QuorumPeerEvent::StandaloneStarted => {
@@ -154,7 +155,9 @@ impl Check for Integrity {
         let key = (event.server.ensemble, zxid, record.digest);
         if matches!(event.kind, QuorumPeerEvent::Proposed(_)) {
             self.proposed.insert(key);
-        } else if !self.proposed.contains(&key) {
+        } else if self.proposed.contains(&key) {
+            cx.mark_evaluated();
+        } else {
             cx.fail(format!("{name} delivers {zxid} with a content that was never proposed"));
         }
     }
@@ -225,6 +228,7 @@ impl Check for SyncBeforeAck {
             _ => {}
         }
         let QuorumPeerEvent::Acknowledged { zxid } = event.kind else { return };
+        cx.mark_evaluated();
         let Some(entry) = event.server.entry(*zxid) else {
             return cx.fail(format!("{name} acknowledges {zxid}, which it does not have"));
         };
@@ -284,6 +288,7 @@ impl Check for HistoryRecovery {
                          {last_zxid}"
                     ));
                 }
+                cx.mark_evaluated_if(server.history_before_recovery.last_zxid() > Zxid::ZERO);
                 compare_with_history(node, server, cx);
                 let synced = self.synced_to.insert(node, *last_zxid);
                 if !server.has_lost_power || synced > Some(*last_zxid) {

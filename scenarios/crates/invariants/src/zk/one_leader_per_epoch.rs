@@ -30,6 +30,7 @@ impl Check for OneLeaderAtATime {
         else {
             return;
         };
+        cx.mark_evaluated();
         for (node, other) in cx.state.members(event.server.ensemble) {
             if let ObservedServerState::Leading { epoch: theirs, .. } = other.state
                 && theirs == *epoch
@@ -64,6 +65,7 @@ impl Check for OneLeaderEver {
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
         let QuorumPeerEvent::LeaderEstablished { epoch, .. } = event.kind else { return };
         let name = &event.server.name;
+        cx.mark_evaluated();
         if let Some(first) = self.leaders.insert((event.server.ensemble, *epoch), event.node) {
             cx.fail(if first == event.node {
                 format!("{name} becomes leader of epoch {epoch} for the second time")
@@ -205,6 +207,7 @@ impl EpochOrder {
         let name = &server.name;
         let accepted = server.accepted_epoch;
         let current = server.current_epoch;
+        cx.mark_evaluated();
         if accepted < before.accepted || current < before.current {
             cx.fail(format!("{name} goes back to accepted epoch {accepted}, current {current}"));
         }
@@ -244,6 +247,7 @@ impl Check for EpochPromises {
         let accepted = server.accepted_epoch;
         match *kind {
             QuorumPeerEvent::EpochPromised { epoch } => {
+                cx.mark_evaluated();
                 if accepted < epoch {
                     cx.fail(format!("{name} promises epoch {epoch}, but has {accepted} on disk"));
                 } else if !self.promised.insert((node, server.wipe_count, epoch)) {
@@ -302,6 +306,7 @@ impl Check for PrimaryIntegrity {
             QuorumPeerEvent::Proposed(record) => {
                 let epoch = record.header.zxid.epoch();
                 if self.proposing.insert((server.ensemble, epoch), node) != Some(node) {
+                    cx.mark_evaluated_if(!self.delivered.is_empty());
                     cx.fail(self.missing_delivered(epoch, server, cx.state));
                 }
             }

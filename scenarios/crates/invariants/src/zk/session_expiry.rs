@@ -52,6 +52,7 @@ impl Check for Ephemerals {
             return;
         }
         let all = committed.ephemerals_removed.get(&zxid).copied().unwrap_or_default();
+        cx.mark_evaluated_if(all > 0);
         if all != *ephemerals_removed {
             let name = &event.server.name;
             cx.fail(format!(
@@ -214,6 +215,7 @@ impl Check for SessionExpiry {
                 }
             }
             QuorumPeerEvent::SessionExpired { session, timeout_ms, .. } => {
+                cx.mark_evaluated();
                 let negotiated = cx.state.committed_state(server).session_timeouts_ms.get(session);
                 let timeout_ms = *negotiated.unwrap_or(timeout_ms);
                 let name = &server.name;
@@ -317,6 +319,7 @@ impl ExpiredReplies {
     ) {
         let Some(server) = server.and_then(|node| cx.state.servers.get(&node)) else { return };
         let committed = cx.state.committed_state(server);
+        cx.mark_evaluated();
         if committed.closing_sessions.contains(&session) || !self.reported.insert(session) {
             return;
         }
@@ -383,6 +386,7 @@ impl Check for SessionFencing {
             return;
         }
         let name = &event.server.name;
+        cx.mark_evaluated();
         let last = self.last_cxids.insert(key, cxid);
         if last == Some(CLOSED) || has_closed(event.server, session, cx.state) {
             cx.fail(format!("{name} proposes a write of session {session}, which is closed"));
@@ -443,6 +447,7 @@ const RESTART_TIME_MIN: Duration = Duration::from_millis(100);
 impl Check for SessionOwnership {
     fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
         let name = &event.server.name;
+        cx.mark_evaluated_if(matches!(event.kind, QuorumPeerEvent::SessionCreated { .. }));
         let key = |session| (event.node, event.server.current_epoch, session);
         match *event.kind {
             QuorumPeerEvent::SessionCreated { session, .. }

@@ -91,6 +91,7 @@ impl Check for PrefixConsistency {
             self.trees.entry(history).or_insert((tree, node));
             let mine = FirstDelivery { digest, tree, by: node };
             let first = self.delivered.entry((server.ensemble, zxid)).or_insert(mine);
+            cx.mark_evaluated_if(first.by != node);
             let other = server_name(cx.state, first.by);
             if first.digest != digest {
                 cx.fail(format!("{name} and {other} deliver different transactions as {zxid}"));
@@ -149,6 +150,7 @@ impl Check for TotalOrder {
                 cx.fail(uncommitted_in_tree(event.server, cx.state));
             }
             QuorumPeerEvent::Applied { record, .. } => {
+                cx.mark_evaluated();
                 cx.fail(delivery_error(record, *position, event.server, cx.state));
                 *position = at(record.header.zxid);
             }
@@ -226,6 +228,7 @@ impl Check for PrimaryOrder {
             }
             QuorumPeerEvent::Proposed(record) => {
                 let zxid = record.header.zxid;
+                cx.mark_evaluated();
                 match self.proposed.insert(node, zxid) {
                     Some(before) if before.next() == Some(zxid) => {}
                     Some(before) => cx.fail(format!("{name} proposes {zxid} after {before}")),

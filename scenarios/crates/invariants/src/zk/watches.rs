@@ -77,6 +77,7 @@ impl Check for Watches {
             }
             ClientCnxnEvent::SessionExpired { .. } => drop(self.clients.remove(&event.node)),
             ClientCnxnEvent::WatchFired { event_type, path } => {
+                cx.mark_evaluated();
                 let watches = self.clients.entry(event.node).or_default();
                 let server = cx.state.clients.get(&event.node).and_then(|it| it.server_node);
                 if let Some(server) = server.and_then(|server| cx.state.servers.get(&server))
