@@ -24,7 +24,7 @@ use machine::{
 use super::describe_transactions::{describe_transaction, list_transactions};
 use super::transaction_log;
 use super::transaction_marker_channel_manager::TransactionMarkerChannelManager;
-use super::transaction_metadata::{EPOCH_MAX, TransactionMetadata};
+use super::transaction_metadata::{EPOCH_BUMP_VERSION, EPOCH_MAX, TransactionMetadata};
 use crate::config::KafkaConfig;
 use crate::coordinator::internal_topic::{PartitionReader, append_request, partition_count};
 use crate::event::{BrokerContext, BrokerEvent, TransactionState};
@@ -362,6 +362,34 @@ impl OwnedPartition {
                 "{id} cannot pass from {:?} to {:?}",
                 from.producer,
                 to.producer
+            );
+            let is_open =
+                matches!(to.state, TransactionState::Ongoing | TransactionState::Prepare(_));
+            invariant!(
+                mechanisms,
+                if is_open {
+                    from.partitions.is_subset(&to.partitions)
+                } else {
+                    to.partitions.is_empty()
+                },
+                "{id} goes to {:?} with the partitions {:?}, after {:?}",
+                to.state,
+                to.partitions,
+                from.partitions
+            );
+            let ends_with_bump = matches!(to.state, TransactionState::Prepare(_))
+                && to.version >= EPOCH_BUMP_VERSION;
+            invariant!(
+                mechanisms,
+                !ends_with_bump
+                    || to.producer.epoch > from.producer.epoch
+                    || from.producer.epoch == i16::MAX,
+                "{id} ends a transaction of version 2 without a new epoch"
+            );
+            invariant!(
+                mechanisms,
+                from.state != TransactionState::Ongoing || to.started_at == from.started_at,
+                "the timeout of {id} begins again within a transaction"
             );
         }
     }

@@ -12,7 +12,7 @@ use kafka_wire::release::CoordinatorBehaviour;
 use kafka_wire::{ApiError, error};
 use m::consumer_group_describe_response as describe;
 use m::consumer_group_heartbeat_response as heartbeat;
-use machine::{Countdowns, Duration, Instant, SortedMap, SortedSet, Timeout, defect};
+use machine::{Countdowns, Duration, Instant, SortedMap, SortedSet, Timeout, defect, invariant};
 
 use super::assignors::{Assignment, PartitionId, Subscriber, assign};
 use super::member::{
@@ -377,6 +377,19 @@ impl ConsumerGroup {
         });
         let mut subscribers: Vec<_> = subscribers.collect();
         assign(self.assignor(), topics, &mut subscribers);
+        for (topic, count) in topics {
+            for number in 0..*count {
+                let owners =
+                    subscribers.iter().filter(|it| it.assignment.contains(&(*topic, number)));
+                let owners = owners.count();
+                invariant!(
+                    ctx.cx,
+                    owners == 1,
+                    "partition {number} is in {owners} targets of {}",
+                    self.id
+                );
+            }
+        }
         let mut changes = Vec::new();
         for ((id, member), new) in order.into_iter().zip(subscribers) {
             if member.target != new.assignment {
@@ -415,9 +428,42 @@ impl ConsumerGroup {
             next.keep_only(&topics, owned);
         }
         if next != member.current {
+            self.assert_valid_step(id, &next, ctx);
             self.write(Change::Current(id.to_owned(), Some(next.to_value())));
             self.members.get_mut(id).expect("it was written").restart_rebalance_timer(ctx);
         }
+    }
+
+    /// What a step of `CurrentAssignmentBuilder` guarantees. A partition with two owners makes
+    /// `ConsumerGroup.addPartitionEpochs` throw.
+    fn assert_valid_step(&self, id: &str, next: &CurrentAssignment, ctx: &GroupContext<'_, '_>) {
+        let member = &self.members[id];
+        for partition in next.assigned.keys().filter(|it| !member.current.assigned.contains_key(it))
+        {
+            let mut others = self.members.iter().filter(|(other, _)| *other != id);
+            invariant!(
+                ctx.cx,
+                others.all(|(_, other)| other.current.epoch_of(partition).is_none()),
+                "{id} gets {partition:?}, which another member has not released"
+            );
+            invariant!(
+                ctx.cx,
+                member.target.contains(partition),
+                "{id} gets {partition:?} outside its target"
+            );
+        }
+        invariant!(
+            ctx.cx,
+            next.pending_revocation.is_empty() || next.state == MemberState::Unrevoked,
+            "{id} is {:?}, but has partitions to revoke",
+            next.state
+        );
+        invariant!(
+            ctx.cx,
+            [member.current.epoch, self.target.epoch].contains(&next.epoch),
+            "{id} enters epoch {}, which is not that of the target",
+            next.epoch
+        );
     }
 
     /// Handles a heartbeat with a negative epoch, or LeaveGroup of an admin client.
