@@ -164,6 +164,14 @@ fn follow(advice: &str, run: &Run, plan: &mut Plan, cluster: &mut Cluster) {
                 }
             }
         }
+        ["a", "quorum", "of", count, "servers"] => {
+            scenario::cluster_section::extend_voters(cluster, count.parse().expect("a number"));
+            plan.servers = cluster.voters().into_iter().map(str::to_owned).collect();
+            for client in plan.clients.iter_mut().filter(|it| !it.connect.is_empty()) {
+                client.connect.clone_from(&cluster.connect_string);
+            }
+        }
+        ["dns-cache", "0s"] => cluster.hardware.dns_cache = Duration::ZERO,
         [key, value] => {
             for node in cluster.kafka_nodes_mut() {
                 let origin = Origin::Derived("the test".to_owned());

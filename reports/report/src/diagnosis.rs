@@ -18,6 +18,9 @@ pub struct Diagnosis {
     pub cause: Cause,
     /// What decided the length of an interruption, in the order in which it did.
     pub reasons: Vec<Reason>,
+    /// Settings that seemed to decide it, but whose change has left it as it was.
+    #[serde(skip)]
+    pub refuted_settings: Vec<String>,
     /// The way from the cause to the effect, as indices into the timeline.
     #[serde(skip)]
     pub chain: Vec<usize>,
@@ -167,7 +170,14 @@ impl Outcome {
 impl Diagnosis {
     /// A diagnosis without reasons, events and mitigations.
     pub fn new(subject: Subject, cause: Cause) -> Self {
-        Self { subject, cause, reasons: Vec::new(), chain: Vec::new(), remedies: Vec::new() }
+        Self {
+            subject,
+            cause,
+            reasons: Vec::new(),
+            chain: Vec::new(),
+            refuted_settings: Vec::new(),
+            remedies: Vec::new(),
+        }
     }
 
     /// The steps that cause it, the most direct one first.

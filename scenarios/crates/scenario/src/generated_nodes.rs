@@ -245,6 +245,16 @@ pub fn add_voters(cluster: &mut Cluster, count: u64) {
     cluster.kafka_nodes_mut().for_each(|node| node.release = version);
 }
 
+/// Like [`add_voters`], but the first voters take the names of the old ones, so that steps can
+/// still refer to them. The old ones must not be brokers.
+pub fn extend_voters(cluster: &mut Cluster, count: u64) {
+    let old: Vec<_> = cluster.voters().into_iter().map(str::to_owned).collect();
+    add_voters(cluster, count);
+    let servers = cluster.zookeepers.iter_mut().map(|server| &mut server.name);
+    let controllers = cluster.controllers.iter_mut().map(|controller| &mut controller.name);
+    servers.chain(controllers).zip(old).for_each(|(name, old)| *name = old);
+}
+
 /// Adds the controllers to which a cluster on ZooKeeper can migrate. A step has to start them.
 pub fn add_migration_controllers(cluster: &mut Cluster, count: u64, layout: ControllerLayout) {
     let brokers = cluster.brokers.clone();

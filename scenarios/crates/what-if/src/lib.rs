@@ -113,6 +113,7 @@ pub fn answer(
     let has_panicked =
         runs.iter().flat_map(|run| &run.violations).any(|one| one.check == PANIC.name);
     answer.verdict = if has_panicked { Verdict::Fail } else { run.verdict };
+    remove_refuted_settings(&mut answer, &run.diagnoses);
     let main = run.main_subject().and_then(|subject| run.diagnosis(subject));
     if let Some(Diagnosis { subject: Subject::Outage(index), remedies, .. }) = main {
         answer.remedies.clone_from(remedies);
@@ -122,6 +123,18 @@ pub fn answer(
     let script = Scenario { seed: Some(first), fingerprint: Some(run.fingerprint), ..script };
     answer.scenario = format!("{}{}", answer.as_comment(&question.command_line), script.to_toml());
     Ok(answer)
+}
+
+/// Removes the settings whose change has left every outage as it was.
+fn remove_refuted_settings(answer: &mut Answer, diagnoses: &[Diagnosis]) {
+    let rules = || diagnoses.iter().flat_map(|it| &it.reasons).map(|reason| &reason.rule);
+    let removed = answer.deciding_settings.extract_if(.., |named| {
+        diagnoses.iter().any(|it| it.refuted_settings.contains(&named.setting))
+            && rules().all(|rule| rule.setting != named.setting)
+    });
+    if removed.count() > 0 && answer.deciding_settings.is_empty() {
+        answer.deciding_settings.extend(rules().next().cloned());
+    }
 }
 
 /// A question with its context.

@@ -36,6 +36,7 @@ fn a_page_says_what_broke_and_what_would_have_helped() {
     For 1.5 s, tickTime=2000 (zookeeper = N of the scenario): the ensemble elects a new leader, and clients reconnect.
     For 19 s, zookeeper.session.timeout.ms=18000 (default of Kafka 2.5): a dead broker counts as alive this long.
     What would have helped
+    A quorum of 5 servers: 14 s instead of 66 s in the same run. The price: the new ones need machines that do not fail with the others.
     Keeping zk-2 out of step `zk-down`: 18 s instead of 66 s in the same run.
     ");
     assert_has(&page, &["<b>quorum</b>: more than half"]);

@@ -45,7 +45,8 @@ pub fn diagnose(run: &mut Run, plan: &Plan, cluster: &Cluster, deployment: Deplo
     for (subject, mut hindrances) in subjects.into_iter().zip(hindrances) {
         let reason = |it: &Hindrance| Reason::new(it.rule.clone(), duration(it.lasted.as_micros()));
         let mut diagnosis = Diagnosis::new(subject, causes::find(subject, &mut reruns));
-        remedies::retain_deciding(&mut hindrances, subject, &mut reruns);
+        diagnosis.refuted_settings =
+            remedies::retain_deciding(&mut hindrances, subject, &mut reruns);
         diagnosis.reasons = hindrances.iter().map(reason).collect();
         diagnosis.chain = chain::of(&diagnosis, run);
         diagnosis.remedies = remedies::find(&diagnosis, &hindrances, &mut reruns);

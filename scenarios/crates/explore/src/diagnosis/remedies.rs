@@ -11,6 +11,7 @@ use report::time::Micros;
 use runner::check_list::EXPECT;
 use scenario::action::ActionKind;
 use scenario::client::{Acks, ClientWorkload};
+use scenario::cluster_section::extend_voters;
 use scenario::plan::Plan;
 use scenario::selector::Selector;
 
@@ -43,6 +44,8 @@ enum Change {
         topic: String,
         factor: i16,
     },
+    /// A quorum of this size, with default settings.
+    Voters(u64),
     RequestTimeout(Duration),
     AcksAll,
     NoDnsCache,
@@ -126,6 +129,7 @@ pub(super) fn find(
 /// Whether a change also helps with other seeds, and does no harm without faults. `None` if the
 /// budget does not allow finding out.
 fn is_sound(change: &Change, subject: Subject, reruns: &mut Reruns<'_>) -> Option<bool> {
+    let end = Duration::from_micros(reruns.run.end().as_micros() as u64);
     let mut compare = |variant: &str, vary: &dyn Fn(&mut Plan)| {
         let before = reruns.verifying(variant, |plan, _| vary(plan))?;
         let after = reruns.verifying(&format!("{change}, {variant}"), |plan, cluster| {
@@ -140,6 +144,8 @@ fn is_sound(change: &Change, subject: Subject, reruns: &mut Reruns<'_>) -> Optio
     if !change.is_of_step() {
         let (before, after) = compare("without faults", &|plan| {
             plan.left_out = plan.steps.iter().map(|step| step.id.clone()).collect();
+            // No step is left to end the run early.
+            plan.duration = plan.duration.min(end);
         })?;
         if !has_no_longer_outages(&before, &after)
             || after.partition_changes > before.partition_changes
@@ -163,13 +169,13 @@ fn is_sound(change: &Change, subject: Subject, reruns: &mut Reruns<'_>) -> Optio
 }
 
 /// Removes the settings that an outage does not depend on: it stays as it is if they are changed.
-/// A setting is kept if no change of it can be tried.
+/// A setting is kept if no change of it can be tried. Returns the removed settings.
 pub(super) fn retain_deciding(
     hindrances: &mut Vec<Hindrance>,
     subject: Subject,
     reruns: &mut Reruns<'_>,
-) {
-    let Subject::Outage(index) = subject else { return };
+) -> Vec<String> {
+    let Subject::Outage(index) = subject else { return Vec::new() };
     let run = reruns.run;
     let outage = &run.impact.outages[index];
     let length = Rerun::of(run).interrupted(outage, run).unwrap_or_default();
@@ -185,11 +191,13 @@ pub(super) fn retain_deciding(
             })
     };
     let mut refuted: Vec<_> = hindrances.extract_if(.., |it| is_refuted(it)).collect();
+    let settings = refuted.iter().map(|hindrance| hindrance.rule.setting.clone()).collect();
     refuted.sort_by_key(|hindrance| hindrance.lasted);
     if let (true, Some(mut longest)) = (hindrances.is_empty(), refuted.pop()) {
         longest.rule = rules::fact("no single setting", longest.rule.effect);
         hindrances.push(longest);
     }
+    settings
 }
 
 /// Changes of the setting that a hindrance names. A shorter timeout may only uncover the next
@@ -262,7 +270,10 @@ fn proposals(
         Obstacle::RequestTimeout if hindrance.topic.is_some() => {
             vec![Some(Change::RequestTimeout(Duration::from_secs(10)))]
         }
-        Obstacle::NoQuorum { .. } => steps.iter().map(|step| spare_a_voter(step, plan)).collect(),
+        Obstacle::NoQuorum { .. } => {
+            let spared = steps.iter().map(|step| spare_a_voter(step, plan));
+            spared.chain([more_voters(plan, cluster)]).collect()
+        }
         // Only a rule about bootstrap servers has an origin then.
         Obstacle::None if hindrance.rule.origin.is_some() => {
             vec![Some(Change::AllBootstrapServers)]
@@ -270,6 +281,16 @@ fn proposals(
         _ => Vec::new(),
     };
     changes.into_iter().flatten().collect()
+}
+
+/// The next usual size of a quorum, if its voters are dedicated and all are running.
+fn more_voters(plan: &Plan, cluster: &Cluster) -> Option<Change> {
+    let count = [3, 5].into_iter().find(|count| *count > plan.servers.len() as u64)?;
+    let is_simple = !plan.brokers.is_empty()
+        && cluster.new_nodes.is_empty()
+        && !cluster.is_migrating()
+        && plan.servers.iter().all(|server| !plan.brokers.contains(server));
+    is_simple.then_some(Change::Voters(count))
 }
 
 fn spare_a_voter(step: &ExecutedStep, plan: &Plan) -> Option<Change> {
@@ -345,6 +366,13 @@ impl Change {
                     }
                 }
             }
+            Self::Voters(count) => {
+                extend_voters(cluster, *count);
+                plan.servers = cluster.voters().into_iter().map(str::to_owned).collect();
+                for client in plan.clients.iter_mut().filter(|it| !it.connect.is_empty()) {
+                    client.connect.clone_from(&cluster.connect_string);
+                }
+            }
             Self::RequestTimeout(timeout) => {
                 for client in &mut plan.clients {
                     match &mut client.work {
@@ -376,6 +404,7 @@ impl Change {
         Some(match self {
             Self::StopInOrder { .. } | Self::Spare { .. } => return None,
             Self::ReplicationFactor { .. } => "each further replica needs disk space and bandwidth",
+            Self::Voters(_) => "the new ones need machines that do not fail with the others",
             Self::AllBootstrapServers => "the list has to follow the brokers",
             Self::BrokerSetting { key: REPLICA_LAG, .. } => "slow followers leave the ISR sooner",
             Self::BrokerSetting { .. } => "a shorter pause then counts as the death of a broker",
@@ -410,6 +439,7 @@ impl std::fmt::Display for Change {
             Self::RequestTimeout(timeout) => {
                 write!(f, "request.timeout.ms={} for clients", timeout.as_millis())
             }
+            Self::Voters(count) => write!(f, "a quorum of {count} servers"),
             Self::NoDnsCache => f.write_str("dns-cache=0s"),
             Self::AllBootstrapServers => f.write_str("all brokers in bootstrap.servers"),
             Self::AcksAll => f.write_str("acks=all"),

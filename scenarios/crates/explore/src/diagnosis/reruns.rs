@@ -78,8 +78,10 @@ impl<'a> Reruns<'a> {
     ) -> Option<Rc<Rerun>> {
         if !self.done.contains_key(name) {
             self.left = self.left.checked_sub(1)?;
+            let excess = self.run_once(name, change);
+            self.left = self.left.saturating_sub(excess);
         }
-        Some(self.run_once(name, change))
+        self.done.get(name).cloned()
     }
 
     /// Like [`Self::with`], for a run that verifies a mitigation or a deciding setting.
@@ -90,20 +92,22 @@ impl<'a> Reruns<'a> {
     ) -> Option<Rc<Rerun>> {
         if !self.done.contains_key(name) {
             self.verifications_left = self.verifications_left.checked_sub(1)?;
+            let excess = self.run_once(name, change);
+            self.verifications_left = self.verifications_left.saturating_sub(excess);
         }
-        Some(self.run_once(name, change))
+        self.done.get(name).cloned()
     }
 
-    fn run_once(&mut self, name: &str, change: impl FnOnce(&mut Plan, &mut Cluster)) -> Rc<Rerun> {
-        if let Some(rerun) = self.done.get(name) {
-            return rerun.clone();
-        }
+    /// Returns the number of further reruns that this one counts as, if it is much longer than the
+    /// original run.
+    fn run_once(&mut self, name: &str, change: impl FnOnce(&mut Plan, &mut Cluster)) -> u64 {
         let mut plan = self.plan.clone();
         let mut cluster = self.cluster.clone();
         change(&mut plan, &mut cluster);
-        let rerun = Rc::new(Rerun::of(&runner::run(&plan, &cluster, &mut RunObserver::default())));
-        self.done.insert(name.to_owned(), rerun.clone());
-        rerun
+        let run = runner::run(&plan, &cluster, &mut RunObserver::default());
+        self.done.insert(name.to_owned(), Rc::new(Rerun::of(&run)));
+        let usual = self.run.statistics.events.max(EVENTS_MAX / RERUNS.end());
+        (run.statistics.events / usual).saturating_sub(1)
     }
 }
 
