@@ -611,7 +611,7 @@ pub(crate) fn missing_records(run: &Run) -> Vec<String> {
     let records = |count| pluralize(count, "record", "records");
     let counts = [
         (run.impact.lost_records(), "lost after the acknowledgement"),
-        (run.impact.never_stored, "sent with acks=0 and never stored"),
+        (run.impact.never_stored.values().sum(), "sent with acks=0 and never stored"),
         (run.impact.duplicated, "stored twice"),
         (sum(|it| it.refused), "refused"),
         (sum(|it| it.expired), "expired in a producer"),

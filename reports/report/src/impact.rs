@@ -1,6 +1,7 @@
 //! What a cluster and its clients suffered in a run. These are facts: they are reported whether or
 //! not Kafka behaved as designed, and no exemption or expectation changes them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -18,8 +19,8 @@ pub struct Impact {
     pub lost: Vec<RecordLoss>,
     /// Whether ZooKeeper or the KRaft quorum has lost committed metadata with its disks.
     pub lost_metadata: bool,
-    /// Records that were sent with acks=0 and never stored.
-    pub never_stored: u64,
+    /// Records that were sent with acks=0 and never stored, by topic.
+    pub never_stored: BTreeMap<String, u64>,
     /// Records that a producer's retry stored more than once.
     pub duplicated: u64,
     /// Committed records that a consumer or group has passed without reading them.
@@ -29,6 +30,8 @@ pub struct Impact {
     /// The periods of a second or more in which a partition was offline or under its minimum ISR,
     /// ordered by their start and precise to half a second.
     pub partitions: Vec<PartitionOutage>,
+    /// The lowest redundancy that any partition had, however briefly.
+    pub lowest_redundancy: Option<LowestRedundancy>,
     /// How often the stored ISR of a partition became smaller.
     pub isr_shrinks: u64,
     /// How often the stored leader of a partition changed.
@@ -95,6 +98,28 @@ pub enum PartitionState {
     Offline,
     /// Its ISR is smaller than `min.insync.replicas`, so it rejects writes with acks=all.
     UnderMinIsr,
+}
+
+/// How far a partition was from having enough replicas, according to its stored state. Greater is
+/// worse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Redundancy {
+    /// Of three or more replicas only one was in sync, and it accepted writes.
+    OneReplica,
+    /// Its ISR was smaller than `min.insync.replicas`.
+    UnderMinIsr,
+    /// It had no leader.
+    Offline,
+}
+
+/// The partition with the lowest redundancy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct LowestRedundancy {
+    /// The first one that reached this state; `None` if all brokers were stopping at once.
+    pub partition: Option<String>,
+    /// The state that it reached.
+    pub state: Redundancy,
 }
 
 impl Impact {

@@ -68,7 +68,7 @@ fn headline(run: &Run) -> String {
     } else if !run.violations.is_empty() {
         sentences.push("The run did not go as the scenario expects.".to_owned());
     }
-    let never_arrived = run.impact.never_stored;
+    let never_arrived = run.impact.never_stored.values().sum();
     if never_arrived > 0 {
         let records = pluralize(never_arrived, "record", "records");
         sentences.push(format!("With acks=0, {records} never reached the log."));

@@ -33,7 +33,7 @@ use crate::plan_report::{
 pub use explore::runbook::Operation;
 use explore::runbook::{COPY, DUAL_WRITE, FINALIZE, Safeguard, Stage, TO_KRAFT, TO_MIGRATION};
 use failure::Failure;
-use trial::{Direction, Trial, Trials};
+use trial::{Direction, Trial, Trials, with_end_criteria};
 
 /// The times to catch up that are tried for the limit of a tool, in seconds.
 const CATCH_UP_TIMES: [u64; 15] = [0, 2, 5, 10, 15, 20, 30, 45, 60, 75, 90, 105, 120, 180, 300];
@@ -270,8 +270,8 @@ impl Planner<'_> {
             let back = self.trials.run(&Trial { direction: Direction::Back, ..trial });
             Cell {
                 column: failure.name(),
-                forward: named(&name, forward),
-                back: back.map(|it| named(&format!("{name}--back"), it)),
+                forward: named(&name, with_end_criteria(forward)),
+                back: back.map(|it| named(&format!("{name}--back"), with_end_criteria(it))),
             }
         });
         let rows = stages.zip(cells.chunks(columns.len()));
@@ -292,9 +292,10 @@ impl Planner<'_> {
         };
         let needs_fresh_names = !is_safe(0, false) && is_safe(0, true);
         let safe = CATCH_UP_TIMES.partition_point(|seconds| is_safe(*seconds, needs_fresh_names));
+        let worst = self.worst_of_seeds(&trial);
         ToolResult {
             tool: tool.to_owned(),
-            outcome: named(&format!("by-{tool}"), self.worst_of_seeds(&trial)),
+            outcome: named(&format!("by-{tool}"), self.trials.with_safety_criteria(worst)),
             safe_up_to_seconds: CATCH_UP_TIMES[..safe].last().copied(),
             needs_fresh_names,
             has_limit: safe < CATCH_UP_TIMES.len(),
@@ -325,6 +326,7 @@ impl Planner<'_> {
             let (rule, command) = safeguard.describe();
             let without = self
                 .justify(*safeguard)
+                .map(|it| self.trials.with_safety_criteria(it))
                 .map(|it| named(&format!("without-gate-{}", *safeguard as usize + 1), it));
             Gate { rule, command, without }
         })

@@ -2,10 +2,9 @@
 
 use cluster::Cluster;
 use explore::runbook::{DUAL_WRITE, FINISHED, Operation, Runbook, Safeguard, Stage};
-use history::kafka::StateChange;
-use history::{History, NodeEvent};
 use kafka_wire::id::TopicPartition;
 use machine::Duration;
+use report::impact::{Impact, Redundancy};
 use report::known::ViolationKind;
 use report::run::{Outage, Run, StepEffect, Verdict};
 use report::time::Micros;
@@ -149,10 +148,9 @@ impl Trials<'_> {
 
     /// Adds the criteria of [`Outcome::is_safe`] to the scenario as expectations, so that running
     /// it gives the verdict of the plan. The outcome is safe only if that run passes.
-    pub fn with_safety_criteria(&self, mut outcome: Outcome) -> Outcome {
+    pub fn with_safety_criteria(&self, outcome: Outcome) -> Outcome {
+        let mut outcome = with_end_criteria(outcome);
         let mut scenario = outcome.scenario;
-        scenario.expect.known.clear();
-        scenario.expect.denies_data_loss = true;
         for outage in &mut scenario.expect.outages {
             outage.lasts.max = Some(Duration::from_micros(INTERRUPTION_MAX));
         }
@@ -190,19 +188,11 @@ impl Trials<'_> {
         let (script, description) = self.scenario(trial)?;
         let cluster = self.target.resolve(&script);
         let cluster = cluster.expect("the operation was checked when its runbook was written");
-        let mut worst = (Harm::None, String::new());
-        let on_event =
-            &mut |_: &str, _: &NodeEvent, history: &History| note_harm(history, &mut worst);
-        let mut observer = RunObserver { on_event: Some(on_event), ..RunObserver::default() };
-        let (run, deployment) = runner::run_with_deployment(
-            &make_plan(&script, &cluster, trial.seed),
-            &cluster,
-            &mut observer,
-        );
+        let plan = make_plan(&script, &cluster, trial.seed);
+        let (run, deployment) =
+            runner::run_with_deployment(&plan, &cluster, &mut RunObserver::default());
         let kafka = &deployment.history.kafka;
-        if let Some(loss) = run.impact.data_losses().next().or(run.impact.lost.first()) {
-            worst = (Harm::LostRecords, loss.topic.clone());
-        }
+        let (harm, partition) = worst_harm(&run.impact);
         let end = deployment.history.now.as_micros();
         let time_of = |id: &str| run.steps.iter().find(|step| step.id == id).map(|step| step.at);
         let last_roll =
@@ -224,6 +214,11 @@ impl Trials<'_> {
                 .is_none()
                 .then(|| last_roll.map_or_else(gate, |status| format!("the roll {status}")))
         });
+        let mut script = Builder::from(script);
+        if is_too_late {
+            let is_final = Condition::Migration(MigrationPhase::Finalized);
+            script = script.expect(build::finally(is_final.negated()));
+        }
         let mut known = Vec::new();
         for violation in &run.accepted {
             if let ViolationKind::Known(it) = &violation.kind
@@ -236,17 +231,25 @@ impl Trials<'_> {
             name: String::new(),
             seed: trial.seed,
             failure: description,
-            harm: worst.0,
-            partition: worst.1,
+            harm,
+            partition,
             longest_interruption: longest_interruption(&run, end),
             stays_interrupted: run.impact.has_lasting_outage(),
             brokers_down: kafka.brokers.iter().filter(|it| !it.is_serving).count(),
             stops,
             violation: run.violations.first().map(|it| format!("{}: {}", it.check, it.message)),
             known,
-            scenario: script,
+            scenario: script.try_into().expect("only an expectation was added"),
         })
     }
+}
+
+/// Makes the scenario fail if the plan says that the operation breaks: with a known issue, or with
+/// lost records. If the operation does not finish, `recovers` is not evaluated.
+pub fn with_end_criteria(mut outcome: Outcome) -> Outcome {
+    outcome.scenario.expect.known.clear();
+    outcome.scenario.expect.denies_data_loss = true;
+    outcome
 }
 
 /// An outage also spans short waits that follow each other. Unless a producer has given up, its
@@ -274,28 +277,16 @@ fn failed_tool(scenario: &Scenario, run: &Run) -> Option<String> {
     })
 }
 
-fn note_harm(history: &History, worst: &mut (Harm, String)) {
-    let kafka = &history.kafka;
-    // With ZooKeeper, nobody is left then to record it.
-    if worst.0 < Harm::Offline && kafka.brokers.iter().all(|broker| broker.is_stopping) {
-        *worst = (Harm::Offline, "the whole cluster".to_owned());
+/// The worst harm, and its topic or partition.
+fn worst_harm(impact: &Impact) -> (Harm, String) {
+    if let Some(loss) = impact.data_losses().next().or(impact.lost.first()) {
+        return (Harm::LostRecords, loss.topic.clone());
     }
-    for change in &kafka.changes {
-        let StateChange::PartitionStateChanged { partition, now, was: Some(_) } = change else {
-            continue;
-        };
-        let partition = kafka.partition(*partition);
-        let harm = if !now.leader.is_some() {
-            Harm::Offline
-        } else if now.isr.len() < kafka.effective_min_isr(partition) {
-            Harm::UnderMinIsr
-        } else if now.isr.len() == 1 && partition.assigned_replicas.len() > 2 {
-            Harm::OneReplica
-        } else {
-            Harm::None
-        };
-        if harm > worst.0 {
-            *worst = (harm, partition.name.to_string());
-        }
-    }
+    let Some(lowest) = &impact.lowest_redundancy else { return (Harm::None, String::new()) };
+    let harm = match lowest.state {
+        Redundancy::OneReplica => Harm::OneReplica,
+        Redundancy::UnderMinIsr => Harm::UnderMinIsr,
+        Redundancy::Offline => Harm::Offline,
+    };
+    (harm, lowest.partition.clone().unwrap_or_else(|| "the whole cluster".to_owned()))
 }

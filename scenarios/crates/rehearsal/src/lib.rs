@@ -78,7 +78,9 @@ pub mod results {
     #[doc(inline)]
     pub use report::failure_id::{FailureId, FailureReason};
     #[doc(inline)]
-    pub use report::impact::{Impact, PartitionOutage, PartitionState, RecordLoss};
+    pub use report::impact::{
+        Impact, LowestRedundancy, PartitionOutage, PartitionState, RecordLoss, Redundancy,
+    };
     pub use report::known::{KnownBehaviourInfo, ViolationKind};
     #[doc(inline)]
     pub use report::not_simulated::NotSimulated;

@@ -86,12 +86,16 @@ pub(crate) fn of(
     impact.lost = losses(kafka);
     impact.lost_metadata = history.raft.has_lost_metadata()
         || history.metadata_wipes.all().iter().any(|wipe| wipe.loss.is_some());
-    impact.never_stored = clients.iter().map(|client| client.never_arrived).sum();
+    for client in clients.iter().filter(|client| client.never_arrived > 0) {
+        let topic = client.topic.clone().unwrap_or_default();
+        *impact.never_stored.entry(topic).or_default() += client.never_arrived;
+    }
     let producers = clients.iter().filter(|client| client.offered > 0);
     impact.duplicated = producers.map(|client| client.duplicated).sum();
     impact.skipped = readers.iter().map(|reader| reader.skipped).sum();
     impact.redelivered = readers.iter().map(|reader| reader.redelivered).sum();
     impact.partitions = partitions.finish(history);
+    impact.lowest_redundancy.clone_from(&kafka.lowest_redundancy);
     impact.isr_shrinks = kafka.partitions.iter().map(|partition| partition.isr_shrinks).sum();
     impact.leader_changes = kafka.partitions.iter().map(|it| it.leader_changes).sum();
     impact

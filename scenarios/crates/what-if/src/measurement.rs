@@ -157,12 +157,8 @@ impl Measurement {
             let rule = allowed.map_or(other, |(word, _)| word);
             measurement.lost.insert((loss.topic.clone(), rule), loss.records);
         }
-        for client in &kafka.clients {
-            if let (Some(topic), missing @ 1..) =
-                (&client.topic, kafka.never_arrived(client, history.now))
-            {
-                *measurement.lost.entry((topic.to_string(), NEVER_ARRIVED)).or_default() += missing;
-            }
+        for (topic, records) in &run.impact.never_stored {
+            *measurement.lost.entry((topic.clone(), NEVER_ARRIVED)).or_default() += records;
         }
         let servers = history.servers.values().map(|it| (&it.name, &it.startup_failure));
         for (name, why) in

@@ -98,9 +98,11 @@ fn the_saved_scenario_and_its_page_have_the_verdict_of_the_plan() {
         assert_eq!(plan.code, Some(code), "{}{}", plan.out, plan.err);
         let run = rehearsal(&["run", "--quiet", &format!("{saved}/undisturbed.toml")]);
         assert_eq!(run.code, Some(code), "{}{}", run.out, run.err);
-        let page = std::fs::read_to_string(format!("{saved}/undisturbed.html")).expect("a page");
-        let (_, main) = page.split_once("<main>").expect("the page has a text");
-        let (text, _) = main.split_once("<aside").expect("and then a glossary");
-        assert_eq!(text.contains("Passed"), code == 0, "{text}");
+        for name in ["undisturbed".to_owned(), format!("by-{tool}")] {
+            let page = std::fs::read_to_string(format!("{saved}/{name}.html")).expect("a page");
+            let (_, main) = page.split_once("<main>").expect("the page has a text");
+            let (text, _) = main.split_once("<aside").expect("and then a glossary");
+            assert_eq!(text.contains("Passed"), code == 0, "{name}: {text}");
+        }
     }
 }

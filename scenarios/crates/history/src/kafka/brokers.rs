@@ -168,6 +168,10 @@ impl KafkaState {
             BrokerEvent::ShuttingDown { .. } => {
                 broker.is_stopping = true;
                 self.changes.push(StateChange::ShutdownBegan(by));
+                // With ZooKeeper, no controller is left to record that.
+                if self.brokers.iter().all(|broker| broker.is_stopping) {
+                    self.note_redundancy(report::impact::Redundancy::Offline, None);
+                }
             }
             BrokerEvent::ControlledShutdownDone { .. } => {
                 self.changes.push(StateChange::ShutdownAnswered(by));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use broker::zk::znode::{Reassignments, TopicPartitionState};
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use machine::{Instant, SortedMap};
+use report::impact::{LowestRedundancy, Redundancy};
 
 use super::{Assignment, KafkaState, PartitionKey, StateChange};
 
@@ -89,8 +90,27 @@ impl KafkaState {
         if is_unclean && let Some(was) = was.clone() {
             self.changes.push(StateChange::LedFromOutsideIsr { partition, was, now: now.clone() });
         }
+        let known = self.partition(partition);
+        let redundancy = if !now.leader.is_some() {
+            Some(Redundancy::Offline)
+        } else if now.isr.len() < self.effective_min_isr(known) {
+            Some(Redundancy::UnderMinIsr)
+        } else {
+            (now.isr.len() == 1 && known.assigned_replicas.len() > 2)
+                .then_some(Redundancy::OneReplica)
+        };
+        if let (Some(state), Some(_)) = (redundancy, &was) {
+            self.note_redundancy(state, Some(partition));
+        }
         self.changes.push(StateChange::PartitionStateChanged { partition, was, now });
         self.update_confirmed_leader(partition);
+    }
+
+    pub(super) fn note_redundancy(&mut self, state: Redundancy, partition: Option<PartitionKey>) {
+        if self.lowest_redundancy.as_ref().is_none_or(|lowest| lowest.state < state) {
+            let partition = partition.map(|key| self.partition(key).name.to_string());
+            self.lowest_redundancy = Some(LowestRedundancy { partition, state });
+        }
     }
 
     pub(super) fn assignment_changed(&mut self, topic: &str, now: Assignment) {

@@ -139,6 +139,7 @@ pub struct KafkaState {
     pub has_foreign_brokers: bool,
     /// Whether ZooKeeper or the controllers may have lost committed data.
     pub may_have_lost_metadata: bool,
+    pub lowest_redundancy: Option<report::impact::LowestRedundancy>,
     /// The changes made by the last event.
     pub changes: Vec<StateChange>,
     ephemerals: znodes::EphemeralZnodes,
