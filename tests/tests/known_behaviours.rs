@@ -6,10 +6,14 @@ use std::fs;
 
 use explore::chaos::ChaosSource;
 use kafka_wire::release::KafkaRelease;
+use render::sweep::{SweepSummary, SweptRun};
 use report::known::ViolationKind;
 use report::run::{Run, Verdict};
 use report::style::Style;
 use runner::check_list::{self, KnownBehaviour, describe_known};
+use scenario::platform::Platform;
+use scenario::{Scenario, TargetCluster};
+use tests::defects::FailingScenario;
 use tests::{assert_generated, check_named, problems, root, run_source};
 
 /// The scenario of `scenarios/failing` that shows a behaviour.
@@ -19,11 +23,13 @@ fn scenario_of(behaviour: KnownBehaviour) -> &'static str {
         EligibleWithoutLog => "isr-has-committed-records--eligible-without-a-log",
         RemovedReplicaBlocksElection => "recovery--removed-replica-blocks-the-election",
         MinIsrChangeErasesElr => "recovery--min-isr-changed-without-a-leader",
+        ElrEnabledWhileLeaderless => "recovery--elr-enabled-without-a-leader",
         MinIsrRaisedBehindLeader => "isr-has-committed-records--min-isr-raised-behind-the-leader",
         ReplacedDiskErasesElr => "eligible-replicas-stay--replaced-disk-erases-the-elr",
         ReplacedDiskDelaysElection => "recovery--replaced-disk-delays-the-election",
         ReassignmentKeepsOldList => "admin-command-takes-effect--reassignment-keeps-an-old-list",
         BrokerAheadOfQuorum => "broker-rejoins--ahead-of-the-quorum",
+        OnlyVoterCommitsBeforeFlush => "committed-metadata-lost--only-voter-loses-power",
         EpochReusedAfterPowerLoss => "replicas-agree--same-epoch-after-power-loss",
         FirstStateAbandoned => "partition-gets-leader--reply-to-the-first-state-lost",
         CancellationRemovesLastReplica => CANCELLATION,
@@ -208,6 +214,78 @@ fn a_symptom_on_an_unaffected_release_is_not_known() {
     let run = run_accepting(&source, "*");
     assert!(run.violations.iter().any(|it| it.check == "recovery"), "{}", problems(&run));
     assert_eq!(run.accepted, []);
+}
+
+/// Provides every trigger of a known issue, on a client and a topic that nothing else needs.
+fn with_all_triggers(script: Scenario) -> Option<Scenario> {
+    use scenario::build::*;
+    let mut builder = Builder::from(script.clone());
+    let has_brokers = !script.build_cluster(None)?.brokers.is_empty();
+    if has_brokers {
+        builder =
+            builder.client(client("spare").does(consume("spare").group("spare")).start(secs(5)));
+        let commands = [
+            create_topic(topic("spare").replicas([[1]])),
+            alter_config("spare", [("retention.ms", 600_000)]),
+            add_partitions("spare", 2),
+            elect_topic_leaders(Election::Preferred, "spare"),
+            delete_topic("spare"),
+        ];
+        let move_it = reassign_partitions("spare", [[1]]).general();
+        for step in commands.into_iter().map(Step::general).chain([move_it]) {
+            builder = builder.step(step.at(secs(4)).best_effort(true));
+        }
+    } else {
+        builder = builder.client(client("spare").does(read("/spare")).start(secs(5)));
+    }
+    let faults = [power_loss("spare"), wipe("spare"), stall_disk("spare")];
+    builder = builder.steps(faults.map(|step| step.at(secs(5)).best_effort(true)));
+    Scenario::try_from(builder).ok()
+}
+
+/// Each issue has a scenario in which an injected bug causes its symptom, on an affected release
+/// and after its trigger. That violation must not be attributed to it.
+#[test]
+#[ignore = "full suite"]
+fn the_same_symptom_from_an_injected_bug_is_not_known() {
+    let parse = |source: &str| scenario::parse(source, "test").expect("it is valid");
+    let mut others = FailingScenario::all();
+    others.retain(|it| it.source.contains("injected-defects"));
+    let mut without_counterpart = Vec::new();
+    for issue in KnownBehaviour::ALL {
+        let own = source_of(scenario_of(*issue));
+        let check = check_named(scenario_of(*issue));
+        let known = run_source(&own, "known", 1).violations;
+        let symptom = known.iter().find(|it| it.check == check && it.kind.known().is_some());
+        let symptom = &symptom.expect("its scenario shows it").reason;
+        let cluster = parse(&own).build_cluster(None).expect("it defines its own cluster");
+        let shows_symptom = |other: &FailingScenario| {
+            let mut script = parse(&other.source);
+            let its_own = script.build_cluster(None)?;
+            let releases: Vec<_> = its_own.kafka_nodes().map(|node| node.release).collect();
+            let zookeeper: Vec<_> = its_own.zookeepers.iter().map(|it| it.release).collect();
+            if !issue.description().releases.include_any(&releases, &zookeeper) {
+                script.cluster_section.platform = Some(Platform::of(&cluster)?);
+            }
+            let script = with_all_triggers(script)?;
+            let moved = TargetCluster::FromScenario.resolve(&script).ok()?;
+            let plan = scenario::plan::make_plan(&script, &moved, script.seed.unwrap_or(1));
+            let run = runner::run(&plan, &moved, &mut runner::RunObserver::default());
+            let mut same =
+                run.violations.iter().filter(|it| it.check == check && it.reason == *symptom);
+            let kind = &same.next()?.kind;
+            assert!(kind.known().is_none(), "{} passes for {kind:?}", other.name);
+            Some(())
+        };
+        if !others
+            .iter()
+            .filter(|it| check_named(&it.name) == check)
+            .any(|it| shows_symptom(it).is_some())
+        {
+            without_counterpart.push(format!("{} ({check} {})", issue.name(), symptom.as_str()));
+        }
+    }
+    assert!(without_counterpart.is_empty(), "{}", without_counterpart.join("\n"));
 }
 
 #[test]

@@ -240,7 +240,7 @@ fn the_evidence_of_each_behaviour_is_what_was_recorded() {
     for behaviour in KnownBehaviour::ALL {
         let name = behaviour.name();
         let evidence = behaviour.description().evidence;
-        if let Evidence::NotPlayable(_) = evidence {
+        if let Evidence::NotPlayable(_) | Evidence::SeenManually(_) = evidence {
             assert!(!story_of(name).exists(), "{name} has a story");
             continue;
         }
@@ -281,7 +281,7 @@ fn each_finding_without_a_ticket_has_a_page() {
         let known = behaviour.description();
         let name = known.name;
         let path = format!("docs/found-in-kafka/{name}.md");
-        if known.evidence.seen_on().is_empty()
+        if !matches!(known.evidence, Evidence::Seen(_))
             || is_on_record(*behaviour) && !root().join(&path).exists()
         {
             continue;

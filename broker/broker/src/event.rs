@@ -292,6 +292,11 @@ pub enum BrokerEvent {
         partition: TopicPartition,
         follower: BrokerId,
     },
+    /// A leader sends a consumer to this follower (KIP-392).
+    ReadReplicaSelected {
+        partition: TopicPartition,
+        follower: BrokerId,
+    },
     /// The response that acknowledges records to a producer is being sent.
     ProduceAcknowledged {
         partition: TopicPartition,
@@ -624,6 +629,7 @@ impl machine::Event for BrokerEvent {
             | Self::OldBytesRecovered { remaining: 1.., .. }
             | Self::OldBytesCopied { remaining: 1.., .. }
             | Self::ReplicationThrottled { .. }
+            | Self::ReadReplicaSelected { .. }
             | Self::ProducerStateLoaded { .. }
             | Self::ProducersForgotten { .. }
             | Self::UnknownProducerAccepted { .. }
@@ -814,6 +820,9 @@ impl fmt::Display for BrokerEvent {
             Self::OldBytesRecovered { partition, remaining }
             | Self::OldBytesCopied { partition, remaining } => {
                 write!(f, "has {remaining} old bytes of {partition} to go")
+            }
+            Self::ReadReplicaSelected { partition, follower } => {
+                write!(f, "sends a consumer of {partition} to broker {follower}")
             }
             Self::ReplicationThrottled { partition, follower } => {
                 write!(f, "throttles the replication of {partition} to broker {follower}")

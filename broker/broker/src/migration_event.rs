@@ -23,6 +23,23 @@ pub enum DriverState {
 }
 
 impl DriverState {
+    /// `KRaftMigrationDriver.isValidStateChange`
+    pub fn may_become(self, next: Self) -> bool {
+        use DriverState::*;
+        next == self
+            || matches!(
+                (self, next),
+                (_, Inactive)
+                    | (Inactive, WaitForControllerQuorum)
+                    | (WaitForControllerQuorum, WaitForBrokers | BecomeController)
+                    | (WaitForBrokers, BecomeController)
+                    | (BecomeController, ZkMigration | SyncKRaftToZk)
+                    | (ZkMigration, SyncKRaftToZk)
+                    | (SyncKRaftToZk, KRaftControllerToBrokerComm)
+                    | (KRaftControllerToBrokerComm, DualWrite)
+            )
+    }
+
     pub const ALL: [Self; 9] = [
         Self::Uninitialized,
         Self::Inactive,

@@ -52,6 +52,13 @@ machine::declare_defects! {
     /// The fetch of a consumer is not answered after `fetch.max.wait.ms`, but only when there are
     /// records. On an idle partition, requests to a healthy broker time out.
     ForgetsExpiredConsumerFetch,
+    /// The earliest offset for clients is the end of the log. A new group skips what is there.
+    EarliestOffsetIsEnd,
+    /// A consumer with `client.rack` is sent to the follower in its rack even if that is out of
+    /// sync, and reads nothing new there.
+    SelectsReplicaOutsideIsr,
+    /// A replication throttle also holds back followers in the ISR, which delays acks=all.
+    ThrottlesInSyncReplicas,
 
     // Replication
     /// The high watermark may decrease within one epoch.

@@ -298,7 +298,16 @@ impl DelayedFetch {
         if let (Some(rack), Some(leader)) = (&self.rack, leader) {
             result.preferred_read_replica =
                 preferred_read_replica(rack, cached.fetch_offset, leader, replicas.metadata);
-            if result.preferred_read_replica.is_some() {
+            defect!(cx, SelectsReplicaOutsideIsr => {
+                let mut brokers = replicas.metadata.brokers.iter();
+                let near = brokers.find(|(id, (_, its_rack))| {
+                    its_rack.as_deref() == Some(rack) && leader.follower(**id).is_some()
+                });
+                result.preferred_read_replica = near.map(|(id, _)| *id);
+            });
+            if let Some(follower) = result.preferred_read_replica {
+                let partition = partition.id.clone();
+                cx.emit(BrokerEvent::ReadReplicaSelected { partition, follower });
                 result.set_offsets(log);
                 return Ok(());
             }
@@ -325,9 +334,11 @@ impl DelayedFetch {
         result.is_throttled = follower.is_some()
             && log.config().leader_throttled.contains(cached.partition, partition.leader_id());
         // `ReplicaManager.shouldLeaderThrottle`
+        let mut is_out_of_sync = leader.is_some_and(|it| !it.isr.contains(&self.replica_id));
+        defect!(cx, ThrottlesInSyncReplicas => is_out_of_sync = true);
         if result.is_throttled
             && cached.fetch_offset < log.log_end_offset()
-            && leader.is_some_and(|leader| !leader.isr.contains(&self.replica_id))
+            && is_out_of_sync
             && replicas.leader_quota.is_quota_exceeded(&replicas.metadata.broker_config, cx.now())
         {
             limit = FetchLimit { max_bytes: 0, min_one_batch: false };

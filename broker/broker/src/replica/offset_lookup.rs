@@ -218,7 +218,8 @@ fn find_offset(
         LATEST_TIMESTAMP => (-1, end, partition.leader_epoch()),
         LATEST_TIERED_TIMESTAMP | EARLIEST_PENDING_UPLOAD_TIMESTAMP => return Ok(None),
         EARLIEST_TIMESTAMP | EARLIEST_LOCAL_TIMESTAMP => {
-            let start = log.log_start_offset();
+            let mut start = log.log_start_offset();
+            defect!(cx, EarliestOffsetIsEnd if is_client => start = end);
             (-1, start, leader_epoch_at(log, start))
         }
         timestamp => {

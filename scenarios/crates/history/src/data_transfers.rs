@@ -1,19 +1,31 @@
 //! Brokers that are busy with the old data of their partitions, or held back by a throttle. How
 //! long that takes depends on sizes and speeds, and not on any timeout.
+//!
+//! A broker's report alone does not count. Old data must shrink, and a throttle must be in the
+//! committed config of the topic.
 
 use broker::event::BrokerEvent;
+use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use world::NodeId;
 
 use super::kafka::KafkaState;
 
-/// A follower that has neither copied old data nor met a throttle for this long is judged again.
+/// Time limits apply again to a follower that has neither copied old data nor met a throttle for
+/// this long.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
+
+const THROTTLED_REPLICAS: [&str; 2] =
+    ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
 
 #[derive(Clone, Debug, Default)]
 pub struct DataTransfers {
     recovering: SortedSet<NodeId>,
-    catching_up_until: SortedMap<NodeId, Instant>,
+    /// The old bytes that each follower still lacks.
+    remaining: SortedMap<(NodeId, TopicPartition), u64>,
+    /// Old data delays all partitions of a follower, because they share its fetches.
+    copying_until: SortedMap<NodeId, Instant>,
+    throttled_until: SortedMap<(NodeId, TopicPartition), Instant>,
 }
 
 impl DataTransfers {
@@ -32,12 +44,20 @@ impl DataTransfers {
             BrokerEvent::LogsLoaded { .. } => {
                 self.recovering.remove(&node);
             }
-            BrokerEvent::OldBytesCopied { .. } => {
-                self.catching_up_until.insert(node, now + PAUSE_MAX);
+            BrokerEvent::OldBytesCopied { partition, remaining } => {
+                let before = self.remaining.insert((node, partition.clone()), *remaining);
+                if before != Some(*remaining) {
+                    self.copying_until.insert(node, now + PAUSE_MAX);
+                }
             }
-            BrokerEvent::ReplicationThrottled { follower, .. } => {
-                if let Some(follower) = kafka.node_of(*follower) {
-                    self.catching_up_until.insert(follower, now + PAUSE_MAX);
+            BrokerEvent::ReplicationThrottled { partition, follower } => {
+                let is_set = |key: &&str| {
+                    kafka.topic_config(&partition.topic, key).is_some_and(|it| !it.is_empty())
+                };
+                if let Some(follower) = kafka.node_of(*follower)
+                    && THROTTLED_REPLICAS.iter().any(is_set)
+                {
+                    self.throttled_until.insert((follower, partition.clone()), now + PAUSE_MAX);
                 }
             }
             _ => {}
@@ -46,14 +66,24 @@ impl DataTransfers {
 
     pub(super) fn process_exited(&mut self, node: NodeId) {
         self.recovering.remove(&node);
-        self.catching_up_until.remove(&node);
+        self.copying_until.remove(&node);
+        self.throttled_until.retain(|(follower, _), _| *follower != node);
     }
 
     pub fn is_recovering(&self, node: NodeId) -> bool {
         self.recovering.contains(&node)
     }
 
-    pub fn is_catching_up(&self, node: NodeId, now: Instant) -> bool {
-        self.catching_up_until.get(&node).is_some_and(|until| now < *until)
+    /// Whether a follower is held back in this partition, or with `None` in any.
+    pub fn is_catching_up(
+        &self,
+        node: NodeId,
+        partition: Option<&TopicPartition>,
+        now: Instant,
+    ) -> bool {
+        self.copying_until.get(&node).is_some_and(|until| now < *until)
+            || self.throttled_until.iter().any(|((follower, throttled), until)| {
+                *follower == node && now < *until && partition.is_none_or(|it| it == throttled)
+            })
     }
 }

@@ -48,6 +48,17 @@ pub struct Faults {
     cluster_nodes: Vec<NodeId>,
     active: Vec<FaultInterval>,
     ended: Vec<FaultInterval>,
+    disk_errors: Vec<DiskErrors>,
+}
+
+/// A time in which operations of a disk can fail, or return wrong data.
+#[derive(Clone, Debug)]
+struct DiskErrors {
+    node: NodeId,
+    /// The fault that ends it; `None` if only an empty disk does.
+    ended_by: Option<DiskFault>,
+    /// [`Instant::NEVER`] while it lasts.
+    to: Instant,
 }
 
 /// The shortest and the longest latency of a network link without a fault.
@@ -80,6 +91,7 @@ impl Faults {
 
     pub(super) fn apply(&mut self, now: Instant, fault: &Fault) {
         use FaultKind::*;
+        self.note_disk_errors(now, fault);
         match *fault {
             Fault::Boot { node } | Fault::Restart { node } => {
                 self.end(now, node, |kind| matches!(kind, Down | PowerLoss));
@@ -142,6 +154,31 @@ impl Faults {
             // The world tells whether a disk works, and the logs record what they have lost.
             Fault::Disk { .. } | Fault::Wipe { .. } | Fault::CorruptPacket { .. } => {}
         }
+    }
+
+    fn note_disk_errors(&mut self, now: Instant, fault: &Fault) {
+        let (node, fault) = match fault {
+            Fault::Disk { node, fault } => (*node, Some(fault)),
+            Fault::Wipe { node } => (*node, None),
+            _ => return,
+        };
+        for errors in self.disk_errors.iter_mut().filter(|it| it.node == node) {
+            if errors.ended_by.as_ref() == fault {
+                errors.to = errors.to.min(now);
+            }
+        }
+        let ended_by = match fault {
+            Some(DiskFault::Full { .. }) => Some(DiskFault::FreeSpace),
+            Some(DiskFault::FailWrites | DiskFault::FailSyncs) => Some(DiskFault::Repair),
+            Some(DiskFault::BitRot { .. }) => None,
+            _ => return,
+        };
+        self.disk_errors.push(DiskErrors { node, ended_by, to: Instant::NEVER });
+    }
+
+    /// Whether the disk of a node has been full, failing or corrupt at some time since then.
+    pub fn has_disk_errors_since(&self, node: NodeId, since: Instant) -> bool {
+        self.disk_errors.iter().any(|errors| errors.node == node && since <= errors.to)
     }
 
     /// A process that has ended is no longer paused.

@@ -30,6 +30,7 @@ pub mod zk_server;
 use std::borrow::Cow;
 
 use broker::event::BrokerEvent;
+use broker::migration_event::{DriverState, MigrationEvent};
 use kraft::raft::RaftEvent;
 use machine::{Instant, SortedMap, SortedSet, WallTime};
 use world::{DiskFault, Fault, NodeId};
@@ -124,8 +125,21 @@ pub struct History {
     pub raft: RaftState,
     pub kafka: KafkaState,
     pub metadata_wipes: MetadataWipes,
+    /// The servers that have exited with an error after they had started, in order.
+    pub crashes: Vec<ServerCrash>,
+    /// The migration controllers that have not yet reached ZooKeeper, which is part of their start.
+    pub connecting_drivers: SortedSet<NodeId>,
     /// Whether a test's own programs take part. They have no events.
     pub has_guests: bool,
+}
+
+/// The exit of a ZooKeeper server, controller or broker that no step has asked for.
+#[derive(Clone, Debug)]
+pub struct ServerCrash {
+    pub node: NodeId,
+    pub name: String,
+    pub at: Instant,
+    pub reason: String,
 }
 
 impl History {
@@ -223,6 +237,12 @@ impl History {
                 self.kafka.on_controller_event(node, event);
             }
             NodeEvent::Broker(BrokerEvent::Migration(event)) => {
+                match event {
+                    MigrationEvent::Transitioned(DriverState::Uninitialized) => {
+                        self.connecting_drivers.insert(node);
+                    }
+                    _ => _ = self.connecting_drivers.remove(&node),
+                }
                 let servers: Vec<_> =
                     self.members(self.kafka.ensemble).map(|(node, _)| node).collect();
                 let was_disturbed =
@@ -431,7 +451,24 @@ impl History {
         self.kafka.process_started(node);
     }
 
+    /// A process is about to exit with an error. Call it before [`Self::process_exited`].
+    pub fn process_fails(&mut self, node: NodeId, name: &str, reason: &str) {
+        self.kafka.client_crashes(node, self.now);
+        let has_started = match (self.servers.get(&node), self.kafka.broker_on(node)) {
+            (Some(server), _) => {
+                !matches!(server.state, ObservedServerState::Recovering | ObservedServerState::Down)
+            }
+            (None, Some(broker)) => broker.is_serving,
+            (None, None) => self.raft.replica(node).is_some_and(|it| it.high_watermark.is_some()),
+        };
+        if has_started && !self.connecting_drivers.contains(&node) {
+            let name = name.to_owned();
+            self.crashes.push(ServerCrash { node, name, at: self.now, reason: reason.to_owned() });
+        }
+    }
+
     pub fn process_exited(&mut self, node: NodeId) {
+        self.connecting_drivers.remove(&node);
         let now = self.moment();
         self.kafka.begin_event(now);
         self.faults.process_exited(now.at, node);

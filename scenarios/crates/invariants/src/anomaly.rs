@@ -61,6 +61,8 @@ pub enum Anomaly {
     TransactionSplit(usize),
     /// A member of this group is turned away before the end of its session.
     MemberRejected(Arc<str>),
+    /// A transactional producer gets a fatal error.
+    ProducerFailed(NodeId),
     Interrupted(NodeId),
 
     // -- of a migration
@@ -72,6 +74,8 @@ pub enum Anomaly {
     RollbackDiffers,
 
     // -- of a server
+    /// The only voter recovers without records that it had committed, but not flushed.
+    UnflushedCommitLost,
     NotServing(NodeId),
     NotRegistered(NodeId),
     /// A ZooKeeper server goes on without this transaction.
@@ -113,6 +117,7 @@ impl Anomaly {
             self,
             Self::MarkerIgnored(..)
                 | Self::AckedWithoutAppend(..)
+                | Self::UnflushedCommitLost
                 | Self::CopyDiffers
                 | Self::RollbackDiffers
                 | Self::HistoryGap(..)

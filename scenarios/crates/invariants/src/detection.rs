@@ -111,7 +111,7 @@ impl Subject {
 
     /// The partitions that an anomaly is about: its own, or those that its client has used.
     pub fn of_anomaly(anomaly: &Anomaly, kafka: &KafkaState) -> Vec<Self> {
-        let Anomaly::Interrupted(node) = anomaly else {
+        let (Anomaly::Interrupted(node) | Anomaly::ProducerFailed(node)) = anomaly else {
             return Vec::from_iter(anomaly.partition().and_then(|name| Self::named(name, kafka)));
         };
         let is_used = |key: &PartitionKey| {

@@ -17,13 +17,14 @@ use crate::detection::{ClockError, Detection, Scope, Subject};
 pub enum Exemption {
     ClockMoved,
     IgnoredSyncs,
+    DiskErrors,
     CorruptDisk,
     LostRecords,
     ForeignBrokers,
     Guests,
 }
 
-/// A sync that was ignored may complete up to this long after the fault has ended.
+/// A sync that was ignored or has failed may complete up to this long after the fault has ended.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(1);
 
 impl Exemption {
@@ -31,6 +32,7 @@ impl Exemption {
         match self {
             Self::ClockMoved => "clock-moved",
             Self::IgnoredSyncs => "ignored-syncs",
+            Self::DiskErrors => "disk-errors",
             Self::CorruptDisk => "corrupt-disk",
             Self::LostRecords => "lost-records",
             Self::ForeignBrokers => "foreign-brokers",
@@ -43,7 +45,8 @@ impl Exemption {
         match self {
             Self::ClockMoved => "its clock had been changed by enough to explain the difference",
             Self::IgnoredSyncs => "its disk ignored syncs",
-            Self::CorruptDisk => "a replica was on a disk that has corrupted data",
+            Self::DiskErrors => "its disk was full, failing or corrupt",
+            Self::CorruptDisk => "these records were on a disk that has corrupted data",
             Self::LostRecords => "it had lost records on which the invariant depends",
             Self::ForeignBrokers => "clients may reach the brokers of another cluster",
             Self::Guests => {
@@ -64,10 +67,17 @@ impl Exemption {
                 }
                 _ => None,
             }),
-            Self::CorruptDisk => {
-                let mut partitions = subjects.filter_map(Subject::partition);
-                partitions.find(|key| kafka.partition(*key).may_be_corrupt).map(Scope::Partition)
-            }
+            Self::DiskErrors => subjects.find_map(|subject| match *subject {
+                Subject::Disk { node, at } => {
+                    let since = at - SYNC_TIME_MAX;
+                    history.faults.has_disk_errors_since(node, since).then_some(Scope::Node(node))
+                }
+                _ => None,
+            }),
+            Self::CorruptDisk => subjects
+                .find(|subject| may_be_corrupt(subject, kafka))?
+                .partition()
+                .map(Scope::Partition),
             Self::LostRecords => subjects
                 .find(|subject| is_tainted(subject, kafka))?
                 .partition()
@@ -104,6 +114,21 @@ fn moved_clock(error: &ClockError, history: &History) -> Option<Scope> {
 fn ignored_syncs(node: NodeId, at: Instant, history: &History) -> bool {
     let mut recent = history.faults.between(at - SYNC_TIME_MAX, at);
     recent.any(|fault| fault.node == node && fault.kind == FaultKind::IgnoredSyncs)
+}
+
+/// Whether the subject needs records that were on a disk when that corrupted data. It ends when all
+/// replicas have deleted them.
+fn may_be_corrupt(subject: &Subject, kafka: &KafkaState) -> bool {
+    match subject {
+        Subject::Records { partition, offsets } => {
+            offsets.start < kafka.partition(*partition).corrupt_before
+        }
+        Subject::Log { partition, .. } => {
+            let partition = kafka.partition(*partition);
+            partition.replicas.iter().any(|it| it.exists && it.log_start < partition.corrupt_before)
+        }
+        Subject::Disk { .. } | Subject::Requests => false,
+    }
 }
 
 /// Whether a loss that Kafka's rules allow overlaps the subject.

@@ -20,6 +20,7 @@
 mod anomaly;
 mod check;
 mod check_set;
+mod crashes;
 mod detection;
 mod exemption;
 mod kafka;

@@ -240,12 +240,12 @@ fn awaited_partitions(cx: &CheckContext<'_>) -> SortedSet<(usize, NodeId, Partit
     pending_batches(cx).map(|(index, client, batch)| (index, client, batch.partition)).collect()
 }
 
-fn is_catching_up(broker: NodeId, cx: &CheckContext<'_>) -> bool {
-    cx.state.transfers.is_catching_up(broker, cx.state.now)
+fn is_catching_up(broker: NodeId, partition: &ObservedPartition, cx: &CheckContext<'_>) -> bool {
+    cx.state.transfers.is_catching_up(broker, Some(&partition.name), cx.state.now)
 }
 
 /// Whether a broker cannot register, because its release does not support `metadata.version`.
-fn is_too_old(broker: &ObservedBroker, kafka: &KafkaState) -> bool {
+pub(crate) fn is_too_old(broker: &ObservedBroker, kafka: &KafkaState) -> bool {
     let version = kafka.metadata.features.get(METADATA_VERSION);
     broker.metadata_version_max.is_some_and(|max| version > Some(&max))
 }
@@ -406,7 +406,7 @@ impl Check for IsrMembership {
                         && replica.epoch == leader.epoch
                         && is_assigned
                         && !is_too_old(broker, kafka)
-                        && !is_catching_up(broker.node, cx)
+                        && !is_catching_up(broker.node, partition, cx)
                 });
                 let has_caught_up = leader.is_some_and(|leader| end >= leader.high_watermark);
                 if leader.is_some() && !has_caught_up {
@@ -522,7 +522,7 @@ impl Check for ProduceResponse {
             let partition = kafka.partition(batch.partition);
             let is_stable = |member: &BrokerKey| {
                 stability.replica_stable_for(*member, partition, state) > Some(failover)
-                    && !is_catching_up(kafka.broker(*member).node, cx)
+                    && !is_catching_up(kafka.broker(*member).node, partition, cx)
             };
             let is_below_minimum = partition.isr.len() < kafka.effective_min_isr(partition);
             if is_below_minimum || !partition.isr.iter().all(is_stable) {

@@ -1,7 +1,7 @@
 //! The list of all checks. Each is declared beside its code, with `declare_check!`.
 
 use crate::check::CheckDefinition;
-use crate::{kafka, liveness, outside, raft, zk};
+use crate::{crashes, kafka, liveness, outside, raft, zk};
 
 /// All checks. They are always enabled. Guarantees to clients come first, so that they are reported
 /// first if one event violates several rules.
@@ -55,6 +55,7 @@ pub const ALL_CHECKS: &[CheckDefinition] = &[
     kafka::groups::JoinResponses::DEFINITION,
     kafka::groups::AllPartitionsAssigned::DEFINITION,
     kafka::groups::OffsetsGoWithTopic::DEFINITION,
+    kafka::groups::GroupGaps::DEFINITION,
     zk::committed_writes::Durability::DEFINITION,
     zk::total_order::PrefixConsistency::DEFINITION,
     zk::one_leader_per_epoch::OneLeaderAtATime::DEFINITION,
@@ -99,6 +100,8 @@ pub const ALL_CHECKS: &[CheckDefinition] = &[
     kafka::committed_records::CommittedAcks::DEFINITION,
     kafka::committed_records::JoiningReplicas::DEFINITION,
     kafka::replica_lag::ReplicaLag::DEFINITION,
+    kafka::followers::ThrottledFollowers::DEFINITION,
+    kafka::followers::ReadReplicas::DEFINITION,
     kafka::one_leader_per_epoch::NewLeaderEpochs::DEFINITION,
     kafka::replica_logs::LogRecovery::DEFINITION,
     kafka::replica_logs::Checkpoints::DEFINITION,
@@ -129,6 +132,7 @@ pub const ALL_CHECKS: &[CheckDefinition] = &[
     kafka::admin::BrokerCleanup::DEFINITION,
     kafka::admin::ConfigPropagation::DEFINITION,
     kafka::admin::LeadershipHandover::DEFINITION,
+    crashes::ServerCrashes::DEFINITION,
     liveness::EnsembleLeader::DEFINITION,
     liveness::PartitionLeader::DEFINITION,
     liveness::BrokerRejoin::DEFINITION,

@@ -101,7 +101,7 @@ impl SuspensionLog {
             for (cause, applies) in [
                 (Disturbed, is_disturbed(node, history, world)),
                 (SlowQuorum, is_too_slow_to_vote(node, history)),
-                (CatchingUp, history.transfers.is_catching_up(node, now)),
+                (CatchingUp, history.transfers.is_catching_up(node, None, now)),
             ] {
                 applying.extend(applies.then_some((cause, Scope::Node(node))));
             }

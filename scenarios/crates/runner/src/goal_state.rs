@@ -2,8 +2,9 @@
 //! fault, and the few reasons why a part of it is not owed ([`NotOwed`]).
 //!
 //! The quorum has a leader and there is a controller. Every node that takes part serves, and every
-//! such broker is registered. Every partition has a leader and a full ISR. No reassignment or topic
-//! deletion is in progress, no transaction is open beyond its timeout, and no client is waiting.
+//! such broker is registered. Every partition has a leader and a full ISR. No reassignment, topic
+//! deletion or migration copy is in progress, and no transaction is open beyond its timeout. No
+//! client has crashed or is waiting: for an acknowledgement, an assignment or a committed record.
 
 use broker::event::TransactionState;
 use broker::topic_names::TRANSACTION_STATE;
@@ -15,7 +16,7 @@ use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Duration, Instant, Machine, SortedSet};
 use scenario::action::{ActionKind, DiskAction};
 use scenario::client::ClientWorkload;
-use scenario::cluster_query::{ClusterQuery, KafkaQuery, NodeState};
+use scenario::cluster_query::{ClusterQuery, KafkaQuery, MigrationPhase, NodeState};
 use world::NodeId;
 
 use crate::cluster_view::ClusterView;
@@ -32,6 +33,7 @@ pub(crate) enum NotOwed {
     TopicBeingDeleted,
     StateOfDeletedTopic,
     KnownBrokersLost,
+    ProducerReplaced,
 }
 
 impl NotOwed {
@@ -44,6 +46,7 @@ impl NotOwed {
             Self::TopicBeingDeleted => "topic-being-deleted",
             Self::StateOfDeletedTopic => "state-of-deleted-topic",
             Self::KnownBrokersLost => "known-brokers-lost",
+            Self::ProducerReplaced => "producer-replaced",
         }
     }
 
@@ -56,6 +59,9 @@ impl NotOwed {
             Self::TopicBeingDeleted => "its topic is being deleted",
             Self::StateOfDeletedTopic => "it keeps positions or leader epochs of a deleted topic",
             Self::KnownBrokersLost => "it knows only brokers that are lost (KIP-899)",
+            Self::ProducerReplaced => {
+                "it has exited, and another producer has its transactional id"
+            }
         }
     }
 }
@@ -88,6 +94,9 @@ pub(crate) struct GoalState {
 /// The time in which a coordinator completes a transaction that it has found to be expired.
 const ABORT_TIME: Duration = Duration::from_secs(10);
 
+/// The time in which a healthy migration driver writes a change to ZooKeeper.
+const DUAL_WRITE_TIME: Duration = Duration::from_secs(1);
+
 impl GoalState {
     /// `nodes` take part, and the others may be lost permanently. The window began at `from`.
     pub fn compare(
@@ -107,6 +116,7 @@ impl GoalState {
             goal.compare_nodes(view, &nodes);
             let degraded = goal.compare_partitions(view, &nodes);
             goal.compare_operations(view, &nodes, &degraded);
+            goal.compare_migration(view);
             goal.compare_transactions(view, &degraded, from);
             goal.compare_clients(view, &nodes, &degraded, causes);
             goal.undetected_fault = undetected_fault(view, &nodes, from);
@@ -244,6 +254,21 @@ impl GoalState {
         }
     }
 
+    /// A migration rests in dual write, or before or after it.
+    fn compare_migration(&mut self, view: &ClusterView<'_>) {
+        let history = &view.deployment.history;
+        let Some(migration) = &history.kafka.migration else { return };
+        let is_late = |(_, since): (_, Instant)| since + DUAL_WRITE_TIME < history.now;
+        let text = match migration.phase(&history.kafka.metadata) {
+            MigrationPhase::Copying => "the migration has not reached dual write",
+            MigrationPhase::DualWrite if migration.unwritten.is_some_and(is_late) => {
+                "ZooKeeper does not get the changes of KRaft"
+            }
+            _ => return,
+        };
+        self.add("migration-stalled", Some(Anomaly::DualWriteBehind), text.to_owned());
+    }
+
     fn compare_transactions(
         &mut self,
         view: &ClusterView<'_>,
@@ -288,12 +313,19 @@ impl GoalState {
                 continue;
             }
             let node = view.deployment.nodes[client];
+            // A step has stopped it since it crashed.
+            if view.deployment.history.faults.active_on(node).any(|it| it == FaultKind::Down) {
+                continue;
+            }
             if is_cut_off(node, view, nodes) {
                 self.add("client-cut-off", None, format!("{service} cannot reach the cluster"));
             } else if let Some(reason) =
                 why_client_is_not_owed(client, view, nodes, degraded, causes)
             {
                 self.not_owed.push((reason, service));
+            } else if let Some(why) = view.exit_reason(client) {
+                let anomaly = Anomaly::ProducerFailed(node);
+                self.add("client-exited", Some(anomaly), format!("{service} has exited: {why}"));
             } else {
                 let text = format!("{service} is interrupted");
                 self.add("client-unavailable", Some(Anomaly::Interrupted(node)), text);
@@ -338,7 +370,9 @@ fn why_client_is_not_owed(
     let known = client_view(client, deployment).map(|view| view.known_brokers).unwrap_or_default();
     let node = deployment.nodes[client];
     let knows_leader = |partition: &_| causes.knows_leader(node, partition);
-    if degraded.iter().any(is_needed) {
+    if view.exit_reason(client).is_some() && kafka.has_successor(node) {
+        Some(NotOwed::ProducerReplaced)
+    } else if degraded.iter().any(is_needed) {
         Some(NotOwed::ReplicasLost)
     } else if view.is_being_deleted(topic) {
         Some(NotOwed::TopicBeingDeleted)

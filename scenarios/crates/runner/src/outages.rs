@@ -6,7 +6,7 @@ use invariants::CheckFailure;
 use machine::{Duration, Instant, SortedMap};
 use report::failure_id::FailureReason;
 use report::run::ExpectationStatus::{Held, NotEvaluated, Violated};
-use report::run::{Expectation, ExpectationKind, Outage, Symptom, Work};
+use report::run::{Expectation, ExpectationKind, Outage, Work};
 use report::time::duration;
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::client::ClientWorkload;
@@ -86,14 +86,14 @@ pub fn expected_interruptions(
     interruptions.collect()
 }
 
-/// The running clients that are waiting for too long now, by name, each with its service
-/// (`produce(p1)`).
+/// The clients that are waiting for too long now or have exited with an error, by name, each with
+/// its service (`produce(p1)`).
 pub fn interrupted_now<'v>(view: &ClusterView<'v>) -> Vec<(&'v str, String)> {
     let history = &view.deployment.history;
     let mut services = services(view.plan, &view.deployment.clients);
     services.retain(|one| {
         let mut waits = history.open_waits(one.node, one.service).into_iter();
-        waits.any(|wait| wait.symptom != Symptom::Exited && wait.is_overdue(history.now))
+        waits.any(|wait| wait.is_overdue(history.now))
     });
     services.into_iter().map(|one| (view.deployment.world.name_of(one.node), one.name)).collect()
 }

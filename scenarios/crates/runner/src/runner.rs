@@ -385,8 +385,9 @@ impl<'w> Runner<'w> {
     }
 
     fn process_exited(&mut self, node: NodeId, now: Instant) {
-        if self.deployment.world.exit_of(node).is_some_and(|(code, _)| code != 0) {
-            self.deployment.history.kafka.client_crashes(node, now);
+        let Deployment { world, history, .. } = &mut self.deployment;
+        if let Some((_, reason)) = world.exit_of(node).filter(|(code, _)| *code != 0) {
+            history.process_fails(node, world.name_of(node), reason);
         }
         self.deployment.history.process_exited(node);
         self.evaluator.process_exited(node, &self.plan, &self.deployment);

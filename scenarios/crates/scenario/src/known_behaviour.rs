@@ -69,6 +69,7 @@ pub enum IssueTrigger {
     ConfigChange,
     PartitionIncrease,
     TopicDeletion,
+    FeatureUpgrade,
     /// A controller starts without `zookeeper.metadata.migration.enable`.
     ControllerWithoutFlag,
 }
@@ -77,13 +78,15 @@ impl IssueTrigger {
     /// The triggers that an executed step provides.
     pub fn of(action: &Action) -> &'static [Self] {
         match &action.kind {
-            ActionKind::Nothing | ActionKind::AddMembers { .. } => &[],
+            ActionKind::Nothing => &[],
+            kind if kind.is_repair() && action.change.is_none() => &[],
             ActionKind::Admin(admin) => match admin.command {
                 AdminToolCommand::ReassignPartitions { .. } => &[Reassignment],
                 AdminToolCommand::ElectLeaders { .. } => &[Election],
                 AdminToolCommand::AlterConfig { .. } => &[ConfigChange],
                 AdminToolCommand::AddPartitions { .. } => &[PartitionIncrease],
                 AdminToolCommand::DeleteTopic { .. } => &[TopicDeletion],
+                AdminToolCommand::UpgradeFeatures { .. } => &[FeatureUpgrade],
                 _ => &[],
             },
             ActionKind::PowerLoss => &[Fault, PowerLoss],
@@ -107,6 +110,7 @@ impl fmt::Display for IssueTrigger {
             ConfigChange => "a config change",
             PartitionIncrease => "a partition increase",
             TopicDeletion => "a topic deletion",
+            FeatureUpgrade => "a feature upgrade",
             ControllerWithoutFlag => "a controller that starts without the migration flag",
         })
     }
@@ -118,6 +122,8 @@ impl fmt::Display for IssueTrigger {
 pub enum Evidence {
     /// On these releases.
     Seen(&'static [&'static str]),
+    /// On these releases, with Kafka's own tools: `confirm` cannot run it, so it has no recording.
+    SeenManually(&'static [&'static str]),
     /// The story has passed on this release. The second text says what may be wrong.
     NotReproduced(&'static str, &'static str),
     /// Why there is no such story.
@@ -128,7 +134,7 @@ impl Evidence {
     /// The real releases on which the behaviour was reproduced.
     pub fn seen_on(self) -> &'static [&'static str] {
         match self {
-            Self::Seen(releases) => releases,
+            Self::Seen(releases) | Self::SeenManually(releases) => releases,
             Self::NotReproduced(..) | Self::NotPlayable(_) => &[],
         }
     }
@@ -138,6 +144,9 @@ impl fmt::Display for Evidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Seen(releases) => write!(f, "seen on real Kafka {}", releases.join(", ")),
+            Self::SeenManually(releases) => {
+                write!(f, "seen on real Kafka {} in a manual test", releases.join(", "))
+            }
             Self::NotReproduced(release, doubt) => {
                 write!(f, "not reproduced on real Kafka {release}, so doubt the simulator: {doubt}")
             }
@@ -221,6 +230,19 @@ known_behaviours! {
             unclean election gives the partition a leader, and may lose records.",
         evidence: Evidence::Seen(&["4.1.2", "4.4.0"]),
     }
+    ElrEnabledWhileLeaderless {
+        name: "elr-enabled-while-leaderless",
+        what_happens: "A partition that is offline when eligible leader replicas are enabled has \
+            no last known leader. If its last in-sync replica returns from an unclean shutdown, \
+            the controller removes it from the ISR and has no candidate left.",
+        affects: "Kafka 4.1 and later, while eligible leader replicas are being enabled",
+        releases: WITH_ELR,
+        triggers: &[FeatureUpgrade],
+        source: "PartitionChangeBuilder.maybeUpdateLastKnownLeader",
+        avoided_by: "Upgrade features only while all partitions have a leader. An unclean \
+            election gives the partition a leader, and may lose records.",
+        evidence: Evidence::SeenManually(&["4.4.0"]),
+    }
 
     MinIsrRaisedBehindLeader {
         name: "min-isr-raised-behind-leader",
@@ -290,6 +312,18 @@ known_behaviours! {
         avoided_by: "It ends when the quorum has reached that epoch: bring the lost controller \
             back.",
         evidence: Evidence::Seen(&["3.9.2"]),
+    }
+    OnlyVoterCommitsBeforeFlush {
+        name: "only-voter-commits-before-flush",
+        what_happens: "A leader advances its own end offset before it flushes. If it is the only \
+            voter, that commits the records, and brokers can apply them. A power loss before the \
+            flush completes removes metadata that brokers already use.",
+        affects: "Kafka with KRaft and a single voter",
+        releases: SINCE_3_9,
+        triggers: &[PowerLoss],
+        source: "KafkaRaftClient.flushLeaderLog",
+        avoided_by: "Run three voters.",
+        evidence: Evidence::NotPlayable("it needs a power loss"),
     }
 
     // -- the controller with ZooKeeper

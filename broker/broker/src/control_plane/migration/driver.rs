@@ -18,7 +18,7 @@ use kraft::metadata::{
     ZkMigrationState,
 };
 use kraft::raft::{KafkaRaftClient, LeaderAndEpoch, RaftOutput};
-use machine::{Duration, Input, Instant, defect};
+use machine::{Duration, Input, Instant, defect, invariant};
 use zookeeper::error_code::{NO_NODE, NODE_EXISTS};
 use zookeeper::wire::client::{MultiOp, MultiResult, Request, Response};
 
@@ -109,6 +109,7 @@ impl KRaftMigrationDriver {
             config.zookeeper_in_flight_max,
         );
         zk_client.start(cx);
+        emit(MigrationEvent::Transitioned(DriverState::Uninitialized), cx);
         Some(Self {
             config: config.clone(),
             migration,
@@ -260,6 +261,18 @@ impl KRaftMigrationDriver {
     }
 
     fn transition_to(&mut self, state: DriverState, cx: &mut BrokerContext<'_>) -> EventResult {
+        let mechanisms = &self.config.kraft_mechanisms;
+        invariant!(mechanisms, self.state.may_become(state), "{:?} becomes {state:?}", self.state);
+        invariant!(
+            mechanisms,
+            self.propagator.is_some() || state <= DriverState::BecomeController,
+            "the driver enters {state:?} without having claimed /controller"
+        );
+        invariant!(
+            mechanisms,
+            self.znode.is_copied() || state <= DriverState::ZkMigration,
+            "the driver enters {state:?} before /migration records the copy"
+        );
         if std::mem::replace(&mut self.state, state) != state {
             emit(MigrationEvent::Transitioned(state), cx);
             self.poll_at = cx.now();

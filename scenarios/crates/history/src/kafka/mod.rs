@@ -288,7 +288,11 @@ impl KafkaState {
         };
         let names_any = self.partitions.iter().any(is_named) && path.contains('-');
         for partition in self.partitions.iter_mut().filter(|it| it.replica(key).is_some()) {
-            partition.may_be_corrupt |= !names_any || is_named(partition);
+            if !names_any || is_named(partition) {
+                partition.may_be_corrupt = true;
+                let end = partition.replica(key).map_or(Offset::ZERO, |it| it.max_log_end);
+                partition.corrupt_before = partition.corrupt_before.max(end);
+            }
         }
     }
 
@@ -453,6 +457,16 @@ impl KafkaState {
             | BrokerEvent::IsrUpdated { .. }
             | BrokerEvent::IsrUpdatePending { .. }
             | BrokerEvent::IsrUpdateDone { .. } => self.on_role_event(by, event),
+            BrokerEvent::ReplicationThrottled { partition, follower }
+                if *follower != self.broker(by).id =>
+            {
+                let at = ReplicaKey { broker: by, partition: self.key_or_insert(partition) };
+                self.changes.push(StateChange::FollowerThrottled { at, follower: *follower });
+            }
+            BrokerEvent::ReadReplicaSelected { partition, follower } => {
+                let at = ReplicaKey { broker: by, partition: self.key_or_insert(partition) };
+                self.changes.push(StateChange::ReadReplicaSelected { at, follower: *follower });
+            }
             BrokerEvent::GroupsLoaded { .. }
             | BrokerEvent::Group(..)
             | BrokerEvent::JoinAnswered { .. } => self.on_group_coordinator_event(by, event),
@@ -641,12 +655,16 @@ impl KafkaState {
     /// A client is about to exit with an error. That is no loss if it was fenced by its successor.
     pub fn client_crashes(&mut self, node: NodeId, now: Instant) {
         let NodeRole::Client(key) = self.role_of(node) else { return };
-        let ObservedKafkaClient { topic, transactional_id: id, .. } = self.client(key);
-        let mut others = self.clients.iter().filter(|it| it.node != node && it.waits.is_running());
-        let has_successor = id.is_some() && others.any(|other| other.transactional_id == *id);
-        if topic.is_some() && !has_successor {
+        if self.client(key).topic.is_some() && !self.has_successor(node) {
             self.clients[usize::from(key.0)].crashes(now);
         }
+    }
+
+    /// Whether another running client has the transactional id of the client on this node.
+    pub fn has_successor(&self, node: NodeId) -> bool {
+        let id = self.client_on(node).and_then(|client| client.transactional_id.as_ref());
+        let mut others = self.clients.iter().filter(|it| it.node != node && it.waits.is_running());
+        id.is_some() && others.any(|other| other.transactional_id.as_ref() == id)
     }
 
     /// Records have arrived. For each group that has lost the member with this partition, the first

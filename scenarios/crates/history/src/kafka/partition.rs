@@ -53,6 +53,8 @@ pub struct ObservedPartition {
     confirmed_loss_events: usize,
     /// Whether a replica was on a disk when that corrupted data. Other replicas may have copied it.
     pub may_be_corrupt: bool,
+    /// The end of the records that were on that disk.
+    pub corrupt_before: Offset,
     /// How many times its topic was deleted.
     pub deletions: u32,
     /// The highest leader epoch of this topic, and of the deleted topics with its name.
@@ -174,6 +176,7 @@ impl ObservedPartition {
             taints: Vec::new(),
             confirmed_loss_events: 0,
             may_be_corrupt: false,
+            corrupt_before: Offset::ZERO,
             deletions: 0,
             highest_epoch: LeaderEpoch::default(),
             committed_before_deletion: Batches::default(),

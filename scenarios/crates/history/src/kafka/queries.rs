@@ -341,6 +341,23 @@ impl KafkaState {
         skipped
     }
 
+    /// The ranges with committed records that a reader has skipped, and that neither retention nor
+    /// compaction has removed.
+    pub fn skipped_retained_records(&self, reader: &Reader) -> Vec<(PartitionKey, Range<Offset>)> {
+        let mut skipped = Vec::new();
+        for key in self.partitions_of(reader) {
+            let Some(books) = reader.partition(key) else { continue };
+            let partition = self.partition(key);
+            let retained_from = partition.deleted_before.max(partition.cleaned_before);
+            for gap in books.passed.gaps(retained_from..books.reached) {
+                if self.committed_records(reader, key, gap.clone()) > 0 {
+                    skipped.push((key, gap));
+                }
+            }
+        }
+        skipped
+    }
+
     /// The existing partitions that a reader is meant to read.
     pub(super) fn partitions_of(&self, reader: &Reader) -> Vec<PartitionKey> {
         let topic = self.topics.get(&reader.topic);

@@ -76,6 +76,16 @@ pub enum StateChange {
     },
     // A leader asks ZooKeeper for a smaller ISR.
     IsrShrinkRequested(ReplicaKey),
+    // A leader holds back the fetch of this follower because of a replication throttle.
+    FollowerThrottled {
+        at: ReplicaKey,
+        follower: BrokerId,
+    },
+    // A leader sends a consumer to this follower.
+    ReadReplicaSelected {
+        at: ReplicaKey,
+        follower: BrokerId,
+    },
     // A leader uses a new ISR.
     LeaderIsrChanged(ReplicaKey),
     // A leader acknowledged records to a producer, with acks=all if `is_all`.

@@ -657,3 +657,45 @@ impl OffsetsGoWithTopic {
         self.stored.insert(offset);
     }
 }
+
+declare_check! {
+    /// With `auto.offset.reset=earliest`, a group passes no committed record that still exists,
+    /// however often it rebalances, and whichever coordinator it has.
+    ///
+    /// To break it: answer a request for the earliest offset with a later one. A topic that was
+    /// deleted and created again is not evaluated: its old offsets survive if the group had no
+    /// coordinator at that moment.
+    GroupGaps {
+        name: "group-skips-record",
+        rule: "A group skips only records that retention or compaction has removed.",
+        subscription: Ticks,
+        exemptions: [CorruptDisk, LostRecords, Guests],
+        suspended_by: [LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct GroupGaps;
+
+impl Check for GroupGaps {
+    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+        let kafka = &cx.state.kafka;
+        for group in kafka.readers.iter().filter(|it| it.is_group && !it.resets_to_end) {
+            if !group.has_started
+                || kafka.topics.get(&group.topic).is_none_or(|it| it.deletions > 0)
+            {
+                continue;
+            }
+            cx.mark_evaluated();
+            for (partition, offsets) in kafka.skipped_retained_records(group) {
+                let name = &kafka.partition(partition).name;
+                let message = format!(
+                    "group {} has skipped {name} from {} to {}, which is committed",
+                    group.name, offsets.start, offsets.end
+                );
+                let subjects = [Subject::Records { partition, offsets }, Subject::Requests];
+                cx.report(Detection::new(message).about(subjects));
+            }
+        }
+    }
+}

@@ -5,6 +5,7 @@ pub mod admin;
 pub mod clients;
 pub mod committed_records;
 pub mod controller;
+pub mod followers;
 pub mod groups;
 pub mod metadata;
 pub mod migration;

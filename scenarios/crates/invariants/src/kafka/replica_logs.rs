@@ -534,7 +534,11 @@ impl Check for RecordChecksums {
         let kafka = &cx.state.kafka;
         let who = &kafka.client(*client).name;
         let name = &kafka.partition(*partition).name;
-        cx.fail(format!("{who} gets a corrupt batch at {name}:{base}"));
+        let message = format!("{who} gets a corrupt batch at {name}:{base}");
+        // The offset in a corrupt batch may be wrong as well.
+        let position = kafka.client(*client).positions().find(|(key, _)| key == partition);
+        let offset = position.map_or(*base, |(_, position)| position.min(*base));
+        cx.report(Detection::new(message).about([Subject::record(*partition, offset)]));
     }
 }
 

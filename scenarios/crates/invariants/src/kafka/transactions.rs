@@ -533,7 +533,8 @@ impl Check for FatalProducerErrors {
         if !has_reason {
             let message =
                 format!("{} gets {code}, although it is the producer of {id}", client.name);
-            cx.report(Detection::new(message).about(state_of(client, kafka)));
+            let detection = Detection::new(message).about(state_of(client, kafka));
+            cx.report(detection.with(Anomaly::ProducerFailed(client.node)));
         }
     }
 }

@@ -4,16 +4,15 @@ use history::KafkaState;
 use history::kafka::StateChange;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kraft::metadata::MetadataRecord;
-use machine::{SortedMap, SortedSet};
+use machine::SortedMap;
 use scenario::known_behaviour::KnownBehaviour;
 
 use crate::anomaly::Anomaly;
 
 #[derive(Debug, Default)]
 pub(super) struct EligibleReplicaCauses {
-    /// Partitions whose last candidates a change of `min.insync.replicas` has erased, until they
-    /// have a leader.
-    erased: SortedSet<TopicPartition>,
+    /// Partitions without a last known leader, until they have a leader.
+    erased: SortedMap<TopicPartition, KnownBehaviour>,
     /// Brokers that are eligible although they need not have the committed records, until they are
     /// neither eligible nor elected for it.
     incomplete: SortedMap<(TopicPartition, BrokerId), KnownBehaviour>,
@@ -28,7 +27,10 @@ impl EligibleReplicaCauses {
                 if now.leader.is_some() {
                     self.erased.remove(name);
                 } else if was.isr.is_empty() && changes_min_isr(&name.topic, kafka) {
-                    self.erased.insert(name.clone());
+                    self.erased.insert(name.clone(), KnownBehaviour::MinIsrChangeErasesElr);
+                } else if !was.leader.is_some() && !was.isr.is_empty() && now.isr.is_empty() {
+                    // Only a controller without ELR leaves an offline partition with an ISR.
+                    self.erased.insert(name.clone(), KnownBehaviour::ElrEnabledWhileLeaderless);
                 }
                 let was_elected =
                     |id| now.leader == id && (!was.isr.contains(&id) || was.isr == [id]);
@@ -42,7 +44,7 @@ impl EligibleReplicaCauses {
                 }
             }
             StateChange::TopicRemoved(topic) => {
-                self.erased.retain(|name| name.topic != *topic);
+                self.erased.retain(|name, _| name.topic != *topic);
                 self.incomplete.retain(|(name, _), _| name.topic != *topic);
             }
             _ => {}
@@ -70,8 +72,11 @@ impl EligibleReplicaCauses {
             Anomaly::NoLeader(name) => {
                 let now = kafka.metadata.partition(name).filter(|now| now.isr.is_empty())?;
                 if now.elr.is_empty() {
-                    let is_erased = now.last_known_elr.is_empty() && self.erased.contains(name);
-                    return is_erased.then_some(KnownBehaviour::MinIsrChangeErasesElr);
+                    return self
+                        .erased
+                        .get(name)
+                        .copied()
+                        .filter(|_| now.last_known_elr.is_empty());
                 }
                 let is_removed =
                     |id: &BrokerId| !now.replicas.contains(id) && cause(name, *id).is_some();

@@ -274,6 +274,10 @@ impl Inquiry<'_> {
                     .has_reused_epoch(id)
                     .then_some(KnownBehaviour::ProducerEpochReused)
             }
+            Anomaly::ProducerFailed(client) => {
+                let is_cause = causes.transactions.is_forgotten(*causes.producer_ids.get(client)?);
+                is_cause.then_some(KnownBehaviour::HangingTransaction)
+            }
             Anomaly::MemberRejected(group) => {
                 causes.coordinators.explain_rejection(group, history.now)
             }

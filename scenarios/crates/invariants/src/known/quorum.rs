@@ -13,6 +13,7 @@ pub(super) fn explain(
     world: &dyn WorldQuery,
 ) -> Option<KnownBehaviour> {
     let is_cause = match anomaly {
+        Anomaly::UnflushedCommitLost => return Some(KnownBehaviour::OnlyVoterCommitsBeforeFlush),
         Anomaly::NotRegistered(node)
         | Anomaly::NotServing(node)
         | Anomaly::NotInIsr(node, _)

@@ -52,6 +52,12 @@ impl TransactionCauses {
         both.is_some_and(|(now, before)| now.id == before.id && now.epoch <= before.epoch)
     }
 
+    /// Whether the coordinator has forgotten the open transaction of a producer id. It then refuses
+    /// to end it.
+    pub fn is_forgotten(&self, producer: i64) -> bool {
+        self.forgotten.iter().any(|(id, _)| *id == producer)
+    }
+
     pub fn end_sent(&mut self, producer: ProducerIdAndEpoch) {
         self.ending.insert(producer.id);
     }

@@ -7,13 +7,15 @@ use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
 use kraft::raft::{RaftEvent, RaftRole};
 use machine::{SortedMap, SortedSet};
 
+use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, RaftCheck, RaftReplicaEvent, declare_check};
 
 declare_check! {
     /// A new leader has all committed records (LeaderCompleteness, Durability).
     ///
     /// To break it: vote without comparing logs. Kafka itself breaks it if a voter of a static
-    /// quorum returns with an empty disk, and votes before it has caught up.
+    /// quorum returns with an empty disk, and votes before it has caught up, or if an only voter
+    /// loses power.
     QuorumLeaderCompleteness {
         name: "committed-metadata-lost",
         rule: "A new leader of the quorum has all committed metadata.",
@@ -24,8 +26,8 @@ declare_check! {
 #[derive(Default)]
 pub struct QuorumLeaderCompleteness;
 
-impl RaftCheck for QuorumLeaderCompleteness {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+impl Check for QuorumLeaderCompleteness {
+    fn on_raft_event(&mut self, event: RaftReplicaEvent<'_>, cx: &mut CheckContext<'_>) {
         let raft = &cx.state.raft;
         let leader = event.replica;
         let committed = raft.committed();
@@ -43,12 +45,18 @@ impl RaftCheck for QuorumLeaderCompleteness {
             RaftEvent::HighWatermarkMoved(_) if raft.has_lost_metadata() => {
                 format!("replaces committed metadata in epoch {epoch}")
             }
-            _ => return None,
+            RaftEvent::Recovered(_) if raft.has_lost_metadata() => {
+                let id = leader.id;
+                let message =
+                    format!("node {id} recovers up to {end}, but had committed {committed}");
+                return cx.fail_with(Anomaly::UnflushedCommitLost, message);
+            }
+            _ => return,
         };
         if let Some((_, damaged)) = raft.controllers().find(|(_, it)| it.is_damaged) {
             message += &format!("; node {} had lost data from its disk", damaged.id);
         }
-        Some(message)
+        cx.fail(format!("node {} {message}", leader.id));
     }
 }
 

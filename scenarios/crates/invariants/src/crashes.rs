@@ -1,0 +1,48 @@
+//! Servers do not crash without a reason.
+
+use crate::check::{Check, CheckContext, declare_check};
+use crate::detection::{Detection, Subject};
+use crate::liveness::is_too_old;
+
+declare_check! {
+    /// A ZooKeeper server, controller or broker that has started exits only when it is stopped, or
+    /// when its disk fails. A process that refuses to start is covered by `recovery`.
+    ///
+    /// A service manager restarts the process and hides the crash, but each one is a failover. To
+    /// break it: halt a follower whose log is longer than its leader's (KAFKA-3410).
+    ///
+    /// A broker also exits when `metadata.version` is raised beyond what its release supports.
+    ServerCrashes {
+        name: "server-crashes",
+        rule: "A running server exits only when it is stopped or its disk fails.",
+        subscription: Ticks,
+        exemptions: [DiskErrors],
+        suspended_by: [LostMetadata],
+    }
+}
+
+#[derive(Default)]
+pub struct ServerCrashes {
+    /// How many of the history's crashes were checked.
+    checked: usize,
+}
+
+impl Check for ServerCrashes {
+    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+        let state = cx.state;
+        for crash in &state.crashes[self.checked..] {
+            if state.kafka.broker_on(crash.node).is_some_and(|it| is_too_old(it, &state.kafka)) {
+                continue;
+            }
+            let message = format!("{} has crashed: {}", crash.name, crash.reason);
+            let disk = Subject::Disk { node: crash.node, at: crash.at };
+            cx.report(Detection::new(message).about([disk]));
+        }
+        self.checked = state.crashes.len();
+    }
+
+    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+        cx.mark_evaluated();
+        self.on_tick(cx);
+    }
+}
