@@ -289,6 +289,21 @@ fn the_same_symptom_from_an_injected_bug_is_not_known() {
 }
 
 #[test]
+fn a_known_issue_far_above_its_recorded_rate_fails_a_sweep() {
+    let known = run_accepting(&source_of(CANCELLATION), "*");
+    let known = SweptRun::from(&known);
+    let clean = SweptRun { known: Vec::new(), ..known.clone() };
+    for (affected, verdict) in [(2, Verdict::Pass), (20, Verdict::Fail)] {
+        let mut summary = SweepSummary::default();
+        (0..200).for_each(|run| summary.add(if run < affected { &known } else { &clean }));
+        summary.limit_known_issues(|name, runs| {
+            explore::chaos::runs_max(KnownBehaviour::named(name).expect("it is known"), runs)
+        });
+        assert_eq!(summary.verdict(), verdict);
+    }
+}
+
+#[test]
 fn every_release_on_which_an_issue_was_seen_is_listed_as_affected() {
     for behaviour in KnownBehaviour::ALL {
         let description = behaviour.description();

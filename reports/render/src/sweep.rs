@@ -164,13 +164,36 @@ impl SweepSummary {
 
     /// Adds a mark that a scenario expects with `sometimes`, and that no run has reached.
     pub fn add_unreached_mark(&mut self, message: String) {
+        self.add_result_of_all_runs("sometimes", Verdict::Inconclusive, message);
+    }
+
+    /// Fails the sweep for each known issue that occurs in more runs than `runs_max` allows. That
+    /// is asked with the name of the issue and the number of all runs.
+    pub fn limit_known_issues(&mut self, runs_max: impl Fn(&str, u64) -> u64) {
+        let mut messages = Vec::new();
+        for (name, (_, group)) in &self.known.0 {
+            let max = runs_max(name, self.runs);
+            if group.runs > max {
+                messages.push(format!(
+                    "{name} occurred in {} of {} runs, and at most {max} are expected. Another bug \
+                     may have the same symptom.",
+                    group.runs, self.runs
+                ));
+            }
+        }
+        for message in messages {
+            self.add_result_of_all_runs("known-issue-rate", Verdict::Fail, message);
+        }
+    }
+
+    fn add_result_of_all_runs(&mut self, check: &str, verdict: Verdict, message: String) {
         let simplest = SweptRun {
             scenario: "all runs".to_owned(),
             seed: 0,
-            verdict: Verdict::Inconclusive,
+            verdict,
             fingerprint: String::new(),
             story: message.clone(),
-            failure: Some(("sometimes".to_owned(), message.clone())),
+            failure: Some((check.to_owned(), message.clone())),
             known_failure: None,
             report_command: None,
             known: Vec::new(),
@@ -290,6 +313,9 @@ impl SweepSummary {
             let heading = format!("{check}  {}", group.runs_text());
             text.push_str(&format!("\n{}\n", style.paint(Paint::Bold, &heading)));
             text.push_str(&style.wrap_after("  ", &escape_control_chars(&message)));
+            if group.runs == 0 {
+                continue;
+            }
             text.push_str(&format!("  seeds {}\n", group.seeds_text()));
             text.push_str(&format!("  {}\n", style.paint(Paint::Dim, &run.reproduce)));
             if let Some(command) = &run.report_command {
@@ -476,7 +502,7 @@ impl RunGroup {
     }
 
     fn runs_text(&self) -> String {
-        pluralize(self.runs, "run", "runs")
+        if self.runs == 0 { "all runs".to_owned() } else { pluralize(self.runs, "run", "runs") }
     }
 
     fn seeds_text(&self) -> String {

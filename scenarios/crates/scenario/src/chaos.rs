@@ -84,11 +84,18 @@ pub enum ChaosFault {
     UncleanElection,
     LoseRenames,
     ForceStandalone,
+    SlowDisk,
+    /// Drops, delays or rejects requests of a client, or kills it at a request or response.
+    FailRequests,
+    /// A rolling restart while the other faults happen, perhaps with new addresses or settings.
+    Roll,
+    /// Unregisters a KRaft broker that is permanently lost.
+    UnregisterBroker,
 }
 
 impl ChaosFault {
     /// All kinds with their keywords.
-    pub const ALL: [(&str, Self); 37] = [
+    pub const ALL: [(&str, Self); 41] = [
         ("kill", Self::Kill),
         ("stop", Self::Stop),
         ("power-loss", Self::PowerLoss),
@@ -126,6 +133,10 @@ impl ChaosFault {
         ("unclean-election", Self::UncleanElection),
         ("lose-renames", Self::LoseRenames),
         ("force-standalone", Self::ForceStandalone),
+        ("slow-disk", Self::SlowDisk),
+        ("fail-requests", Self::FailRequests),
+        ("roll", Self::Roll),
+        ("unregister-broker", Self::UnregisterBroker),
     ];
 
     pub fn keyword(self) -> &'static str {

@@ -15,6 +15,7 @@ use clap::{Args, ValueHint};
 use indicatif::{ProgressBar, ProgressStyle};
 use render::sweep::SweepSummary;
 use report::run::Verdict;
+use scenario::known_behaviour::KnownBehaviour;
 use scenario::{ScenarioError, parse_seeds};
 
 use crate::ci_reports::{CiReportArgs, CiReports};
@@ -125,7 +126,7 @@ fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
             summary.add(run);
         });
     }
-    finish(args, &reports, &summary)
+    finish(args, &reports, &mut summary)
 }
 
 fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
@@ -151,7 +152,7 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
                 end = Some(Exit::NotDeterministic);
             }
         }
-        let exit = finish(args, &reports, &summary)?;
+        let exit = finish(args, &reports, &mut summary)?;
         return Ok(end.unwrap_or(exit));
     }
     let path = args.database.as_deref();
@@ -193,7 +194,7 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
         let missing = planned - summary.runs();
         summary.set_incomplete(format!("the time limit left {missing} of the seeds out"));
     }
-    let exit = finish(args, &reports, &summary)?;
+    let exit = finish(args, &reports, &mut summary)?;
     if let (Some(Exit::Interrupted), Some(path)) = (end, path) {
         let name = quote(&path.to_string_lossy());
         terminal::print_to_stderr(&format!("to continue: add --resume --database {name}\n"));
@@ -226,8 +227,14 @@ fn prepare_database(
 fn finish(
     args: &SweepArgs,
     reports: &CiReports,
-    summary: &SweepSummary,
+    summary: &mut SweepSummary,
 ) -> Result<Exit, ScenarioError> {
+    // Rates are only recorded for generated clusters.
+    if args.files.is_empty() && args.combine.is_empty() {
+        summary.limit_known_issues(|name, runs| {
+            KnownBehaviour::named(name).map_or(runs, |issue| explore::chaos::runs_max(issue, runs))
+        });
+    }
     if args.json {
         terminal::print(&format!("{}\n", summary.to_json()));
     } else {

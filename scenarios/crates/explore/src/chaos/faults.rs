@@ -5,18 +5,21 @@ use machine::{Duration, Rng, RngKey, SortedSet};
 use scenario::ScenarioNames;
 use scenario::build::kind::Admin;
 use scenario::build::{
-    self, Election, Step, add_members, add_partitions, add_voter, alter_config, bit_rot,
-    cancel_reassignment, clock_drift, clock_jump, clock_jump_back, corrupt_packet, create_topic,
-    cut, cut_one_way, delete_group, delete_topic, describe_quorum, describe_topics, elect_leaders,
-    fail_syncs, fail_writes, force_standalone, full_disk, isolate, kill, latency, list_topics,
-    lose_renames, loss, lying_fsync, pause, power_loss, read_back, reassign_partitions,
-    remove_voter, restart, service_time, slow_fsync, stall_disk, stop, torn_tail, wipe,
+    self, DiskOperations, Election, Step, add_members, add_partitions, add_voter, alter_config,
+    bit_rot, cancel_reassignment, clock_drift, clock_jump, clock_jump_back, corrupt_packet,
+    create_topic, cut, cut_one_way, delete_group, delete_topic, describe_quorum, describe_topic,
+    describe_topics, elect_leaders, elect_partition_leader, elect_topic_leaders, fail_syncs,
+    fail_writes, force_standalone, full_disk, isolate, kill, latency, list_topics, lose_renames,
+    loss, lying_fsync, pause, power_loss, read_back, reassign_partitions, remove_voter, restart,
+    service_time, slow_disk, slow_fsync, stall_disk, stop, torn_tail, unregister_broker,
+    verify_reassignment, wipe,
 };
 use scenario::chaos::ChaosFault;
+use scenario::client::{ClientEntry, ClientWorkload, KnownServers};
 use scenario::selector::{NodeState, QuorumName, Role, Selector};
 
 use super::aimed::{self, MakeStep};
-use super::{FIRST_FAULT_AT, LOST, Swarm};
+use super::{FIRST_FAULT_AT, LOST, Swarm, requests};
 
 /// The kinds of faults in [`FaultGenerator::maintenance_steps`].
 pub const MAINTENANCE_FAULTS: [ChaosFault; 6] = [
@@ -42,6 +45,7 @@ pub struct FaultGenerator<'a> {
     swarm: &'a Swarm,
     names: &'a ScenarioNames,
     cluster: &'a Cluster,
+    clients: &'a [ClientEntry],
     healed_at: Duration,
 }
 
@@ -65,9 +69,10 @@ impl<'a> FaultGenerator<'a> {
         swarm: &'a Swarm,
         names: &'a ScenarioNames,
         cluster: &'a Cluster,
+        clients: &'a [ClientEntry],
         healed_at: Duration,
     ) -> Self {
-        Self { swarm, names, cluster, healed_at }
+        Self { swarm, names, cluster, clients, healed_at }
     }
 
     /// `lost` are the nodes that never come back.
@@ -244,7 +249,7 @@ impl<'a> FaultGenerator<'a> {
             };
         }
         if rng.random_ratio(1, 3) {
-            return vec![add_members(group, 1).at(at)];
+            return vec![add_members(group, rng.between(1, 2) as usize).at(at)];
         }
         Vec::from_iter(rng.choose(members).map(|member| away(Selector::node(member))))
     }
@@ -562,7 +567,11 @@ impl<'a> FaultGenerator<'a> {
                 let others = remaining(if is_broker { servers } else { brokers });
                 lasting(cut(target(), Selector::nodes(others)))
             }
-            ChaosFault::ElectLeaders => tool(elect_leaders(Election::Preferred)),
+            ChaosFault::ElectLeaders => tool(match (topic, rng.below(4)) {
+                (Some(topic), 0) => elect_topic_leaders(Election::Preferred, topic),
+                (Some(topic), 1) => elect_partition_leader(Election::Preferred, topic, 0),
+                _ => elect_leaders(Election::Preferred),
+            }),
             ChaosFault::AlterConfig => match topic {
                 Some(topic) => {
                     let replicas = self.replication_factor(topic);
@@ -584,7 +593,8 @@ impl<'a> FaultGenerator<'a> {
                 let replicas = rng.between(1, self.names.brokers.len().min(3) as u64);
                 let extra = build::topic(&name)
                     .partitions(rng.between(1, 4) as i32)
-                    .replication_factor(replicas as i16);
+                    .replication_factor(replicas as i16)
+                    .min_insync_replicas(rng.between(1, replicas) as u32);
                 let create = tool(create_topic(extra).id(&format!("create-{}", number + 1)));
                 let delete = delete_topic(&name).at(at + lasts).general();
                 return if rng.random_ratio(1, 2) { vec![create, delete] } else { vec![create] };
@@ -618,7 +628,8 @@ impl<'a> FaultGenerator<'a> {
                 return vec![timed(lose_renames(target())), lasting(power_loss(target()))];
             }
             ChaosFault::ServiceTime => {
-                lasting(service_time(target(), millis(rng.between(1, 30)), 0))
+                let (nodes, per_input) = (target(), millis(rng.between(1, 30)));
+                lasting(service_time(nodes, per_input, rng.between(0, 1_000)))
             }
             ChaosFault::ChangeMembers | ChaosFault::DeleteGroup => {
                 return self.group_steps(kind, &mut rng, at, lasts);
@@ -627,9 +638,13 @@ impl<'a> FaultGenerator<'a> {
             ChaosFault::Describe | ChaosFault::UncleanElection if brokers.is_empty() => {
                 return Vec::new();
             }
-            ChaosFault::Describe => tool(match rng.below(3) {
-                0 => list_topics(),
-                1 if self.cluster.is_kraft() => describe_quorum(),
+            ChaosFault::Describe => tool(match (topic, rng.below(4)) {
+                (_, 0) => list_topics(),
+                (_, 1) if self.cluster.is_kraft() => describe_quorum(),
+                (Some(topic), 2) => match self.clients.iter().find_map(bootstrap_servers) {
+                    Some(addresses) => describe_topic(topic).bootstrap(addresses),
+                    None => describe_topic(topic),
+                },
                 _ => describe_topics(),
             }),
             ChaosFault::UncleanElection => match topic {
@@ -647,7 +662,27 @@ impl<'a> FaultGenerator<'a> {
                 timed(force_standalone(target()))
             }
             ChaosFault::ReplaceDisk | ChaosFault::ForceStandalone => return Vec::new(),
-            ChaosFault::DeleteTopic => unreachable!("it is drawn once for a run"),
+            ChaosFault::SlowDisk => {
+                let all = [DiskOperations::Reads, DiskOperations::Writes, DiskOperations::All];
+                let latency = millis(rng.between(10, 3_000));
+                lasting(slow_disk(target(), all[rng.below(3) as usize], latency))
+            }
+            ChaosFault::FailRequests => {
+                let client = rng.choose(self.clients).filter(|_| self.swarm.may_hit_clients);
+                return Vec::from_iter(
+                    client.and_then(|it| requests::step(it, at, lasts, &mut rng)),
+                );
+            }
+            ChaosFault::UnregisterBroker => {
+                let broker = lost.iter().find(|node| brokers.contains(node));
+                let broker = broker.filter(|_| self.cluster.is_kraft());
+                let step = broker.map(|broker| unregister_broker(Selector::node(broker)));
+                // A broker that runs would stay unregistered, so this comes after its loss.
+                return Vec::from_iter(step.map(|step| step.at(self.healed_at).general()));
+            }
+            ChaosFault::DeleteTopic | ChaosFault::Roll => {
+                unreachable!("it is drawn once for a run")
+            }
         }]
     }
 
@@ -677,15 +712,43 @@ impl<'a> FaultGenerator<'a> {
         rng.shuffle(&mut ids);
         ids.truncate(fewest + usize::from(rng.random_ratio(1, 4)));
         let partition = rng.below(topic.partitions.unsigned_abs().into()) as i32;
-        // The tool would refuse a broker that is down.
         let start = reassign_partitions(&topic.name, [ids]).partition(partition);
+        if rng.random_ratio(1, 3) && self.cluster.topics.iter().all(|it| it.sizes.is_empty()) {
+            // Below the rate of the producers, it would never end.
+            let throttle = self.bytes_per_second() * rng.between(2, 6);
+            let verify = verify_reassignment(&topic.name).at(at + lasts).general();
+            return vec![start.throttle(throttle).at(at).general(), verify];
+        }
+        // The tool would refuse a broker that is down.
         let start = start.admin_client(true).at(at).general();
         let cancel = cancel_reassignment(&topic.name).admin_client(true).at(at + lasts).general();
         if rng.random_ratio(1, 4) { vec![start, cancel] } else { vec![start] }
     }
 
+    /// An upper bound of what all clients write, with the headers of their batches.
+    fn bytes_per_second(&self) -> u64 {
+        const OVERHEAD: u64 = 100;
+        let rate = |client: &ClientEntry| match &client.work {
+            ClientWorkload::Produce(it) => {
+                let batch = u64::from(it.records) * (u64::from(it.bytes) + OVERHEAD);
+                batch * 1_000_000 / it.every.as_micros().max(1)
+            }
+            _ => 0,
+        };
+        let pipelines =
+            self.clients.iter().any(|it| it.work.group().and(it.work.producer()).is_some());
+        (self.clients.iter().map(rate).sum::<u64>() * (1 + u64::from(pipelines))).max(500)
+    }
+
     fn replication_factor(&self, topic: &str) -> u64 {
         let topic = self.cluster.topics.iter().find(|one| one.name == topic);
         topic.map_or(1, |topic| u64::try_from(topic.replication_factor).unwrap_or(1))
+    }
+}
+
+fn bootstrap_servers(client: &ClientEntry) -> Option<&Vec<String>> {
+    match &client.servers {
+        KnownServers::BootstrapServers(addresses) => Some(addresses),
+        _ => None,
     }
 }

@@ -1,7 +1,7 @@
 //! Random faults: replaces the timeline of a scenario by one that a seed draws.
 //!
 //! ```text
-//! 0s      10s                              40s                          at most 90s later
+//! 0s      10s                              40s            90s later, or the longest timeout
 //! |-start-|-faults, one after another------|-healed: everything that is not lost for good
 //!                                            must work again, then the run ends
 //! ```
@@ -13,41 +13,45 @@
 //! The result is an ordinary scenario, which can be run, saved and shrunk like any other.
 
 mod aimed;
+mod client_options;
 mod faults;
-mod migration;
+mod known_rates;
+mod operations;
+mod quiet_phase;
+mod requests;
 mod workload;
 
 use std::borrow::Cow;
 
 use cluster::Cluster;
 use machine::{Duration, Rng, RngKey, SortedMap, SortedSet};
-use scenario::build::{self, Builder, ClientOperation, END, START, restart, time_of};
+use scenario::build::{self, Builder, ClientOperation, END, START, kill, restart, time_of};
 use scenario::chaos::{ChaosFault, ChaosSection};
 use scenario::client::{Acks, ClientEntry};
 use scenario::cluster_section::ServerSource;
+use scenario::condition::Condition;
 use scenario::expect::{ALL_KNOWN, LossCause};
 use scenario::platform::Platform;
 use scenario::selector::{Role, Selector};
 use scenario::{Scenario, ScenarioError, ScenarioNames};
 
-use crate::runbook::FINISHED;
+use crate::runbook::{FINISHED, Operation};
 use faults::{COORDINATOR_FAULTS, FaultGenerator, MAINTENANCE_FAULTS, Timeline};
+pub use known_rates::runs_max;
 use workload::default_scenario;
 
 /// When the first fault may happen: clients have started by then.
 const FIRST_FAULT_AT: Duration = Duration::from_secs(10);
-/// How long the cluster may take until everything works again.
-const RECOVERY_TIME: Duration = Duration::from_secs(90);
 /// How often dead processes are restarted after the faults, as a service manager does.
 const RESTART_INTERVAL: Duration = Duration::from_secs(5);
-/// How often that is tried.
-const RESTARTS: u64 = 14;
+/// How often that is tried in a migration, whose rollback stops the controllers.
 const RESTARTS_BEFORE_ROLLBACK: u64 = 5;
-
-/// For a migration and its rollback, per broker.
-const MIGRATION_TIME: Duration = Duration::from_secs(200);
+/// The end of the recovery window in which no server is restarted, so that a crash loop shows.
+const UNSUPERVISED_TIME: Duration = Duration::from_secs(20);
 /// The step after which no more faults are injected.
 const HEALED: &str = "healed";
+/// The steps that restart dead servers and clients from then on.
+pub(crate) const RESTARTED: [&str; 2] = ["restarted", "clients-restarted"];
 /// How the names of the steps begin that take a node away for good.
 pub(crate) const LOST: &str = "lost-";
 
@@ -70,29 +74,46 @@ impl ChaosSource {
     /// # Errors
     /// The `[chaos]` table does not fit the cluster, or a topic of the files does not.
     pub fn draw(&self, seed: u64) -> Result<(Scenario, Cluster), ScenarioError> {
+        let upgrade = match self {
+            Self::Platform(platform) => operations::of_own_cluster(*platform, seed),
+            _ => None,
+        };
+        let (operation, platform_before) = upgrade.unzip();
         let generated = |files, imported: Option<&Cluster>, platform| {
-            let base = default_scenario(files, imported, platform, seed)?;
+            let migrates = operation == Some(Operation::Migrate);
+            let mut base = default_scenario(files, imported, platform, migrates, seed)?;
             let cluster = base.build_cluster(imported.cloned());
             let cluster = cluster.expect("it has imported or generated nodes");
+            client_options::vary(&mut base.clients, &cluster, imported.is_none(), seed);
             Ok::<_, ScenarioError>((Cow::Owned(base), cluster))
         };
         let (base, cluster) = match self {
             Self::Scenario(base, cluster) => (Cow::Borrowed(&**base), (**cluster).clone()),
             Self::Files(files, imported, platform) => generated(files, Some(imported), *platform)?,
             Self::Default => generated(&[], None, None)?,
-            Self::Platform(platform) => generated(&[], None, Some(*platform))?,
+            Self::Platform(platform) => generated(&[], None, platform_before.or(Some(*platform)))?,
         };
         let mut section = base.chaos.clone().unwrap_or_default();
         if matches!(self, Self::Default | Self::Platform(_)) {
             section.faults.extend(workload::destructive_operations(seed));
         }
-        let script = Scenario::try_from(generate(&base, section, &cluster, seed))?;
+        if operation == Some(Operation::Migrate) {
+            section.lasts = Duration::from_secs(60);
+        }
+        let operation = operation.or(cluster.is_migrating().then_some(Operation::Migrate));
+        let script = Scenario::try_from(generate(&base, section, &cluster, operation, seed)?)?;
         let problems = script.check(&cluster);
         if problems.is_empty() { Ok((script, cluster)) } else { Err(problems.into()) }
     }
 }
 
-fn generate(base: &Scenario, mut section: ChaosSection, cluster: &Cluster, seed: u64) -> Builder {
+fn generate(
+    base: &Scenario,
+    mut section: ChaosSection,
+    cluster: &Cluster,
+    operation: Option<Operation>,
+    seed: u64,
+) -> Result<Builder, ScenarioError> {
     let is_static =
         cluster.all_controllers().all(|it| it.list("controller.quorum.voters").next().is_some());
     if is_static && section.faults.iter().any(|fault| *fault != ChaosFault::ChangeVoters) {
@@ -112,36 +133,75 @@ fn generate(base: &Scenario, mut section: ChaosSection, cluster: &Cluster, seed:
         ServerSource::Controllers { voters, .. } => names.servers.len().min(voters as usize),
         _ => names.servers.len(),
     };
-    // An application can only be judged on a cluster that comes back, and only that can migrate.
-    let lost = if base.application.is_some() || cluster.is_migrating() {
+    let operation = operation.or(swarm.has_roll.then_some(Operation::Restart));
+    // An application and an operation need a cluster that comes back.
+    let lost = if base.application.is_some() || operation.is_some() {
         Vec::new()
     } else {
         swarm.draw_lost_nodes(&names, voters)
     };
-    let generator = FaultGenerator::new(&swarm, &names, cluster, healed_at);
+    let generator = FaultGenerator::new(&swarm, &names, cluster, &base.clients, healed_at);
     let Timeline { faults, replaced_disk } = generator.draw(&lost);
     let kinds: SortedSet<&str> = faults.iter().map(|fault| fault.kind).collect();
     let kinds = kinds.into_iter().collect::<Vec<_>>().join(", ");
     let nodes = Selector::nodes(names.cluster_nodes().filter(|node| !lost.contains(node)));
     let restart_dead = restart(nodes.clone()).best_effort(true);
-    let restarts = if cluster.is_migrating() { RESTARTS_BEFORE_ROLLBACK } else { RESTARTS };
-    let restarted = restart_dead.clone().id("restarted").every(RESTART_INTERVAL).times(restarts);
-    let scenario = Builder::from(declared.clone())
+    let recovery_time = quiet_phase::recovery_time(&base.clients, cluster);
+    let restarts_in = |time: Duration| time.as_millis() / RESTART_INTERVAL.as_millis();
+    let restarts = if cluster.is_migrating() {
+        RESTARTS_BEFORE_ROLLBACK
+    } else {
+        restarts_in(recovery_time.saturating_sub(UNSUPERVISED_TIME))
+    };
+    let repeated = |step: build::Step<_>, times| {
+        step.every(RESTART_INTERVAL).times(times).starting(time_of(HEALED) + RESTART_INTERVAL)
+    };
+    let mut quiet_time = recovery_time + RESTART_INTERVAL;
+    if operation.is_some() {
+        quiet_time = quiet_time + operations::time_limit(cluster);
+    }
+    let mut scenario = Builder::from(declared.clone())
         .about(&format!("Random faults, drawn by seed {seed}: {kinds}."))
+        .duration(healed_at + quiet_time)
         // Faults are drawn without knowing the state that they will meet.
         .steps(faults.into_iter().map(|fault| fault.step.best_effort(true)))
-        .step(restart_dead.id(HEALED).at(healed_at))
-        .step(restarted.starting(time_of(HEALED) + RESTART_INTERVAL));
-    if !cluster.is_migrating() {
-        let scenario = scenario.duration(healed_at + RECOVERY_TIME + RESTART_INTERVAL);
-        return add_expectations(scenario, base, &swarm, nodes, HEALED);
+        .step(restart_dead.clone().id(HEALED).at(healed_at))
+        .step(repeated(restart_dead.id(RESTARTED[0]), restarts));
+
+    let deleted_topic = swarm.deleted_topic.as_ref().map(|(topic, _)| topic.name.as_str());
+    let mut new_clients = Vec::new();
+    if base.application.is_none() {
+        for (name, client) in quiet_phase::new_clients(
+            &base.clients,
+            deleted_topic,
+            healed_at + Duration::from_secs(1),
+        ) {
+            scenario = scenario.client(client);
+            new_clients.push(name);
+        }
     }
-    let duration =
-        healed_at + MIGRATION_TIME.saturating_mul(names.brokers.len() as u64) + RECOVERY_TIME;
-    let steps =
-        migration::steps(cluster, HEALED, replaced_disk.as_deref(), &mut stream(seed, "migration"));
+    let so_far = Scenario::try_from(scenario.clone())?;
+    let supervised =
+        quiet_phase::supervised_clients(&so_far, cluster, healed_at + RESTART_INTERVAL);
+    if !supervised.is_empty() {
+        let restart = restart(Selector::nodes(&supervised)).best_effort(true);
+        scenario = scenario.step(repeated(restart.id(RESTARTED[1]), restarts_in(quiet_time)));
+    }
+
+    let Some(operation) = operation else {
+        let recovery = build::recovers(recovery_time, time_of(HEALED)).nodes(nodes);
+        return Ok(add_expectations(scenario, base, &swarm, recovery));
+    };
+    let rng = &mut stream(seed, "migration");
+    scenario =
+        scenario.steps(operations::steps(&operation, cluster, replaced_disk.as_deref(), rng));
+    if !new_clients.is_empty() {
+        let renewed = kill(Selector::nodes(&new_clients)).lasting(Duration::from_millis(10));
+        scenario = scenario.step(renewed.when(Condition::done(FINISHED)).best_effort(true));
+    }
     let nodes = Selector::union([Selector::Servers, Selector::Brokers]);
-    add_expectations(scenario.steps(steps).duration(duration), base, &swarm, nodes, FINISHED)
+    let recovery = build::recovers(recovery_time, time_of(FINISHED)).nodes(nodes);
+    Ok(add_expectations(scenario, base, &swarm, recovery))
 }
 
 /// Clients may be interrupted at any time, and may lose what Kafka's rules allow after these
@@ -150,8 +210,7 @@ fn add_expectations(
     mut scenario: Builder,
     base: &Scenario,
     swarm: &Swarm,
-    nodes: Selector,
-    last_step: &str,
+    recovery: build::Recovery,
 ) -> Builder {
     let mut operations = SortedSet::new();
     let mut losses = SortedSet::new();
@@ -179,8 +238,7 @@ fn add_expectations(
     if [ChaosFault::Wipe, ChaosFault::ForceStandalone].iter().any(|it| swarm.faults.contains(it)) {
         scenario = scenario.expect(build::allowed_metadata_loss());
     }
-    let recovery = build::recovers(RECOVERY_TIME, time_of(last_step));
-    scenario.expect(recovery.nodes(nodes).ends_run(!swarm.goes_on)).expect(build::known(ALL_KNOWN))
+    scenario.expect(recovery.ends_run(!swarm.goes_on)).expect(build::known(ALL_KNOWN))
 }
 
 /// What a seed has decided about all of its faults.
@@ -220,6 +278,10 @@ struct Swarm {
     goes_on: bool,
     /// Whether an operator also changes a topic while one of its brokers is away.
     has_maintenance: bool,
+    /// Whether the brokers are restarted one after the other meanwhile.
+    has_roll: bool,
+    /// Whether faults may hit clients, which `nodes` of the `[chaos]` table rules out.
+    may_hit_clients: bool,
 }
 
 impl Swarm {
@@ -227,7 +289,11 @@ impl Swarm {
         let rng = |purpose| stream(seed, purpose);
         let mut faults = subset(&mut rng("kinds"), &section.faults);
         let deleted_topic = deleted_topic(base, &faults);
-        faults.retain(|fault| *fault != ChaosFault::DeleteTopic);
+        let has_roll = faults.contains(&ChaosFault::Roll)
+            && !names.brokers.is_empty()
+            && base.application.is_none()
+            && (faults.len() == 1 || rng("roll").random_ratio(1, 6));
+        faults.retain(|fault| ![ChaosFault::DeleteTopic, ChaosFault::Roll].contains(fault));
         if faults.is_empty() {
             faults.push(ChaosFault::Describe);
         }
@@ -288,6 +354,8 @@ impl Swarm {
                 .collect(),
             hits_controller: may_hit_controller && rng("controller").random_ratio(1, 3),
             goes_on,
+            has_roll: has_roll && section.nodes.is_none() && section.at_once.is_none(),
+            may_hit_clients: section.nodes.is_none(),
             groups,
             has_transactions: coordinated.iter().any(is_transactional),
             may_fail_clients: COORDINATOR_FAULTS.iter().all(|it| section.faults.contains(it)),

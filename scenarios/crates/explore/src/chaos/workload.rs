@@ -29,6 +29,8 @@ const WORKLOADS: [(&str, u64, AddWorkload); 4] = [
     ("compaction", 5, compacted_topic),
 ];
 
+const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+
 /// What an operator does to our own clusters in some seeds. Other people's must ask for it.
 pub fn destructive_operations(seed: u64) -> Vec<ChaosFault> {
     let rng = &mut stream(seed, "destructive-operations");
@@ -44,11 +46,12 @@ pub fn destructive_operations(seed: u64) -> Vec<ChaosFault> {
 /// A scenario for random faults, with clients that `seed` draws: on the cluster of these files, or
 /// mostly on three brokers with three ZooKeeper servers or with KRaft controllers.
 ///
-/// `imported` is the cluster that the files describe.
+/// `imported` is the cluster that the files describe. One that `migrates` also gets controllers.
 pub(super) fn default_scenario(
     files: &[String],
     imported: Option<&Cluster>,
     platform: Option<Platform>,
+    migrates: bool,
     seed: u64,
 ) -> Result<Scenario, ScenarioError> {
     let is_kraft = platform.map_or(imported.is_some_and(Cluster::is_kraft), |it| it.is_kraft);
@@ -76,6 +79,14 @@ pub(super) fn default_scenario(
         };
         if let Some(platform) = platform {
             section = section.kafka_version(platform.version.name());
+        }
+        if migrates {
+            section = section.migrate_to(3);
+        }
+        if platform.is_some_and(|it| it.version.broker.serves_consumers_as_follower)
+            && stream(seed, "follower-fetching").random_ratio(1, 6)
+        {
+            section = section.racks(3).kafka_config("replica.selector.class", RACK_AWARE_SELECTOR);
         }
         section = with_settings(section, is_kraft, &mut rng);
         section = with_unusual_settings(section, &mut stream(seed, "unusual-settings"));
@@ -504,9 +515,8 @@ fn compacted_topic(
         let producer = if rng.random_ratio(1, 2) { &mut steady } else { &mut passing };
         *producer = in_transactions(producer.clone().transactional(), protocols, rng);
         section = with_transaction_log(section, rng);
-        // Longer than any absence: a replica that misses a marker could show anything.
-        topic = topic.config("delete.retention.ms", rng.between(50_000, 60_000));
-    } else if rng.random_ratio(2, 3) {
+    }
+    if rng.random_ratio(2, 3) {
         topic = topic.config("delete.retention.ms", rng.between(2_000, 30_000));
     }
     let clients = vec![

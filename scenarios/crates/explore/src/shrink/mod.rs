@@ -24,7 +24,7 @@ use scenario::target_cluster::{cluster_files, import_options};
 use scenario::time::{Anchor, Window};
 use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
 
-use crate::chaos::LOST;
+use crate::chaos::{LOST, RESTARTED};
 use edits::{FEWER_NODES, SIMPLER_CLUSTER, SIMPLER_TOPIC, workload_edits};
 
 /// A reduced scenario.
@@ -243,10 +243,13 @@ impl Shrinker<'_> {
             while from < self.best.steps.len() {
                 let mut candidate = self.best.clone();
                 let to = (from + size).min(candidate.steps.len());
-                // `recovers` does not count on a lost node, so it must stay lost.
-                let revives_node =
-                    candidate.steps.drain(from..to).any(|step| step.id.starts_with(LOST));
-                if revives_node && self.check == RECOVERY.name || !self.try_candidate(candidate) {
+                // `recovers` does not count on a lost node, so it must stay lost. A process that
+                // nobody restarts fails it for a trivial reason.
+                let has_exit = self.last.0.reason.as_str().ends_with("-exited");
+                let changes_goal = candidate.steps.drain(from..to).any(|step| {
+                    step.id.starts_with(LOST) || has_exit && RESTARTED.contains(&step.id.as_str())
+                });
+                if changes_goal && self.check == RECOVERY.name || !self.try_candidate(candidate) {
                     from += size;
                 }
             }

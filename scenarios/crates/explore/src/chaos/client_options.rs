@@ -1,0 +1,106 @@
+//! Unusual options for the generated clients. Half of the seeds have some.
+
+use cluster::Cluster;
+use kafka_client::GroupProtocol;
+use machine::{Duration, Rng};
+use scenario::client::{
+    ClientEntry, ClientWorkload, ConsumerWorkload, KnownServers, ProducerWorkload,
+};
+use scenario::selector::Selector;
+
+use super::stream;
+
+/// `is_own`: whether the cluster is generated too, so that its addresses are known.
+pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_own: bool, seed: u64) {
+    let rng = &mut stream(seed, "client-options");
+    let has_options = rng.random_ratio(1, 2);
+    let selects_replicas = |it: &&cluster::Broker| it.property("replica.selector.class").is_some();
+    let racks: Vec<_> =
+        cluster.brokers.iter().filter(selects_replicas).filter_map(|it| it.rack()).collect();
+    for client in clients {
+        if let ClientWorkload::Consume(consumer) = &mut client.work
+            && let Some(rack) = rng.choose(&racks)
+        {
+            consumer.rack = Some((*rack).to_owned());
+            // A consumer stays with a stale follower for this long, by design (KIP-392).
+            consumer.metadata_age_max = Some(Duration::from_secs(rng.between(5, 30)));
+        }
+        if !has_options {
+            continue;
+        }
+        if is_own && rng.random_ratio(1, 8) {
+            client.servers = three_servers(client.work.topic().is_some(), cluster, rng);
+        }
+        match &mut client.work {
+            ClientWorkload::Produce(producer) => {
+                vary_producer(producer, rng);
+                if producer.transactions.is_none() {
+                    producer.block_max =
+                        sometimes(rng, |rng| Duration::from_secs(rng.between(1, 20)));
+                }
+            }
+            ClientWorkload::Consume(consumer) => vary_consumer(consumer, rng),
+            ClientWorkload::Write { bytes, .. } if rng.random_ratio(1, 4) => {
+                *bytes = rng.between(1, 5_000);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// A value for one in six clients.
+fn sometimes<T>(rng: &mut Rng, value: impl FnOnce(&mut Rng) -> T) -> Option<T> {
+    rng.random_ratio(1, 6).then(|| value(rng))
+}
+
+/// At most two nodes are lost permanently, so one of three remains.
+fn three_servers(is_kafka: bool, cluster: &Cluster, rng: &mut Rng) -> KnownServers {
+    let mut names: Vec<_> = if is_kafka {
+        cluster.brokers.iter().map(|broker| &broker.name).collect()
+    } else {
+        cluster.zookeepers.iter().map(|server| &server.name).collect()
+    };
+    rng.shuffle(&mut names);
+    names.truncate(3);
+    let addresses =
+        |port: u16| names.iter().map(|name| format!("{name}:{port}")).collect::<Vec<_>>();
+    if is_kafka {
+        KnownServers::BootstrapServers(addresses(9092))
+    } else if rng.random_ratio(1, 2) {
+        KnownServers::ConnectString(addresses(2181).join(","))
+    } else {
+        KnownServers::Selected(Selector::nodes(names))
+    }
+}
+
+fn vary_producer(producer: &mut ProducerWorkload, rng: &mut Rng) {
+    producer.bytes = sometimes(rng, |rng| rng.between(20, 600) as u32).unwrap_or(producer.bytes);
+    producer.retries = sometimes(rng, |rng| rng.between(1, 10) as u32);
+    producer.retry_backoff = sometimes(rng, |rng| Duration::from_millis(rng.between(50, 800)));
+    producer.batch_bytes = sometimes(rng, |rng| rng.between(100, 2_000) as u32);
+    producer.buffer_bytes = sometimes(rng, |rng| rng.between(60_000, 200_000));
+    producer.metadata_age_max = sometimes(rng, |rng| Duration::from_secs(rng.between(1, 30)));
+    if producer.keys.is_none() {
+        producer.partition = sometimes(rng, |_| 0);
+    }
+}
+
+fn vary_consumer(consumer: &mut ConsumerWorkload, rng: &mut Rng) {
+    consumer.processing_time = sometimes(rng, |rng| Duration::from_millis(rng.between(1, 3)));
+    consumer.poll_records_max = sometimes(rng, |rng| rng.between(1, 50) as u32);
+    if consumer.rack.is_none() {
+        consumer.metadata_age_max = sometimes(rng, |rng| Duration::from_secs(rng.between(1, 30)));
+    }
+    if consumer.group.is_none() {
+        consumer.partitions = sometimes(rng, |_| vec![0]);
+        return;
+    }
+    consumer.poll_interval_max = sometimes(rng, |rng| Duration::from_secs(rng.between(10, 30)));
+    if !matches!(consumer.protocol, Some(GroupProtocol::Consumer { .. })) {
+        consumer.heartbeat_interval =
+            sometimes(rng, |rng| Duration::from_millis(rng.between(300, 2_000)));
+    }
+    if let Some(output) = &mut consumer.output {
+        vary_producer(output, rng);
+    }
+}

@@ -1,0 +1,67 @@
+//! Faults that affect single requests of a client, or hit the client at one of its requests.
+
+use kafka_client::GroupProtocol;
+use kafka_proxy::errors;
+use kafka_proxy::frames::APIS_WITH_TOPICS;
+use kafka_wire::{Api, error};
+use machine::{Duration, Rng};
+use scenario::build::{
+    Step, answer_error, delay_response, drop_request, drop_response, kill, millis, request,
+};
+use scenario::client::{ClientEntry, ClientWorkload};
+use scenario::selector::Selector;
+
+/// The longest time for which a fault also affects the requests that follow.
+const REPEAT_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// A step that waits for a request of `client` from `at` on. `None` for a ZooKeeper client.
+pub(super) fn step(
+    client: &ClientEntry,
+    at: Duration,
+    lasts: Duration,
+    rng: &mut Rng,
+) -> Option<Step> {
+    let api = *rng.choose(&apis_of(&client.work))?;
+    let mut pattern = request(api).from(&client.id).nth(rng.between(1, 3));
+    if APIS_WITH_TOPICS.contains(&api) && rng.random_ratio(1, 4) {
+        pattern = pattern.topic(client.work.topic()?);
+    }
+    // The cluster would contradict an error that says that the client is not authorized.
+    let mut codes = errors::of_api(api).to_vec();
+    codes.retain(|code| *code != error::TOPIC_AUTHORIZATION_FAILED);
+    let killed = || kill(Selector::node(&client.id)).lasting(lasts.min(REPEAT_TIME_MAX));
+    let fault = match rng.below(8) {
+        0 => return Some(killed().request(pattern).starting(at)),
+        1 => return Some(killed().response(pattern).starting(at)),
+        2 => drop_request(pattern),
+        3 | 4 => drop_response(pattern),
+        5 => delay_response(pattern, millis(rng.between(100, 10_000))),
+        _ => answer_error(pattern, &error::name(*rng.choose(&codes)?)),
+    };
+    let fault = fault.starting(at);
+    Some(if rng.random_ratio(1, 3) { fault.lasting(lasts.min(REPEAT_TIME_MAX)) } else { fault })
+}
+
+/// The requests that a client sends again and again, or after a failure.
+fn apis_of(work: &ClientWorkload) -> Vec<Api> {
+    let mut apis = Vec::new();
+    let is_transactional = work.producer().is_some_and(|it| it.transactions.is_some());
+    if work.producer().is_some() {
+        apis.extend([Api::Produce, Api::Produce, Api::Metadata]);
+    }
+    if is_transactional {
+        apis.extend([Api::EndTxn, Api::EndTxn, Api::AddPartitionsToTxn, Api::InitProducerId]);
+    }
+    let ClientWorkload::Consume(consumer) = work else { return apis };
+    apis.extend([Api::Fetch, Api::Metadata]);
+    if consumer.group.is_some() {
+        let commit = if is_transactional { Api::TxnOffsetCommit } else { Api::OffsetCommit };
+        apis.extend([commit, commit, Api::OffsetFetch, Api::FindCoordinator]);
+        if matches!(consumer.protocol, Some(GroupProtocol::Consumer { .. })) {
+            apis.extend([Api::ConsumerGroupHeartbeat; 3]);
+        } else {
+            apis.extend([Api::Heartbeat, Api::JoinGroup, Api::SyncGroup]);
+        }
+    }
+    apis
+}

@@ -1,0 +1,103 @@
+//! Sweeps can generate every step and every client option of the scenario language, except those
+//! that `docs/reference/sweep-restrictions.md` lists.
+
+use std::collections::BTreeSet;
+
+use explore::chaos::ChaosSource;
+use scenario::action::VERBS;
+use scenario::chaos::ChaosFault;
+use scenario::platform::Platform;
+use serde_json::Value;
+use tests::root;
+
+const SEEDS_MAX: u64 = 3_000;
+
+/// The keys that a schema allows anywhere, as `produce.acks`.
+fn schema_keys(schema: &Value, path: &str, keys: &mut BTreeSet<String>) {
+    match schema {
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                if name != "properties" {
+                    schema_keys(value, path, keys);
+                    continue;
+                }
+                for (key, value) in value.as_object().expect("properties have names") {
+                    keys.insert(format!("{path}{key}"));
+                    schema_keys(value, &format!("{path}{key}."), keys);
+                }
+            }
+        }
+        Value::Array(choices) => choices.iter().for_each(|it| schema_keys(it, path, keys)),
+        _ => {}
+    }
+}
+
+fn written_keys(table: &toml::Value, path: &str, keys: &mut BTreeSet<String>) {
+    for (key, value) in table.as_table().into_iter().flatten() {
+        keys.insert(format!("{path}{key}"));
+        written_keys(value, &format!("{path}{key}."), keys);
+    }
+}
+
+/// The verbs (`do = kill`), the keys of steps (`step.for`) and those of clients.
+fn language() -> BTreeSet<String> {
+    let schema = scenario::schema::schema();
+    let mut keys: BTreeSet<_> = VERBS.iter().map(|verb| format!("do = {verb}")).collect();
+    schema_keys(&schema["properties"]["clients"], "", &mut keys);
+    schema_keys(&schema["properties"]["timeline"]["properties"]["steps"], "step.", &mut keys);
+    // The output of a pipeline is a producer, with the same options.
+    keys.retain(|key| !key.starts_with("consume.output."));
+    keys
+}
+
+/// The first column of the table under "Never generated".
+fn documented_exceptions() -> BTreeSet<String> {
+    let page = std::fs::read_to_string(root().join("docs/reference/sweep-restrictions.md"));
+    let page = page.expect("the page exists");
+    let section = page.split("\n## ").find(|it| it.starts_with("Never generated"));
+    let rows = section.expect("it has that section").lines();
+    let cells = rows.filter_map(|row| row.split('|').nth(1));
+    cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).map(str::to_owned).collect()
+}
+
+/// A scenario that names all faults, including those that destroy data.
+fn with_all_faults() -> ChaosSource {
+    let faults = ChaosFault::ALL.map(|(keyword, _)| format!("'{keyword}'")).join(", ");
+    let source = format!(
+        "name = 'x'\nduration = '60s'\n[cluster]\ncontrollers = 3\nbrokers = 3\n\
+         topics = [{{ name = 't', replicas = [[1, 2]] }}]\n[chaos]\nfaults = [{faults}]"
+    );
+    let script = scenario::parse(&source, "x").expect("it is valid");
+    let cluster = script.build_cluster(None).expect("it defines its own cluster");
+    ChaosSource::Scenario(script.into(), cluster.into())
+}
+
+#[test]
+fn every_step_and_client_option_is_generated_or_documented() {
+    let zookeeper = "kafka-3.9-zookeeper".parse().expect("it is a platform");
+    let sources = [
+        ChaosSource::Platform(Platform::KRAFT),
+        ChaosSource::Platform(zookeeper),
+        with_all_faults(),
+    ];
+    let exceptions = documented_exceptions();
+    let mut missing = language();
+    for seed in 1..=SEEDS_MAX {
+        let (script, _) = sources[seed as usize % 3].draw(seed).expect("it is valid");
+        let file: toml::Table = script.to_toml().parse().expect("it is TOML");
+        let mut keys = BTreeSet::new();
+        for client in file.get("clients").and_then(toml::Value::as_array).into_iter().flatten() {
+            written_keys(client, "", &mut keys);
+        }
+        for step in file["timeline"]["steps"].as_array().expect("it has steps") {
+            keys.insert(format!("do = {}", step["do"].as_str().expect("it has a verb")));
+            written_keys(step, "step.", &mut keys);
+        }
+        missing.retain(|key| !keys.contains(key));
+        if missing.is_subset(&exceptions) {
+            break;
+        }
+    }
+    let differences: Vec<_> = missing.symmetric_difference(&exceptions).collect();
+    assert!(differences.is_empty(), "not generated, or wrongly listed as such: {differences:?}");
+}

@@ -1,0 +1,84 @@
+//! An invariant has held only if the run met its premise.
+
+use std::collections::BTreeSet;
+
+use explore::chaos::ChaosSource;
+use report::run::Run;
+use runner::check_list;
+use scenario::platform::Platform;
+use tests::{run_scenario, run_source, scenarios};
+
+fn run(seconds: u32, rest: &str) -> Run {
+    let cluster = "controllers = 1\nbrokers = 2\ntopics = [{ name = 't', replicas = [[1, 2]] }]";
+    run_source(
+        &format!("name = 'x'\nduration = '{seconds}s'\n[cluster]\n{cluster}\n{rest}"),
+        "x",
+        1,
+    )
+}
+
+#[test]
+fn an_invariant_is_evaluated_only_by_what_it_is_about() {
+    let producer = "[[clients]]\nid = 'p'\nproduce = { topic = 't' }\n";
+    let failover = "[timeline]\nsteps = [{ at = '8s', do = 'stop', nodes = 'kafka-1' }]";
+    let runs = [run(12, ""), run(12, producer), run(12, &format!("{producer}{failover}"))];
+    for (check, expected) in [
+        ("one-quorum-leader-per-epoch", [true, true, true]),
+        ("acknowledged-offset", [false, true, true]),
+        ("committed-record-lost", [false, false, true]),
+        ("transaction-is-atomic", [false, false, false]),
+        ("zab-total-order", [false, false, false]),
+    ] {
+        assert_eq!(
+            runs.each_ref().map(|run| run.invariants.held.contains(&check)),
+            expected,
+            "{check}"
+        );
+        let not_evaluated =
+            runs.each_ref().map(|run| !run.invariants.not_evaluated.contains(&check));
+        assert_eq!(not_evaluated, expected, "{check}");
+    }
+}
+
+#[test]
+fn a_time_limit_that_is_paused_at_the_end_is_reported_with_its_subject() {
+    let run = run(30, "[timeline]\nsteps = [{ at = '8s', do = 'kill', nodes = 'brokers' }]");
+    let paused = run.suspensions.iter().find(|it| it.checks == ["partition-gets-leader"]);
+    let paused = paused.expect("t-0 has no leader");
+    assert_eq!((paused.exemption, paused.subject.as_deref()), ("time-limit-paused", Some("t-0")));
+    assert_eq!((paused.from.as_secs(), paused.to), (8, None));
+}
+
+#[test]
+fn an_allowed_loss_still_counts_as_a_violation() {
+    let rest = "[[clients]]\nid = 'p'\nproduce = { topic = 't', acks = 1 }\n[timeline]\nsteps = [\
+        { at = '8s', do = 'cut', from = 'kafka-1', to = 'kafka-2' }, \
+        { at = '10s', do = 'kill', nodes = 'kafka-1' }]\n[expect]\n\
+        outage = [{ operation = 'produce(p)', may-begin = '0s..end' }]\n\
+        allowed-losses = [{ records = 'acked(t)', rule = 'acks=1' }]";
+    let run = run(30, rest);
+    assert_eq!(
+        (run.violations.len(), &run.invariants.violated[..]),
+        (0, &["acks-one-record-lost"][..])
+    );
+}
+
+#[test]
+#[ignore = "full suite"]
+fn every_invariant_holds_in_some_scenario() {
+    let mut missing: BTreeSet<_> = check_list::invariants().map(|check| check.name).collect();
+    let paths = [scenarios("failing"), scenarios("library")].concat();
+    let generated = (1..=200).map(|seed| {
+        let source = ChaosSource::Platform(Platform::KRAFT);
+        let (script, cluster) = source.draw(seed).expect("it is valid");
+        let plan = scenario::plan::make_plan(&script, &cluster, seed);
+        runner::run(&plan, &cluster, &mut runner::RunObserver::default())
+    });
+    for run in paths.iter().map(|path| run_scenario(path, 1)).chain(generated) {
+        missing.retain(|check| !run.invariants.held.contains(check));
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("never marked as evaluated: {missing:?}");
+}
