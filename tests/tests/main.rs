@@ -9,6 +9,7 @@ mod determinism;
 mod explanations;
 mod failing_scenarios;
 mod failure_identity;
+mod findings;
 mod generator_coverage;
 mod harmless_changes;
 mod impact;

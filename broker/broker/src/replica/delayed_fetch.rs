@@ -379,15 +379,21 @@ impl DelayedFetch {
         Ok(())
     }
 
-    /// Called when the fetch of a follower has committed records after it has read.
+    /// Called when the fetch of a follower has committed records after it has read. A response
+    /// that is already complete keeps what it has read, and the next one has the change.
     pub fn update_high_watermarks(
         &self,
         results: &mut LogReadResults,
         replicas: LocalReplicas<'_>,
     ) {
+        let is_complete = self.is_complete(results);
         for result in &mut results.partitions {
             let partition = result.index.and_then(|index| replicas.partitions.get(index));
             let Some(log) = partition.map(|it| replicas.log_manager.log(it.log)) else { continue };
+            if is_complete {
+                result.keep_queued |= result.high_watermark < log.high_watermark();
+                continue;
+            }
             results.respond_immediately |= result.high_watermark < log.high_watermark()
                 && self.high_watermark_propagation == HighWatermarkPropagation::Immediate;
             result.high_watermark = log.high_watermark();

@@ -1000,7 +1000,7 @@ impl ReplicaManager {
         }
         fetch.follower_state_updated = true;
         // If the fetch has advanced the high watermark, it must know that before it is delayed.
-        if has_committed && !fetch.is_complete(results) {
+        if has_committed {
             fetch.update_high_watermarks(results, self.local_replicas(ctx));
         }
         Ok(())

@@ -151,6 +151,7 @@ impl History {
         }
         if let Some(controller) = self.kafka.controllers.iter_mut().find(|it| it.node == node) {
             controller.session_timeout = config.broker_session_timeout;
+            controller.metadata_version_max = config.release.kraft.map(|it| it.metadata_versions.1);
         }
         let has_metadata_log = config.roles.is_some() || config.migration.is_some();
         self.raft.node_reconfigured(node, has_metadata_log.then(|| config.raft_config()));
@@ -461,7 +462,10 @@ impl History {
             (None, Some(broker)) => broker.is_serving,
             (None, None) => self.raft.replica(node).is_some_and(|it| it.high_watermark.is_some()),
         };
-        if has_started && !self.connecting_drivers.contains(&node) {
+        if has_started
+            && !self.connecting_drivers.contains(&node)
+            && !self.kafka.is_incompatible_controller(node)
+        {
             let name = name.to_owned();
             self.crashes.push(ServerCrash { node, name, at: self.now, reason: reason.to_owned() });
         }

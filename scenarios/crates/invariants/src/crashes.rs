@@ -11,7 +11,8 @@ declare_check! {
     /// A service manager restarts the process and hides the crash, but each one is a failover. To
     /// break it: halt a follower whose log is longer than its leader's (KAFKA-3410).
     ///
-    /// A broker also exits when `metadata.version` is raised beyond what its release supports.
+    /// A node also exits when `metadata.version` is beyond what its release supports, and a
+    /// controller when it is to migrate a log that began without the migration.
     ServerCrashes {
         name: "server-crashes",
         rule: "A running server exits only when it is stopped or its disk fails.",

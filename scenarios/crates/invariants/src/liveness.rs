@@ -579,16 +579,21 @@ impl Check for ProduceResponse {
     }
 }
 
-/// Whether a client has transactions, and a leader cannot ask their coordinator.
+/// Whether a client has transactions, and a leader cannot get an answer from their coordinator. To
+/// add a partition, that needs the in-sync replicas of its own log.
 fn is_coordinator_out_of_reach(client: usize, leader: BrokerKey, cx: &CheckContext<'_>) -> bool {
     let kafka = &cx.state.kafka;
     let Some(partition) = kafka.transaction_partition(&kafka.clients[client]) else { return false };
     let Some(coordinator) = partition.confirmed_leader else { return true };
     let from = kafka.broker(leader).node;
     let to = kafka.broker(coordinator).node;
-    !cx.world.is_healthy(to)
-        || !cx.world.has_healthy_connection(from, to)
-        || cx.world.is_retransmitting(from, to)
+    let is_unreachable = |from, to| {
+        !cx.world.is_healthy(to)
+            || !cx.world.has_healthy_connection(from, to)
+            || cx.world.is_retransmitting(from, to)
+    };
+    let mut followers = partition.isr.iter().filter(|member| **member != coordinator);
+    is_unreachable(from, to) || followers.any(|it| is_unreachable(to, kafka.broker(*it).node))
 }
 
 /// Clients, each with a leader at which one of its batches needs a follower that has a backlog. The

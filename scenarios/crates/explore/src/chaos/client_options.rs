@@ -74,7 +74,10 @@ fn three_servers(is_kafka: bool, cluster: &Cluster, rng: &mut Rng) -> KnownServe
 }
 
 fn vary_producer(producer: &mut ProducerWorkload, rng: &mut Rng) {
-    producer.bytes = sometimes(rng, |rng| rng.between(20, 600) as u32).unwrap_or(producer.bytes);
+    // Brokers refuse a batch that is larger than a segment.
+    let bytes_max = 1_200 / producer.records.max(1);
+    let bytes = sometimes(rng, |rng| (rng.between(20, 600) as u32).min(bytes_max));
+    producer.bytes = bytes.unwrap_or(producer.bytes);
     producer.retries = sometimes(rng, |rng| rng.between(1, 10) as u32);
     producer.retry_backoff = sometimes(rng, |rng| Duration::from_millis(rng.between(50, 800)));
     producer.batch_bytes = sometimes(rng, |rng| rng.between(100, 2_000) as u32);

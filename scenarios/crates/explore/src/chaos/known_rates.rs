@@ -3,8 +3,16 @@
 
 use scenario::known_behaviour::KnownBehaviour;
 
-/// Runs in 10,000, on the platform with the most. Measure them again when the generator changes.
-const RATES: &[(KnownBehaviour, u64)] = &[];
+/// Runs in 10,000, on the platform with the most: measured with 2,500 seeds each on 2.5 and 3.9
+/// with ZooKeeper, and 3.9 and 4.4 with KRaft. Measure them again when the generator changes.
+const RATES: &[(KnownBehaviour, u64)] = &[
+    (KnownBehaviour::NoConnectionTimeout, 460),
+    (KnownBehaviour::EpochEnteredBeforeHistory, 28),
+    (KnownBehaviour::RepeatedIsrWrite, 28),
+    (KnownBehaviour::EpochRenameUndone, 16),
+    (KnownBehaviour::EmptyLogStopsZookeeper, 12),
+    (KnownBehaviour::JoinWaitsForDeadCoordinator, 12),
+];
 
 /// The rate of all other issues.
 const RATE_OF_OTHERS: u64 = 10;

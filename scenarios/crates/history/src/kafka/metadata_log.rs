@@ -25,6 +25,8 @@ pub struct ObservedController {
     pub active_epoch: Option<ControllerEpoch>,
     /// `broker.session.timeout.ms`
     pub session_timeout: machine::Duration,
+    /// The highest `metadata.version` that its release knows.
+    pub metadata_version_max: Option<i16>,
 }
 
 impl KafkaState {
@@ -36,7 +38,19 @@ impl KafkaState {
             incarnation: 0,
             active_epoch: None,
             session_timeout: config.broker_session_timeout,
+            metadata_version_max: config.release.kraft.map(|it| it.metadata_versions.1),
         });
+    }
+
+    /// Whether a controller cannot work with the committed metadata: its release is too old, or it
+    /// is to migrate a log that began without the migration.
+    pub(crate) fn is_incompatible_controller(&self, node: NodeId) -> bool {
+        let controller = self.controllers.iter().find(|it| it.node == node);
+        let version = self.metadata.features.get(kraft::controller::METADATA_VERSION);
+        let (Some(controller), Some(version)) = (controller, version) else { return false };
+        controller.metadata_version_max.is_some_and(|max| *version > max)
+            || self.migration.is_some()
+                && self.metadata.zk_migration_state == kraft::metadata::ZkMigrationState::None
     }
 
     pub(super) fn controller_exited(&mut self, node: NodeId) {

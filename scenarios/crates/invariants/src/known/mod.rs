@@ -153,7 +153,8 @@ impl KnownCauses {
                 self.controller.on_event(event, kafka);
                 self.producers.on_event(node, event, kafka);
                 self.replicas.on_event(node, event, kafka);
-                if let BrokerEvent::IsrUpdated { partition, .. } = event
+                if let BrokerEvent::IsrUpdated { partition, .. }
+                | BrokerEvent::BecameLeader { partition, .. } = event
                     && let Some(min_isr) = self.replicas.min_isr(partition, node)
                 {
                     self.eligible_replicas.isr_updated(partition, min_isr, kafka);

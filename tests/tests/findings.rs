@@ -1,0 +1,21 @@
+//! The random runs that failed without an explanation, saved in `scenarios/findings`.
+
+use report::run::Verdict;
+use tests::{problems, run_scenario, scenarios, stem};
+
+#[test]
+fn fixed_findings_pass() {
+    for path in scenarios("findings/fixed") {
+        let run = run_scenario(&path, 1);
+        assert_eq!(run.verdict, Verdict::Pass, "{}: {}", stem(&path), problems(&run));
+    }
+}
+
+/// A finding that passes was fixed, or is hidden by an unrelated change. Find out which.
+#[test]
+#[ignore = "full suite"]
+fn open_findings_do_not_pass() {
+    for path in scenarios("findings/open") {
+        assert_ne!(run_scenario(&path, 1).verdict, Verdict::Pass, "{}", stem(&path));
+    }
+}
