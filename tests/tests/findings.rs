@@ -1,4 +1,4 @@
-//! The random runs that failed without an explanation, saved in `scenarios/findings`.
+//! The runs that had a wrong or an unexplained result, saved in `scenarios/findings`.
 
 use report::run::Verdict;
 use tests::{problems, run_scenario, scenarios, stem};
@@ -8,6 +8,13 @@ fn fixed_findings_pass() {
     for path in scenarios("findings/fixed") {
         let run = run_scenario(&path, 1);
         assert_eq!(run.verdict, Verdict::Pass, "{}: {}", stem(&path), problems(&run));
+    }
+}
+
+#[test]
+fn former_false_passes_do_not_pass() {
+    for path in scenarios("findings/false-passes") {
+        assert_ne!(run_scenario(&path, 1).verdict, Verdict::Pass, "{}", stem(&path));
     }
 }
 

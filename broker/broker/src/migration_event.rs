@@ -79,6 +79,8 @@ pub enum MigrationEvent {
     CopyUnrecorded,
     /// `/migration` tells of a copy that this quorum has not made.
     CopySkipped,
+    /// Its connection to ZooKeeper was replaced, or its session has expired.
+    Reconnected,
     /// The driver logs this error, and goes on with its next event.
     Failed(Arc<str>),
     /// A broker in ZooKeeper mode has registered with the quorum, too.
@@ -118,6 +120,7 @@ impl fmt::Display for MigrationEvent {
                 f.write_str("gives up the migration: /migration does not know of the copy")
             }
             Self::CopySkipped => f.write_str("skips the copy: /migration says that it is done"),
+            Self::Reconnected => f.write_str("migration driver reconnects to ZooKeeper"),
             Self::Failed(error) => write!(f, "fails in the migration: {error}"),
             Self::Registered(epoch) => {
                 write!(f, "registers with the KRaft quorum, too (broker epoch {epoch})")

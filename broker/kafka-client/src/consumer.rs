@@ -258,6 +258,8 @@ impl Consumer {
         KafkaClientView {
             positions: positions.collect(),
             known_brokers: self.client.metadata.brokers().keys().map(|id| id.0).collect(),
+            // Its producer has no batches of its own, and would always count as finished.
+            is_finished: false,
             ..output.unwrap_or_default()
         }
     }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 pub(crate) fn partition_lines(run: &Run) -> Vec<String> {
     let states =
         [(PartitionState::Offline, "offline"), (PartitionState::UnderMinIsr, "under min ISR")];
-    let mut lines = Vec::new();
+    let mut lines = Vec::from_iter(run.impact.unknown_loss_text());
     for (state, words) in states {
         for is_lasting in [true, false] {
             let is_like =

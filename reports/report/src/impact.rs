@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::outage::Outage;
+use crate::style::first_names;
 use crate::time::{optional_seconds, seconds};
 
 /// The impact of one run. Times are simulated time since its start.
@@ -17,6 +18,9 @@ pub struct Impact {
     pub outages: Vec<Outage>,
     /// Acknowledged records that are gone, by topic and cause.
     pub lost: Vec<RecordLoss>,
+    /// Partitions whose loss is unknown: all their copies are on disks that have lost power or were
+    /// corrupted, and none of those brokers has started since.
+    pub may_have_lost: Vec<String>,
     /// Whether ZooKeeper or the KRaft quorum has lost committed metadata with its disks.
     pub lost_metadata: bool,
     /// Records that were sent with acks=0 and never stored, by topic.
@@ -131,6 +135,17 @@ impl Impact {
     /// The number of acknowledged records that applications have lost.
     pub fn lost_records(&self) -> u64 {
         self.data_losses().map(|loss| loss.records).sum()
+    }
+
+    /// [`Self::may_have_lost`] as a sentence; `None` if it is empty.
+    pub fn unknown_loss_text(&self) -> Option<String> {
+        (!self.may_have_lost.is_empty()).then(|| {
+            let partitions = first_names(&self.may_have_lost, 3);
+            format!(
+                "{partitions} may have lost records: all copies are on disks that lost power or \
+                 were corrupted, and none of those brokers has restarted"
+            )
+        })
     }
 
     /// Whether a client was still unavailable at the end of the run.

@@ -383,6 +383,11 @@ impl<M: Machine> World<M> {
         node.is_healthy() && card.as_ref().is_none_or(|it| !it.is_congested(self.state.queue.now()))
     }
 
+    /// Whether a node's disk is neither stalled nor failing.
+    pub fn has_working_disk(&self, node: NodeId) -> bool {
+        self.node(node).disk.works()
+    }
+
     /// A node's monotonic clock.
     pub fn clock_of(&self, node: NodeId) -> Instant {
         self.node(node).clock.now(self.state.queue.now())

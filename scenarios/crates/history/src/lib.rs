@@ -129,6 +129,8 @@ pub struct History {
     pub crashes: Vec<ServerCrash>,
     /// The migration controllers that have not yet reached ZooKeeper, which is part of their start.
     pub connecting_drivers: SortedSet<NodeId>,
+    /// When each migration controller last had to reconnect to ZooKeeper.
+    pub driver_reconnected_at: SortedMap<NodeId, Instant>,
     /// Whether a test's own programs take part. They have no events.
     pub has_guests: bool,
 }
@@ -192,8 +194,8 @@ impl History {
 
     /// Only counts once KRaft is in charge.
     fn note_lost_metadata_log(&mut self) {
-        self.kafka.may_have_lost_metadata |=
-            self.raft.has_lost_metadata() && self.kafka.metadata_owner() == MetadataOwner::KRaft;
+        self.kafka.may_have_lost_metadata |= self.raft.may_have_lost_metadata()
+            && self.kafka.metadata_owner() == MetadataOwner::KRaft;
     }
 
     /// Whether a client may be unable to use a topic because it has known a deleted one of that
@@ -242,12 +244,15 @@ impl History {
                     MigrationEvent::Transitioned(DriverState::Uninitialized) => {
                         self.connecting_drivers.insert(node);
                     }
+                    MigrationEvent::Reconnected => _ = self.driver_reconnected_at.insert(node, now),
                     _ => _ = self.connecting_drivers.remove(&node),
                 }
-                let servers: Vec<_> =
-                    self.members(self.kafka.ensemble).map(|(node, _)| node).collect();
-                let was_disturbed =
-                    self.faults.can_fail_request(node, &servers, now - RECONNECTION_TIME_MAX, now);
+                // A fault of a server fails a request only by ending the connection.
+                let since = now - RECONNECTION_TIME_MAX;
+                let has_reconnected = self.driver_reconnected_at.get(&node) >= Some(&since);
+                let servers = self.members(self.kafka.ensemble).map(|(node, _)| node);
+                let servers: Vec<_> = servers.filter(|_| has_reconnected).collect();
+                let was_disturbed = self.faults.can_fail_request(node, &servers, since, now);
                 if let Some(migration) = &mut self.kafka.migration {
                     migration.on_event(event, was_disturbed);
                 }
@@ -503,6 +508,18 @@ impl History {
         }
         let broker = self.kafka.broker_on(node);
         broker.map_or(Instant::ZERO, |broker| broker.first_append_at.unwrap_or(self.now))
+    }
+
+    /// Whether ZooKeeper or the KRaft quorum has lost committed metadata with its disks.
+    pub fn has_lost_metadata(&self) -> bool {
+        let is_empty = |ensemble| {
+            let mut members = self.members(ensemble).peekable();
+            members.peek().is_some()
+                && members.all(|(node, _)| self.metadata_wipes.has_empty_disk(node))
+        };
+        self.raft.has_lost_metadata()
+            || self.metadata_wipes.all().iter().any(|wipe| wipe.loss.is_some())
+            || self.kafka.metadata_owner() != MetadataOwner::KRaft && is_empty(self.kafka.ensemble)
     }
 
     /// A disk may have lost data, in the files whose paths contain `path`.

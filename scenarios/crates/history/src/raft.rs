@@ -97,6 +97,8 @@ pub struct RaftState {
     is_committed_replaced: bool,
     last_leader: Option<(LeaderEpoch, NodeId)>,
     has_lost_metadata: bool,
+    /// Whether a voter has found its log corrupt while the disks of a majority were damaged.
+    has_corrupt_majority: bool,
 }
 
 impl RaftState {
@@ -147,8 +149,16 @@ impl RaftState {
         node: NodeId,
         event: &RaftEvent,
     ) -> Option<CommittedMetadata<'_>> {
+        if let RaftEvent::Recovered(recovered) = event
+            && self
+                .replica(node)
+                .is_some_and(|it| it.is_corrupted && recovered.log_end < it.flushed)
+        {
+            self.has_corrupt_majority |= self.has_damaged_majority();
+        }
+        let is_intact = !self.may_have_lost_metadata();
         let replica = self.replicas.get_mut(&node)?;
-        self.before = (!self.has_lost_metadata).then(|| replica.clone());
+        self.before = is_intact.then(|| replica.clone());
         let end = replica.end();
         match event {
             RaftEvent::Recovered(recovered) => {
@@ -296,13 +306,18 @@ impl RaftState {
         }
     }
 
-    /// Nobody promises anything once the disks of a majority are damaged.
+    /// Nobody promises anything once a majority has lost its logs. Corruption takes effect only
+    /// when a log is read.
     pub(crate) fn disk_damaged(&mut self, node: NodeId, how: DiskDamage) {
         if let Some(replica) = self.replicas.get_mut(&node) {
             replica.is_damaged = true;
             replica.is_corrupted = how == DiskDamage::Corrupted;
-            self.has_lost_metadata |= self.is_majority(self.voter_keys(), &|_, it| it.is_damaged);
+            self.has_lost_metadata |= how == DiskDamage::Wiped && self.has_damaged_majority();
         }
+    }
+
+    fn has_damaged_majority(&self) -> bool {
+        self.is_majority(self.voter_keys(), &|_, it| it.is_damaged)
     }
 
     /// The end of the first `offset` records of a log.
@@ -418,8 +433,13 @@ impl RaftState {
         self.controllers().filter(|(_, one)| one.is_one_of(keys)).map(|(node, _)| node).collect()
     }
 
-    /// Whether committed metadata was lost, or a majority of the voters had damaged disks.
+    /// Whether committed metadata was lost, or a wipe has left a majority with damaged disks.
     pub fn has_lost_metadata(&self) -> bool {
         self.has_lost_metadata
+    }
+
+    /// Also if a majority has corrupt logs, although another voter may still have everything.
+    pub fn may_have_lost_metadata(&self) -> bool {
+        self.has_lost_metadata || self.has_corrupt_majority
     }
 }

@@ -553,6 +553,12 @@ impl KafkaQuery for ClusterView<'_> {
 
     fn lost_records(&self, topic: &str) -> u64 {
         let losses = self.kafka().losses().iter().filter(|loss| &*loss.topic == topic);
-        losses.map(|loss| loss.records).sum()
+        let without_copy = self.kafka().losses_without_copy().filter(|(of, _)| *of == topic);
+        losses.map(|loss| loss.records).chain(without_copy.map(|(_, records)| records)).sum()
+    }
+
+    fn may_have_lost_records(&self, topic: &str) -> bool {
+        let mut partitions = self.kafka().active_partitions().map(|(_, partition)| partition);
+        partitions.any(|it| *it.name.topic == *topic && self.kafka().may_have_lost_records(it))
     }
 }

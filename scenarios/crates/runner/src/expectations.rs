@@ -6,7 +6,7 @@ use machine::{Duration, Instant};
 use report::failure_id::FailureReason;
 use report::run::{Expectation, ExpectationKind, ExpectationStatus};
 use report::time::duration;
-use scenario::condition::StatedCondition;
+use scenario::condition::{NumericExpr, StatedCondition};
 use scenario::plan::{Plan, WindowedCondition};
 use scenario::time::{Anchor, TimePoint, Window};
 
@@ -28,6 +28,8 @@ struct Observations {
     decided_at: Option<Instant>,
     /// The actual values at the violation, or when the window of an `eventually` closed.
     values: String,
+    /// The number that left it open when it was last evaluated.
+    unknown: Option<NumericExpr>,
 }
 
 #[derive(Debug, Default)]
@@ -65,7 +67,10 @@ impl ExpectationTracker {
         for (seen, (expected, window)) in eventually {
             if seen.decided_at.is_none() && is_in_window(now, window, view) {
                 seen.was_evaluated = true;
-                if expected.condition.is_true(view) {
+                let is_true = expected.condition.is_true(view);
+                seen.unknown =
+                    is_true.then(|| expected.condition.unknown_value(view)).flatten().cloned();
+                if is_true && seen.unknown.is_none() {
                     seen.decided_at = Some(now);
                 } else if time_of(&window.to, view) == Some(now) {
                     seen.values = actual_values(expected, view);
@@ -76,12 +81,15 @@ impl ExpectationTracker {
         let throughout = self.throughout.iter_mut().zip(throughout(view.plan));
         for (seen, ((expected, window), keyword, required)) in throughout {
             if seen.decided_at.is_none() && is_in_window(now, window, view) {
-                seen.was_evaluated = true;
+                let is_first = !std::mem::replace(&mut seen.was_evaluated, true);
                 if expected.condition.is_true(view) != required {
                     seen.decided_at = Some(now);
                     seen.values = actual_values(expected, view);
                     let why = format!("it is {} ({}){}", !required, window.value, seen.values);
                     failed.push(unmet(keyword, &expected.text, &why));
+                } else if is_first || time_of(&window.to, view) != Some(now) {
+                    // A step that closes the window does not make all of it unknown.
+                    seen.unknown = expected.condition.unknown_value(view).cloned();
                 }
             }
         }
@@ -133,7 +141,10 @@ impl ExpectationTracker {
             let (status, explanation) = if !is_complete {
                 (NotEvaluated, "the run did not reach its end".to_owned())
             } else if expected.condition.is_true(view) {
-                (Held, "true at the end".to_owned())
+                match expected.condition.unknown_value(view) {
+                    Some(number) => (NotEvaluated, format!("{number} is unknown at the end")),
+                    None => (Held, "true at the end".to_owned()),
+                }
             } else {
                 let explanation = format!("false at the end{}", actual_values(expected, view));
                 results.failed.push(unmet("finally", &expected.text, &explanation));
@@ -146,7 +157,7 @@ impl ExpectationTracker {
 }
 
 impl Observations {
-    /// Why the run did not cover the whole window; `None` if it did.
+    /// Why the run does not decide the condition for the whole window; `None` if it does.
     fn why_incomplete(
         &self,
         window: &Window,
@@ -161,7 +172,8 @@ impl Observations {
         } else if !has_closed {
             Some(format!("the run ended at {end}, before the end of {window}"))
         } else {
-            None
+            let number = self.unknown.as_ref()?;
+            Some(format!("{number} is unknown at the end of {window}"))
         }
     }
 }

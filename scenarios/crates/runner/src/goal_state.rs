@@ -34,6 +34,7 @@ pub(crate) enum NotOwed {
     StateOfDeletedTopic,
     KnownBrokersLost,
     ProducerReplaced,
+    ClientStopped,
 }
 
 impl NotOwed {
@@ -47,6 +48,7 @@ impl NotOwed {
             Self::StateOfDeletedTopic => "state-of-deleted-topic",
             Self::KnownBrokersLost => "known-brokers-lost",
             Self::ProducerReplaced => "producer-replaced",
+            Self::ClientStopped => "client-stopped",
         }
     }
 
@@ -59,6 +61,7 @@ impl NotOwed {
             Self::TopicBeingDeleted => "its topic is being deleted",
             Self::StateOfDeletedTopic => "it keeps positions or leader epochs of a deleted topic",
             Self::KnownBrokersLost => "it knows only brokers that are lost (KIP-899)",
+            Self::ClientStopped => "a step has stopped or paused it",
             Self::ProducerReplaced => {
                 "it has exited, and another producer has its transactional id"
             }
@@ -170,6 +173,8 @@ impl GoalState {
                 let state = if is_kraft { "fenced" } else { "not registered in ZooKeeper" };
                 let anomaly = Anomaly::NotRegistered(node);
                 self.add("broker-not-registered", Some(anomaly), format!("{name} is {state}"));
+            } else if !view.deployment.world.has_working_disk(node) {
+                self.add("disk-not-working", None, format!("the disk of {name} does not work"));
             }
         }
         if !is_kraft
@@ -197,8 +202,12 @@ impl GoalState {
             if back.len() < view.effective_min_isr(&partition).min(replicas.len()) {
                 degraded.insert(partition.clone());
             }
-            if view.partition_leader(&partition).is_some_and(|leader| nodes.contains(&leader)) {
-                for replica in back.into_iter().filter(|name| !isr.contains(name)) {
+            if let Some(leader) = view.partition_leader(&partition).filter(|it| nodes.contains(it))
+            {
+                // A follower of an idle partition stays in the ISR without fetching.
+                let follows =
+                    |name: &String| isr.contains(name) && is_connected(name, &leader, view);
+                for replica in back.into_iter().filter(|name| !follows(name)) {
                     let node = view.deployment.nodes[replica];
                     let text = format!("{replica} is not in sync for {partition}");
                     let anomaly = Anomaly::NotInIsr(node, partition.clone());
@@ -308,6 +317,13 @@ impl GoalState {
         degraded: &SortedSet<TopicPartition>,
         causes: &KnownCauses,
     ) {
+        for client in &view.plan.clients {
+            let node = view.deployment.nodes[&client.id];
+            let mut faults = view.deployment.history.faults.active_on(node);
+            if faults.any(|it| matches!(it, FaultKind::Down | FaultKind::Paused)) {
+                self.not_owed.push((NotOwed::ClientStopped, client.id.clone()));
+            }
+        }
         for (client, service) in outages::interrupted_now(view) {
             if client_view(client, view.deployment).is_some_and(|client| client.is_finished) {
                 continue;
@@ -337,6 +353,12 @@ impl GoalState {
 fn takes_part(broker: BrokerId, deployment: &Deployment, nodes: &SortedSet<String>) -> bool {
     let node = deployment.history.kafka.node_of(broker);
     node.is_some_and(|node| nodes.contains(deployment.world.name_of(node)))
+}
+
+fn is_connected(one: &str, other: &str, view: &ClusterView<'_>) -> bool {
+    let Deployment { world, nodes, .. } = view.deployment;
+    let [one, other] = [one, other].map(|name| world.host_of(nodes[name]));
+    world.reachable(one, other) && world.reachable(other, one)
 }
 
 /// Whether a network partition separates a client from all nodes that take part.

@@ -2,7 +2,7 @@
 
 use broker::topic_names;
 use history::waits::INTERRUPTION_MIN;
-use history::{DiskDamage, History, KafkaState, WorldQuery};
+use history::{History, KafkaState, WorldQuery};
 use invariants::{CheckFailure, CheckSet};
 use machine::{Instant, SortedMap};
 use report::failure_id::FailureReason;
@@ -84,8 +84,12 @@ pub(crate) fn of(
     let mut impact = Impact::default();
     impact.outages = outages;
     impact.lost = losses(kafka);
-    impact.lost_metadata = history.raft.has_lost_metadata()
-        || history.metadata_wipes.all().iter().any(|wipe| wipe.loss.is_some());
+    impact.lost_metadata = history.has_lost_metadata();
+    let unverified = kafka
+        .active_partitions()
+        .map(|(_, partition)| partition)
+        .filter(|it| !topic_names::is_internal(&it.name.topic) && kafka.may_have_lost_records(it));
+    impact.may_have_lost = unverified.map(|partition| partition.name.to_string()).collect();
     for client in clients.iter().filter(|client| client.never_arrived > 0) {
         let topic = client.topic.clone().unwrap_or_default();
         *impact.never_stored.entry(topic).or_default() += client.never_arrived;
@@ -107,15 +111,8 @@ fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
         let cause = loss.cause.map_or(UNEXPLAINED_LOSS, |cause| cause.keyword());
         *counts.entry((&loss.topic, cause)).or_default() += loss.records;
     }
-    // The history finds a loss when a leader is elected, and these partitions have none.
-    for partition in kafka.partitions.iter().filter(|it| it.confirmed_leader.is_none()) {
-        let replicas = kafka.brokers.iter().zip(&partition.replicas);
-        let intact = replicas.filter(|(broker, _)| broker.disk_damage != DiskDamage::Wiped);
-        let longest = intact.map(|(_, replica)| replica.log.end()).max();
-        let kept = longest.unwrap_or_default().max(partition.deleted_before);
-        if let Ok(missing @ 1..) = u64::try_from(partition.committed.end().0 - kept.0) {
-            *counts.entry((&partition.name.topic, NO_COPY_LEFT)).or_default() += missing;
-        }
+    for (topic, records) in kafka.losses_without_copy() {
+        *counts.entry((topic, NO_COPY_LEFT)).or_default() += records;
     }
     let loss = |((topic, cause), records): ((&str, &str), u64)| {
         RecordLoss::new(

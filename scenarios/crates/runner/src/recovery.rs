@@ -8,6 +8,7 @@ use invariants::{CheckFailure, KnownCauses, Subject};
 use machine::{Duration, Instant, SortedMap};
 use report::failure_id::FailureReason;
 use report::run::{Expectation, ExpectationKind, ExpectationStatus, Suspension};
+use report::style::first_names;
 use report::time::duration;
 use scenario::plan::Plan;
 
@@ -183,7 +184,12 @@ impl Attempt {
             return (ExpectationStatus::Violated, format!("at {at}, {}", describe(shortfalls)));
         }
         if let Some((since, _)) = self.stable {
-            return (ExpectationStatus::Held, format!("everything works since {since}"));
+            let exempt: Vec<_> = self.goal.not_owed.iter().map(|(_, subject)| subject).collect();
+            let mut text = format!("everything works since {since}");
+            if !exempt.is_empty() {
+                text += &format!(", except {}", first_names(&exempt, 3));
+            }
+            return (ExpectationStatus::Held, text);
         }
         let why = if let Some(why) = no_quorum {
             format!("the nodes that it names cannot recover: {why}")

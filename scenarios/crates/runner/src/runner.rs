@@ -671,6 +671,8 @@ impl<'w> Runner<'w> {
             for failure in impact::data_loss_failures(&impact) {
                 self.log.add_violation(failure, end, false);
             }
+            let unknown = impact.unknown_loss_text();
+            undecided.extend(unknown.map(|it| InconclusiveKind::ExpectationNotEvaluated.with(it)));
         }
         let final_state = summary::final_state(&self.plan, &self.deployment);
         let statistics = summary::statistics(end, self.deployment.world.step_count());

@@ -276,6 +276,11 @@ pub trait KafkaQuery {
     /// The number of acknowledged records of this topic that are missing on the current leaders.
     fn lost_records(&self, topic: &str) -> u64;
 
+    /// Whether more of them may be lost, on disks that no broker has read since they were damaged.
+    fn may_have_lost_records(&self, _topic: &str) -> bool {
+        false
+    }
+
     /// The number of partitions without a leader, or whose leader is not registered.
     fn offline_partition_count(&self) -> u64 {
         let is_offline = |partition: &TopicPartition| {

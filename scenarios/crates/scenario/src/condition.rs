@@ -25,7 +25,8 @@
 //! is true if A selects no node. Counts of several clients are added up; a topic selects all
 //! clients that use it. For a producer, `acked` and `failed` count batches; `consumed` and `lost`
 //! count records. If a number does not exist (the high watermark of a partition without a leader),
-//! every comparison with it is false.
+//! every comparison with it is false, and an expectation that holds only for that reason is not
+//! evaluated.
 
 use kafka_wire::id::TopicPartition;
 use serde::{Deserialize, Serialize};
@@ -233,6 +234,26 @@ impl Condition {
         }
     }
 
+    /// The number that leaves the result of the condition open, because it does not exist or cannot
+    /// be known now. `None` if the other parts decide.
+    pub fn unknown_value(&self, cluster: &dyn ClusterQuery) -> Option<&NumericExpr> {
+        match self {
+            Self::Not(inner) => inner.unknown_value(cluster),
+            Self::All(parts) | Self::Any(parts) => {
+                let decides = |part: &Self| {
+                    part.is_true(cluster) == matches!(self, Self::Any(_))
+                        && part.unknown_value(cluster).is_none()
+                };
+                let unknown = parts.iter().find_map(|part| part.unknown_value(cluster));
+                unknown.filter(|_| !parts.iter().any(decides))
+            }
+            Self::Compare { left, right, .. } => {
+                [left, right].into_iter().find(|number| number.is_unknown(cluster))
+            }
+            _ => None,
+        }
+    }
+
     /// The current values of the parts that make the condition true or false, for a message:
     /// `acked(p1) is 187`. Empty if they would only repeat the result.
     pub fn deciding_values(&self, cluster: &dyn ClusterQuery) -> Vec<String> {
@@ -351,6 +372,19 @@ impl NumericExpr {
     /// `self operator number`
     pub fn compared(self, operator: ComparisonOperator, number: u64) -> Condition {
         Condition::Compare { left: self, operator, right: Self::Literal(number) }
+    }
+
+    fn is_unknown(&self, cluster: &dyn ClusterQuery) -> bool {
+        let is_up = |node: &String| cluster.has_role(node, NodeState::Up);
+        match self {
+            Self::Lost(topic) => cluster.may_have_lost_records(topic),
+            // Without a controller, the metadata does not show that a broker has died.
+            Self::OfflinePartitions | Self::UnderReplicatedPartitions => {
+                cluster.brokers().iter().any(|it| !is_up(it) && cluster.is_registered(it))
+                    && !(cluster.has_quorum() && cluster.controller().iter().any(is_up))
+            }
+            _ => self.value(cluster).is_none(),
+        }
     }
 
     /// The current value; `None` if it does not exist.

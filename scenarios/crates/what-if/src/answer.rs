@@ -396,6 +396,7 @@ fn find_warnings(
     {
         warnings.push(format!("check {check} failed: {message}"));
     }
+    warnings.extend(runs.iter().find_map(|run| run.unknown_loss.clone()));
     if experiment.returns_after.is_some() || experiment.is_restart() {
         let starts_once = cluster.findings.iter().filter(|finding| finding.rule == "K32");
         warnings.extend(starts_once.map(|finding| finding.message.clone()));

@@ -48,6 +48,8 @@ pub struct Measurement {
     /// How the run differs from the question: steps without effect, topics that were not created.
     pub inconclusive_reasons: Vec<String>,
     pub not_simulated: Vec<NotSimulated>,
+    /// Why more records may be lost than were counted.
+    pub unknown_loss: Option<String>,
     /// When each step fired, and the nodes to which it was applied.
     pub steps: SortedMap<String, (Instant, Vec<String>)>,
     pub first_loss_at: Instant,
@@ -146,6 +148,7 @@ impl Measurement {
                 .map(ToString::to_string)
                 .collect(),
             not_simulated: run.not_simulated.clone(),
+            unknown_loss: run.impact.unknown_loss_text(),
             final_state: FinalState::of(deployment, experiment),
             ..Self::default()
         };

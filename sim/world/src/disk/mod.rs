@@ -184,7 +184,7 @@ impl SimDisk {
         self.works() && self.sync_latency_max <= 1_000_000 && has_space && self.slow.is_none()
     }
 
-    fn works(&self) -> bool {
+    pub(crate) fn works(&self) -> bool {
         !self.is_stalled && !self.fail_writes && !self.fail_syncs
     }
 

@@ -162,7 +162,10 @@ impl KRaftMigrationDriver {
         }
         for event in events {
             match event {
-                ZkClientEvent::Connected { .. } => self.connection_deadline = None,
+                ZkClientEvent::Connected { .. } if self.connection_deadline.take().is_some() => {}
+                ZkClientEvent::Connected { .. } | ZkClientEvent::Expired => {
+                    emit(MigrationEvent::Reconnected, cx);
+                }
                 ZkClientEvent::Reply { result, .. } => self.replies.push(result),
                 _ => {}
             }

@@ -194,7 +194,8 @@ pub(super) fn retain_deciding(
     let settings = refuted.iter().map(|hindrance| hindrance.rule.setting.clone()).collect();
     refuted.sort_by_key(|hindrance| hindrance.lasted);
     if let (true, Some(mut longest)) = (hindrances.is_empty(), refuted.pop()) {
-        longest.rule = rules::fact("no single setting", longest.rule.effect);
+        let effect = format!("changing {} leaves the outage as it is", longest.rule.setting);
+        longest.rule = rules::fact("no single setting", effect);
         hindrances.push(longest);
     }
     settings

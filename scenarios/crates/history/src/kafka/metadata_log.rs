@@ -190,6 +190,10 @@ impl KafkaState {
         for (topic, image) in &delta.deleted_topics {
             for partition in &image.partitions {
                 let name = TopicPartition::new(topic.clone(), partition.partition_id);
+                let known = self.find_partition(topic, name.partition);
+                if let Some(lost @ 1..) = known.map(|it| self.records_without_copy(it)) {
+                    *self.lost_before_deletion.entry(topic.clone()).or_default() += lost;
+                }
                 self.retire_replicas(&name, image.id);
             }
             self.topic_removed(topic);

@@ -139,6 +139,8 @@ pub struct KafkaState {
     pub has_foreign_brokers: bool,
     /// Whether ZooKeeper or the controllers may have lost committed data.
     pub may_have_lost_metadata: bool,
+    /// By topic: the records that had no copy left when it was deleted.
+    lost_before_deletion: SortedMap<Arc<str>, u64>,
     pub lowest_redundancy: Option<report::impact::LowestRedundancy>,
     /// The changes made by the last event.
     pub changes: Vec<StateChange>,

@@ -9,6 +9,7 @@ use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::cluster_query::GroupMetric;
 use world::NodeId;
 
+use super::DiskDamage;
 use super::partition::{ObservedPartition, ObservedReplica};
 use super::readers::{ReadPartition, Reader, ReaderCounts};
 use super::{
@@ -232,6 +233,43 @@ impl KafkaState {
         }
         let connected_at = self.broker(broker).zk_connected_at;
         changed_at.is_none_or(|at| is_old(at) && connected_at.is_some_and(is_old))
+    }
+
+    /// The committed records of a partition without a leader that no replica has any more. Other
+    /// losses are found when a leader is elected.
+    pub(super) fn records_without_copy(&self, partition: &ObservedPartition) -> u64 {
+        if partition.confirmed_leader.is_some() {
+            return 0;
+        }
+        let replicas = self.brokers.iter().zip(&partition.replicas);
+        let intact = replicas.filter(|(broker, _)| broker.disk_damage != DiskDamage::Wiped);
+        let longest = intact.map(|(_, replica)| replica.log.end()).max();
+        let kept = longest.unwrap_or_default().max(partition.deleted_before);
+        u64::try_from(partition.committed.end().0 - kept.0).unwrap_or(0)
+    }
+
+    /// The same by topic, including deleted topics. A topic may occur several times.
+    pub fn losses_without_copy(&self) -> impl Iterator<Item = (&str, u64)> {
+        let current =
+            self.partitions.iter().map(|it| (&*it.name.topic, self.records_without_copy(it)));
+        let deleted = self.lost_before_deletion.iter().map(|(topic, lost)| (&**topic, *lost));
+        current.chain(deleted).filter(|(_, lost)| *lost > 0)
+    }
+
+    /// Whether every copy of a partition's last committed record is on a disk that has lost power
+    /// or was corrupted. What is left of it shows only when one of these brokers starts.
+    pub fn may_have_lost_records(&self, partition: &ObservedPartition) -> bool {
+        let end = partition.committed.end();
+        let replicas = self.brokers.iter().zip(&partition.replicas);
+        let complete = replicas.filter(|(_, replica)| replica.log.end() >= end);
+        let damages = complete.map(|(broker, _)| match broker.disk_damage {
+            DiskDamage::Corrupted if broker.is_alive && !partition.may_be_corrupt => {
+                DiskDamage::Undamaged
+            }
+            damage => damage,
+        });
+        end > partition.deleted_before
+            && matches!(damages.min(), Some(DiskDamage::PowerLoss | DiskDamage::Corrupted))
     }
 
     pub fn topic_config(&self, topic: &str, key: &str) -> Option<&str> {
