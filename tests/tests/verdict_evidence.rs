@@ -44,8 +44,8 @@ fn a_cluster_has_not_recovered_before_it_has_detected_a_fault() {
             assert_verdict(&run, Verdict::Fail, "kafka-3 is");
         }
     }
-    let pause = "{ id = 'x', at = '10s', do = 'pause', nodes = 'kafka-3' }";
-    let run = recovery(15, KRAFT, pause, "within = '4s after x'");
+    let others = "within = '4s after x', nodes = 'controllers, kafka-1, kafka-2'";
+    let run = recovery(15, KRAFT, steps, others);
     assert_verdict(&run, Verdict::Inconclusive, "before a timeout could detect");
 }
 
