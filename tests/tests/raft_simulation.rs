@@ -58,6 +58,6 @@ fn they_end_well_with_failing_clocks_and_disks() {
         // The faults of the two stories may meet on one node.
         let story = story.replace(", best-effort = true", "").replace("steps = [", HARDWARE_FAULTS);
         let story = story.replace(", do = ", ", best-effort = true, do = ");
-        format!("{story}[expect]\nfinally{finally}")
+        format!("{story}[expect]\nknown = ['only-voter-commits-before-flush']\nfinally{finally}")
     });
 }

@@ -71,9 +71,9 @@ fn run(seed: u64) -> (Run, NaiveObserver, String) {
 
     let linger = linger.parse::<u64>().expect("it is a number") * 1_000;
     let mut observer = NaiveObserver { linger, ..NaiveObserver::default() };
-    let mut on_event = |_: &str, event: &NodeEvent, history: &history::History| {
+    let mut on_event = |client: &str, event: &NodeEvent, history: &history::History| {
         let at = history.now;
-        if let NodeEvent::KafkaClient(event) = event {
+        if let (NodeEvent::KafkaClient(event), "p" | "c") = (event, client) {
             observer.note(at.as_micros(), event);
         }
     };

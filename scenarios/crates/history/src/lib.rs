@@ -465,7 +465,9 @@ impl History {
                 !matches!(server.state, ObservedServerState::Recovering | ObservedServerState::Down)
             }
             (None, Some(broker)) => broker.is_serving,
-            (None, None) => self.raft.replica(node).is_some_and(|it| it.high_watermark.is_some()),
+            (None, None) => {
+                self.raft.replica(node).is_some_and(|it| it.state.and(it.high_watermark).is_some())
+            }
         };
         if has_started
             && !self.connecting_drivers.contains(&node)

@@ -32,7 +32,7 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
     let has_lost = |topic: &str| runs.iter().any(|run| run.lost.keys().any(|(of, _)| of == topic));
     for tested in &experiment.topics {
         let name = &tested.topic.name;
-        if acks_all && !has_lost(name) {
+        if acks_all && !has_lost(name) && runs.iter().all(|run| run.unknown_loss.is_none()) {
             entries.push(finally(NumericExpr::Lost(name.clone()).equals(0)));
         }
         let losses = LossCause::ALL.into_iter().filter(|(word, cause)| {
@@ -51,7 +51,9 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
             let producers = experiment.topics.iter().map(|tested| tested.producer.as_str());
             entries.push(finally(NumericExpr::total(ClientMetric::Failed, producers).equals(0)));
         }
-        if let Some(offline) = common(runs, |run| run.final_state.offline_partitions) {
+        if let Some(offline) = common(runs, |run| run.final_state.offline_partitions)
+            && runs.iter().all(|run| !run.final_state.lists_dead_broker)
+        {
             // Depending on the seed, the only replica of an admin step's topic is on a lost broker.
             let lacks_broker = runs.iter().any(|run| run.final_state.lacks_broker);
             let uncertain = if lacks_broker { experiment.admin_steps.len() } else { 0 };

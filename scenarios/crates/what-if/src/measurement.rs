@@ -106,6 +106,8 @@ pub struct FinalState {
     pub offline_partitions: usize,
     /// Whether a broker is not registered.
     pub lacks_broker: bool,
+    /// Whether a dead broker is still registered, so that the metadata is out of date.
+    pub lists_dead_broker: bool,
 }
 
 impl Measurement {
@@ -305,6 +307,10 @@ impl FinalState {
             servers_up: servers.into_iter().filter(is_up).map(name).collect(),
             ensembles: history.ensembles.len(),
             brokers_up: serving.map(|broker| broker.name.clone()).collect(),
+            lists_dead_broker: kafka
+                .brokers
+                .iter()
+                .any(|it| !it.is_alive && kafka.is_id_registered(it.id)),
             lacks_broker: kafka.brokers.iter().any(|broker| !kafka.is_id_registered(broker.id)),
             ..Self::default()
         };
