@@ -297,7 +297,7 @@ impl Evaluator {
         obstacles.update(history, &SimWorldQuery(world));
         let failures = self.checks.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false, deployment, log);
-        verdict::judge_losses(plan, &mut self.checks, log)
+        verdict::evaluate_losses(plan, &mut self.checks, log)
     }
 
     fn finish_expectations(

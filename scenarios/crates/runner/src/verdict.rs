@@ -14,7 +14,7 @@ use crate::run_log::RunLog;
 /// Returns the allowed losses, each with the number of records that were actually lost, and logs
 /// the losses that the scenario does not allow. Results of the application are left to its own
 /// verdict, which knows whether it has written them again.
-pub(crate) fn judge_losses(
+pub(crate) fn evaluate_losses(
     plan: &Plan,
     checks: &mut CheckSet,
     log: &mut RunLog,

@@ -200,8 +200,8 @@ fn record_rows(real: &Observation, simulated: &[&Observation]) -> Vec<Vec<String
 
 fn remarks(real: &Recording) -> Vec<String> {
     let mut remarks = vec![format!(
-        "The real run was judged by its expectations, and by the {} of {} checks that need no look \
-         into a broker.",
+        "Evaluated on the real run: its expectations, and the {} of {} invariants that need no \
+         internal broker state.",
         CHECKS_OF_REAL_RUNS.len(),
         ALL_CHECKS.len()
     )];
