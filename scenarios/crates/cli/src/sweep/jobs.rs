@@ -66,6 +66,12 @@ impl Sweep {
         })
     }
 
+    /// The seeds and the scenarios, which all shards have in common.
+    pub fn name(&self) -> String {
+        let titles: Vec<_> = self.scenarios.iter().map(LoadedScenario::title).collect();
+        format!("{:?} {}", self.seeds, titles.join(", "))
+    }
+
     /// Makes one run. The second value describes how a repetition differed, if it did.
     pub fn run(&self, place: usize, seed: u64) -> (SweptRun, Option<String>) {
         let loaded = &self.scenarios[place];

@@ -6,7 +6,7 @@ mod jobs;
 mod store;
 mod workers;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -24,7 +24,7 @@ use crate::load::{DenyArgs, ImportArgs, LoadedScenario, quote};
 use crate::output::{self, Destination, Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
 use jobs::Sweep;
-use store::SweepStore;
+use store::{Shard, SweepStore};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -111,6 +111,8 @@ fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     let mut outputs = Outputs::new(args.output, args.combine.clone()).with_json(args.json);
     let reports = args.reports.open(&mut outputs)?;
     let mut summary = SweepSummary::default();
+    let mut seen = BTreeSet::new();
+    let mut shards: BTreeMap<(String, u64), BTreeSet<u64>> = BTreeMap::new();
     for path in &args.combine {
         if !path.is_file() {
             let name = path.display().to_string();
@@ -121,10 +123,24 @@ fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
             let message = format!("`{name}` is not a sweep database");
             return Err(ScenarioError::new(&name, message, "`sweep --database FILE` writes one"));
         }
-        let runs = SweepStore::open(Some(path)).and_then(|store| store.runs());
-        runs.map_err(|error| database_error(Some(path), &error))?.iter().for_each(|run| {
-            summary.add(run);
-        });
+        let failed = |error| database_error(Some(path), &error);
+        let store = SweepStore::open(Some(path)).map_err(failed)?;
+        for run in store.runs().map_err(failed)? {
+            if seen.insert((run.scenario.clone(), run.seed, run.fingerprint.clone(), run.verdict)) {
+                summary.add(&run);
+            }
+        }
+        match store.shard().map_err(failed)? {
+            Some(Shard { sweep, part, parts, is_complete: true }) => {
+                shards.entry((sweep, parts)).or_default().insert(part);
+            }
+            _ => summary.set_incomplete(format!("the sweep in {} is unfinished", path.display())),
+        }
+    }
+    for ((_, parts), present) in shards {
+        if let Some(missing) = (1..=parts).find(|part| !present.contains(part)) {
+            summary.set_incomplete(format!("shard {missing}/{parts} is missing or unfinished"));
+        }
     }
     finish(args, &reports, &mut summary)
 }
@@ -167,6 +183,9 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
             return Err(ScenarioError::new(&one.path, message, "begin another sweep"));
         }
     }
+    let (part, parts) = args.shard.unwrap_or((1, 1));
+    let shard = Shard { sweep: sweep.name(), part, parts, is_complete: false };
+    store.set_shard(&shard).map_err(failed)?;
     let mut summary = SweepSummary::default();
     let mut done = BTreeSet::new();
     for run in store.runs().map_err(failed)? {
@@ -193,6 +212,8 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     } else if let Some(planned) = planned.filter(|planned| *planned > summary.runs()) {
         let missing = planned - summary.runs();
         summary.set_incomplete(format!("the time limit left {missing} of the seeds out"));
+    } else {
+        store.set_shard(&Shard { is_complete: true, ..shard }).map_err(failed)?;
     }
     let exit = finish(args, &reports, &mut summary)?;
     if let (Some(Exit::Interrupted), Some(path)) = (end, path) {

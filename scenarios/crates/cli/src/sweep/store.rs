@@ -5,7 +5,7 @@ use std::path::Path;
 use render::sweep::SweptRun;
 use report::run::Verdict;
 use rusqlite::types::FromSqlError;
-use rusqlite::{Connection, Result, Row, params};
+use rusqlite::{Connection, OptionalExtension, Result, Row, params};
 
 use crate::output::DATABASE_ID;
 
@@ -33,7 +33,24 @@ const SCHEMA: &str = "
         exemptions TEXT NOT NULL,
         PRIMARY KEY (scenario, seed)
     ) WITHOUT ROWID;
-    CREATE TABLE IF NOT EXISTS scenarios (name TEXT PRIMARY KEY, digest TEXT NOT NULL);";
+    CREATE TABLE IF NOT EXISTS scenarios (name TEXT PRIMARY KEY, digest TEXT NOT NULL);
+    CREATE TABLE IF NOT EXISTS shard (
+        id INTEGER PRIMARY KEY CHECK (id = 1),
+        sweep TEXT NOT NULL,
+        part INTEGER NOT NULL,
+        parts INTEGER NOT NULL,
+        is_complete INTEGER NOT NULL
+    );";
+
+/// Which runs a database is meant to have.
+pub struct Shard {
+    /// The name of the whole sweep.
+    pub sweep: String,
+    /// Counted from 1.
+    pub part: u64,
+    pub parts: u64,
+    pub is_complete: bool,
+}
 
 const VERDICTS: [(&str, Verdict); 3] =
     [("pass", Verdict::Pass), ("inconclusive", Verdict::Inconclusive), ("fail", Verdict::Fail)];
@@ -66,6 +83,25 @@ impl SweepStore {
         self.0.execute(insert, params![scenario, digest])?;
         let select = "SELECT digest = ?2 FROM scenarios WHERE name = ?1";
         self.0.query_row(select, params![scenario, digest], |row| row.get(0))
+    }
+
+    pub fn set_shard(&self, shard: &Shard) -> Result<()> {
+        let Shard { sweep, part, parts, is_complete } = shard;
+        let values = params![sweep, part.cast_signed(), parts.cast_signed(), is_complete];
+        self.0.execute("INSERT OR REPLACE INTO shard VALUES (1, ?, ?, ?, ?)", values).map(drop)
+    }
+
+    /// `None` if the sweep has not begun.
+    pub fn shard(&self) -> Result<Option<Shard>> {
+        let read = |row: &Row<'_>| {
+            Ok(Shard {
+                sweep: row.get("sweep")?,
+                part: row.get::<_, i64>("part")?.cast_unsigned(),
+                parts: row.get::<_, i64>("parts")?.cast_unsigned(),
+                is_complete: row.get("is_complete")?,
+            })
+        };
+        self.0.query_row("SELECT * FROM shard", [], read).optional()
     }
 
     pub fn add(&mut self, runs: &[SweptRun]) -> Result<()> {

@@ -58,6 +58,13 @@ fn the_parts_of_a_sweep_add_up_to_the_whole() {
     let json = rehearsal(&["sweep", "--combine", &parts[0].1, &parts[1].1, "--json"]);
     let json = &json_lines(&json.out)[0];
     assert_eq!((&json["verdict"], &json["runs"]), (&"pass".into(), &9.into()));
+
+    let half = rehearsal(&["sweep", "--combine", &parts[0].1, &parts[0].1]);
+    assert_has(&half.out, &["INCONCLUSIVE  0 of 5 runs failed; shard 2/2 is missing"]);
+    let short = database("c");
+    rehearsal(&["sweep", &file, "--seeds", "1..9999", "--time-limit", "1ms", "--database", &short]);
+    let unfinished = rehearsal(&["sweep", "--combine", &parts[0].1, &parts[1].1, &short]);
+    assert_has(&unfinished.out, &["INCONCLUSIVE", "is unfinished"]);
 }
 
 #[test]
