@@ -92,3 +92,36 @@ fn a_consumer_of_a_replaced_leader_has_one_outage() {
     let is_outage = |line: &&str| line.starts_with("  consume(c)") && !line.contains(" read, ");
     assert_eq!(report.lines().filter(is_outage).count(), 1, "{report}");
 }
+
+#[test]
+fn replicas_in_one_zone_are_to_be_spread_only_if_that_zone_fails() {
+    let cluster = "controllers = 1\nbrokers = 4\ntopics = [{ name = 't', replicas = [[1, 2]] }]\n\
+                   zones = { a = ['kafka-1', 'kafka-2'], b = ['kafka-3', 'kafka-4'] }";
+    let advice = ["would help  spreading the replicas of t over all zones"];
+    let kill = "{ at = '12s', do = 'kill', nodes = 'kafka-1, kafka-2' }";
+    assert_says(&report(40, cluster, &[PRODUCER], kill), &advice, &[]);
+    let kill = kill.replace("kafka-2", "kafka-2, kafka-4");
+    assert_says(&report(40, cluster, &[PRODUCER], &kill), &[], &advice);
+}
+
+#[test]
+fn a_partition_that_stays_offline_after_its_broker_is_back_has_a_cause() {
+    let cluster = "controllers = 1\nbrokers = 2\ntopics = [{ name = 't', replicas = [[1]] }]";
+    let steps = "{ at = '10s', do = 'wipe', nodes = 'kafka-1' }, \
+                 { at = '22s', do = 'restart', nodes = 'kafka-1' }";
+    assert_says(
+        &report(40, cluster, &[PRODUCER], steps),
+        &["a missing election"],
+        &["nothing that"],
+    );
+}
+
+#[test]
+fn a_slow_disk_does_not_decide_the_wait_for_a_dead_member() {
+    let cluster = KRAFT.replace("[[1, 2, 3]]", "[[1, 2, 3], [2, 3, 1]]");
+    let members = ("m", "consume = { topic = 't', group = 'g', members = 2 }");
+    let steps = "{ at = '5s', do = 'slow-fsync', nodes = 'brokers', latency = '5ms' }, \
+                 { at = '20s', do = 'kill', nodes = 'm-1' }";
+    let report = report(80, &cluster, &[PRODUCER, members], steps);
+    assert_says(&report, &["session.timeout.ms=45000"], &["the speed of"]);
+}

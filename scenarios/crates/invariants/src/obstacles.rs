@@ -2,6 +2,7 @@
 //! before the client can go on. It is looked up at every tick while a client waits, and kept with
 //! the time in which it held. Diagnoses turn it into the rule or setting that decided.
 
+use broker::event::TransactionState;
 use history::faults::FaultKind;
 use history::kafka::{BrokerKey, ObservedKafkaClient, ObservedPartition, PartitionKey};
 use history::waits::Wait;
@@ -49,6 +50,8 @@ pub enum Obstacle {
     BrokerStarts(NodeId),
     /// The brokers that could lead do not reach the quorum.
     CutFromQuorum,
+    /// This broker is registered and could lead, but the partition stays without a leader.
+    NotElected(NodeId),
     /// A follower has stopped fetching, and is still in the ISR.
     ReplicaLag,
     /// The client cannot reach this node, which the cluster counts on.
@@ -217,11 +220,40 @@ impl Survey<'_> {
         self.without_controller().unwrap_or(otherwise)
     }
 
+    /// A slow node does not explain a wait for a dead member, a rebalance or an idle transaction.
     fn for_kafka_client(
         &self,
         client: &ObservedKafkaClient,
         wait: &Wait,
     ) -> (Obstacle, Option<usize>) {
+        let found = self.first_obstacle(client, wait, &|_| true);
+        let Obstacle::SlowNode(slow) = found.0 else { return found };
+        let other = self.first_obstacle(client, wait, &|it| !matches!(it, Obstacle::SlowNode(_)));
+        let is_better = match other.0 {
+            Obstacle::MemberSession => true,
+            Obstacle::Rebalance => self.world.is_healthy(slow),
+            Obstacle::OpenTransaction => {
+                self.world.is_healthy(slow) && self.has_old_transaction(wait)
+            }
+            _ => false,
+        };
+        if is_better { other } else { found }
+    }
+
+    /// Whether a transaction has been idle for as long as a wait has lasted.
+    fn has_old_transaction(&self, wait: &Wait) -> bool {
+        let mut ids = self.history.kafka.transactions.ids.values();
+        ids.any(|id| id.state == TransactionState::Ongoing && id.changed_at <= wait.from)
+    }
+
+    fn first_obstacle(
+        &self,
+        client: &ObservedKafkaClient,
+        wait: &Wait,
+        counts: &dyn Fn(&Obstacle) -> bool,
+    ) -> (Obstacle, Option<usize>) {
+        let in_partition =
+            |partition, need| self.in_partition(partition, client.node, need).filter(counts);
         let kafka = &self.history.kafka;
         let need = match wait.symptom {
             Symptom::Exited => return (Obstacle::ClientExited, None),
@@ -235,8 +267,7 @@ impl Survey<'_> {
         }
         let own = wait.partition.map(|index| &kafka.partitions[index]);
         let key = own.and_then(|it| kafka.find_partition_key(&it.name.topic, it.name.partition));
-        let own_obstacle =
-            own.and_then(|partition| self.in_partition(partition, client.node, need));
+        let own_obstacle = own.and_then(|partition| in_partition(partition, need));
         if let Some(obstacle) = own_obstacle {
             return (obstacle, wait.partition);
         }
@@ -244,7 +275,7 @@ impl Survey<'_> {
             return (Obstacle::NoBroker, None);
         }
         for partition in self.coordinating_partitions(client, need) {
-            if let Some(obstacle) = self.in_partition(partition, client.node, Need::FullAcks) {
+            if let Some(obstacle) = in_partition(partition, Need::FullAcks) {
                 let key = kafka.find_partition_key(&partition.name.topic, partition.name.partition);
                 return (obstacle, key.map(|key| key.index()));
             }
@@ -253,9 +284,8 @@ impl Survey<'_> {
         if own.is_none() {
             let all = kafka.active_partitions();
             let mut of_topic = all.filter(|(_, it)| Some(&it.name.topic) == client.topic.as_ref());
-            let found = of_topic.find_map(|(index, partition)| {
-                Some((self.in_partition(partition, client.node, need)?, Some(index)))
-            });
+            let found = of_topic
+                .find_map(|(index, partition)| Some((in_partition(partition, need)?, Some(index))));
             if let Some(found) = found {
                 return found;
             }
@@ -424,6 +454,11 @@ impl Survey<'_> {
                     candidates
                         .all(|it| !self.is_connected(it, quorum))
                         .then_some(Obstacle::CutFromQuorum)
+                })
+                .or_else(|| {
+                    let mut candidates = present.iter().filter(|it| can_lead(it)).map(node);
+                    let ready = candidates.find(|it| kafka.is_registered(*it));
+                    ready.filter(|_| leader.is_none()).map(Obstacle::NotElected)
                 });
         };
         let leader_node = node(&leader);

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use import::{Source, import_sources};
 use machine::Duration;
+use report::diagnosis::{Cause, Diagnosis, Subject};
 use report::run::Verdict;
 use report::style::Style;
 use scenario::ScenarioError;
@@ -484,4 +485,30 @@ fn clients_reach_a_broker_that_only_binds_localhost() {
     source.imported = Some(source.cluster.clone());
     let answer = answer(&lose(&["brokers"]), &source, Path::new(""), "local").expect("an answer");
     assert!(answer.never_started.is_empty(), "{:?}", answer.never_started);
+}
+
+const KRAFT: &str = "[cluster]\ncontrollers = 1\nbrokers = 3\ntopics = [\
+    { name = 'orders', partitions = 1, replication-factor = 3, min-insync-replicas = 2 }]";
+
+#[test]
+fn replicas_that_return_are_not_called_lost() {
+    let question = Question {
+        how: FailureMode::PowerLoss,
+        return_after: Some(Duration::from_secs(30)),
+        seeds: 1..=1,
+        ..lose(&["brokers"])
+    };
+    let text = ask(KRAFT, &question).expect("it can be asked").render(&Style::default());
+    assert!(text.contains("unflushed") && !text.contains("replicas are lost"), "{text}");
+}
+
+#[test]
+fn a_setting_that_a_rerun_has_refuted_is_not_named() {
+    let question = Question { how: FailureMode::Isolate, seeds: 1..=1, ..lose(&["kafka-1"]) };
+    let mut answer = ask(KRAFT, &question).expect("it can be asked");
+    let before = answer.deciding_settings.clone();
+    let mut diagnosis = Diagnosis::new(Subject::Outage(0), Cause::NotTried);
+    diagnosis.refuted_settings.push(before[0].setting.clone());
+    super::remove_refuted_settings(&mut answer, &[diagnosis]);
+    assert!(before.len() > 1 && answer.deciding_settings == before[1..], "{before:?}");
 }

@@ -4,7 +4,7 @@
 use cluster::{Cluster, Origin, Property};
 use history::waits::INTERRUPTION_MIN;
 use invariants::obstacles::Obstacle;
-use machine::Duration;
+use machine::{Duration, SortedMap, SortedSet};
 use report::diagnosis::{Diagnosis, Outcome, Remedy, Subject};
 use report::run::ExecutedStep;
 use report::time::Micros;
@@ -43,6 +43,12 @@ enum Change {
     ReplicationFactor {
         topic: String,
         factor: i16,
+    },
+    /// The replicas of each partition are in different failure domains, which have these brokers.
+    Spread {
+        topic: String,
+        kind: &'static str,
+        domains: Vec<Vec<i32>>,
     },
     /// A quorum of this size, with default settings.
     Voters(u64),
@@ -246,6 +252,7 @@ fn proposals(
     let topic_setting = |key, value: String| {
         topic.map(|topic| Change::TopicSetting { topic: topic.name.clone(), key, value })
     };
+    let spread = || spread_replicas(&topic?.name, steps, cluster);
     let changes = match hindrance.obstacle {
         Obstacle::BrokerSession(_) => {
             let is_kill = |step: &&&ExecutedStep| {
@@ -261,9 +268,12 @@ fn proposals(
             vec![halved(rules::broker_setting(REPLICA_LAG, &cluster.brokers[0]))]
         }
         Obstacle::NotEnoughReplicas { in_sync, .. } => {
-            vec![topic_setting(MIN_IN_SYNC, in_sync.to_string())]
+            vec![spread(), topic_setting(MIN_IN_SYNC, in_sync.to_string())]
         }
-        Obstacle::NoInSyncReplica => vec![topic_setting(UNCLEAN_ELECTION, "true".to_owned())],
+        Obstacle::NoInSyncReplica => {
+            vec![spread(), topic_setting(UNCLEAN_ELECTION, "true".to_owned())]
+        }
+        Obstacle::NoReplica => vec![spread()],
         Obstacle::OnlyReplica if cluster.brokers.len() > 1 => {
             let factor = cluster.brokers.len().min(3) as i16;
             vec![topic.map(|topic| Change::ReplicationFactor { topic: topic.name.clone(), factor })]
@@ -282,6 +292,36 @@ fn proposals(
         _ => Vec::new(),
     };
     changes.into_iter().flatten().collect()
+}
+
+/// A placement across zones or machines, if a step has hit several brokers of one of them.
+fn spread_replicas(topic: &str, steps: &[&ExecutedStep], cluster: &Cluster) -> Option<Change> {
+    let mut machines: SortedMap<&str, Vec<&str>> = SortedMap::new();
+    for (node, host) in cluster.nodes() {
+        machines.entry(cluster.machine_of(host)).or_default().push(node);
+    }
+    let id = |node: &str| cluster.brokers.iter().find(|broker| broker.name == node)?.id();
+    let hit = steps.iter().flat_map(|step| &step.nodes).filter_map(|node| id(node));
+    let hit: SortedSet<i32> = hit.collect();
+    for (kind, nodes) in [("zones", cluster.nodes_by_zone()), ("machines", machines)] {
+        let ids = nodes.values().map(|nodes| nodes.iter().filter_map(|node| id(node)).collect());
+        let domains: Vec<Vec<i32>> = ids.filter(|ids: &Vec<i32>| !ids.is_empty()).collect();
+        let is_one_domain = domains.iter().any(|ids| hit.iter().all(|id| ids.contains(id)));
+        if hit.len() > 1 && domains.len() > 1 && is_one_domain {
+            return Some(Change::Spread { topic: topic.to_owned(), kind, domains });
+        }
+    }
+    None
+}
+
+/// The brokers of one partition: one of each domain in turn. Partitions begin at different ones.
+fn alternating_brokers(domains: &[Vec<i32>], partition: usize) -> impl Iterator<Item = i32> {
+    let largest = domains.iter().map(Vec::len).max().unwrap_or(0);
+    (0..largest * domains.len()).filter_map(move |turn| {
+        let brokers = &domains[(partition + turn) % domains.len()];
+        let round = turn / domains.len();
+        (round < brokers.len()).then(|| brokers[(partition + round) % brokers.len()])
+    })
 }
 
 /// The next usual size of a quorum, if its voters are dedicated and all are running.
@@ -367,6 +407,16 @@ impl Change {
                     }
                 }
             }
+            Self::Spread { topic, domains, .. } => {
+                for one in plan.topics.iter_mut().filter(|it| it.name == *topic) {
+                    for number in 0..one.partitions {
+                        let own = one.assignment.get(&number).map(Vec::len);
+                        let count = own.unwrap_or(one.replication_factor as usize);
+                        let brokers = alternating_brokers(domains, number as usize);
+                        one.assignment.insert(number, brokers.take(count).collect());
+                    }
+                }
+            }
             Self::Voters(count) => {
                 extend_voters(cluster, *count);
                 plan.servers = cluster.voters().into_iter().map(str::to_owned).collect();
@@ -405,6 +455,7 @@ impl Change {
         Some(match self {
             Self::StopInOrder { .. } | Self::Spare { .. } => return None,
             Self::ReplicationFactor { .. } => "each further replica needs disk space and bandwidth",
+            Self::Spread { .. } => "it takes a reassignment, and more traffic between them",
             Self::Voters(_) => "the new ones need machines that do not fail with the others",
             Self::AllBootstrapServers => "the list has to follow the brokers",
             Self::BrokerSetting { key: REPLICA_LAG, .. } => "slow followers leave the ISR sooner",
@@ -439,6 +490,9 @@ impl std::fmt::Display for Change {
             }
             Self::RequestTimeout(timeout) => {
                 write!(f, "request.timeout.ms={} for clients", timeout.as_millis())
+            }
+            Self::Spread { topic, kind, .. } => {
+                write!(f, "spreading the replicas of {topic} over all {kind}")
             }
             Self::Voters(count) => write!(f, "a quorum of {count} servers"),
             Self::NoDnsCache => f.write_str("dns-cache=0s"),

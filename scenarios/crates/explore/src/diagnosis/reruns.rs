@@ -179,3 +179,25 @@ impl Rerun {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_rerun_costs_more_of_the_budget_than_a_short_one() {
+        let source = "name = 'x'\nduration = '5s'\n[cluster]\ncontrollers = 1\nbrokers = 1\n\
+            topics = [{ name = 't' }]\n\
+            [[clients]]\nid = 'p'\nproduce = { topic = 't', rate = '200/s' }";
+        let script = scenario::parse(source, "x").expect("it is valid");
+        let cluster = script.build_cluster(None).expect("it defines its own cluster");
+        let plan = scenario::plan::make_plan(&script, &cluster, 1);
+        let run = runner::run(&plan, &cluster, &mut RunObserver::default());
+        let mut reruns = Reruns::new(&run, &plan, &cluster);
+        let budget = reruns.left;
+        reruns.with("short", |_, _| {});
+        assert_eq!(reruns.left, budget - 1);
+        reruns.with("long", |plan, _| plan.duration = machine::Duration::from_secs(500));
+        assert!(reruns.left < budget - 2, "{} of {budget}", reruns.left);
+    }
+}

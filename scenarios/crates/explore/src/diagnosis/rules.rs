@@ -221,6 +221,14 @@ impl Rules<'_> {
             Obstacle::CutFromQuorum => {
                 fact("the brokers' network", "no replica that could lead reaches the quorum")
             }
+            Obstacle::NotElected(node) => fact(
+                "a missing election",
+                format!(
+                    "{} is registered and could lead {topic_name}, but the controller does not \
+                     elect it",
+                    name(node)
+                ),
+            ),
             Obstacle::ReplicaLag => broker_setting(REPLICA_LAG, &cluster.brokers[0])
                 .decides("a silent replica stays in the ISR this long, and nothing is committed"),
             Obstacle::Unreachable(node) => fact(

@@ -262,6 +262,8 @@ pub enum Reason {
     NoInSyncReplica,
     /// The same, and a replica that is behind may be elected.
     UncleanElection,
+    /// All replicas return after a power loss.
+    UnflushedRecordsLost,
     TooFewInSync,
     /// None was in sync before the loss, or the topic cannot be created.
     NoReplica,
@@ -276,6 +278,9 @@ impl Reason {
             Self::NoInSyncReplica => "all in-sync replicas are lost",
             Self::UncleanElection => {
                 "all in-sync replicas are lost, unless one that is behind is elected"
+            }
+            Self::UnflushedRecordsLost => {
+                "the replicas return without their unflushed records, and clients do not recover"
             }
             Self::TooFewInSync => "fewer than min.insync.replicas are left",
             Self::NoReplica => "there is no replica in sync, or too few brokers to create it",

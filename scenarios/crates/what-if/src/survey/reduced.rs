@@ -484,8 +484,13 @@ fn outcome_of(
     let cluster = &setup.source.cluster;
     let topic =
         cluster.topics.iter().find(|one| *one.name == *partition.topic).expect("it was added");
+    let returns_after_power_loss =
+        setup.question.how == FailureMode::PowerLoss && setup.question.nodes_return();
     let reason = match (left, lost) {
         (0, 0) => Reason::NoReplica,
+        (0, _) if returns_after_power_loss && run.final_state.offline_partitions == 0 => {
+            Reason::UnflushedRecordsLost
+        }
         (0, _) if kind.replicas.len() == 1 => Reason::OnlyReplica,
         (0, _) => Reason::NoInSyncReplica,
         _ if !run.final_state.quorum => Reason::NoQuorum,
