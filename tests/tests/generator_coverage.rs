@@ -101,3 +101,20 @@ fn every_step_and_client_option_is_generated_or_documented() {
     let differences: Vec<_> = missing.symmetric_difference(&exceptions).collect();
     assert!(differences.is_empty(), "not generated, or wrongly listed as such: {differences:?}");
 }
+
+#[test]
+fn faults_of_which_none_applies_are_an_error() {
+    let generate = |faults: &str| {
+        let source = format!(
+            "name = 'x'\nduration = '60s'\n[cluster]\ncontrollers = 3\nbrokers = 1\n\
+             [chaos]\nfaults = [{faults}]"
+        );
+        let script = scenario::parse(&source, "x").expect("it is valid");
+        let cluster = script.build_cluster(None).expect("it defines its own cluster");
+        ChaosSource::Scenario(script.into(), cluster.into()).draw(1).map(|_| ())
+    };
+    let error = generate("'change-voters'").expect_err("the quorum is static");
+    assert!(format!("{error:?}").contains("needs a dynamic KRaft quorum"), "{error:?}");
+    assert!(generate("'change-voters', 'delete-group'").is_err());
+    assert!(generate("'change-voters', 'kill'").is_ok());
+}

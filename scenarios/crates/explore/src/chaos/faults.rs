@@ -712,10 +712,11 @@ impl<'a> FaultGenerator<'a> {
         rng.shuffle(&mut ids);
         ids.truncate(fewest + usize::from(rng.random_ratio(1, 4)));
         let partition = rng.below(topic.partitions.unsigned_abs().into()) as i32;
+        let followers = (fewest + ids.len() - 1) as u64;
         let start = reassign_partitions(&topic.name, [ids]).partition(partition);
         if rng.random_ratio(1, 3) && self.cluster.topics.iter().all(|it| it.sizes.is_empty()) {
-            // Below the rate of the producers, it would never end.
-            let throttle = self.bytes_per_second() * rng.between(2, 6);
+            // Below what the leader sends to all its old and new followers, it would never end.
+            let throttle = self.bytes_per_second() * followers * rng.between(2, 6);
             let verify = verify_reassignment(&topic.name).at(at + lasts).general();
             return vec![start.throttle(throttle).at(at).general(), verify];
         }

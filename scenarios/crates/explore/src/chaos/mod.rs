@@ -114,10 +114,17 @@ fn generate(
     operation: Option<Operation>,
     seed: u64,
 ) -> Result<Builder, ScenarioError> {
-    let is_static =
-        cluster.all_controllers().all(|it| it.list("controller.quorum.voters").next().is_some());
-    if is_static && section.faults.iter().any(|fault| *fault != ChaosFault::ChangeVoters) {
+    if missing_premise(ChaosFault::ChangeVoters, base, cluster).is_some()
+        && section.faults.len() > 1
+    {
         section.faults.retain(|fault| *fault != ChaosFault::ChangeVoters);
+    }
+    let missing = section.faults.iter().map(|fault| {
+        Some(format!("`{}` needs {}", fault.keyword(), missing_premise(*fault, base, cluster)?))
+    });
+    if let Some(missing) = missing.collect::<Option<Vec<_>>>() {
+        let message = format!("none of the faults applies to this cluster: {}", missing.join("; "));
+        return Err(ScenarioError::new("[chaos]", message, "add other kinds to `faults`"));
     }
     if base.application.is_some() && base.chaos.is_none() {
         // These let Kafka lose acknowledged records, whatever the program does.
@@ -204,6 +211,36 @@ fn generate(
     Ok(add_expectations(scenario, base, &swarm, recovery))
 }
 
+/// What a scenario lacks for a kind of fault to have any effect.
+fn missing_premise(fault: ChaosFault, base: &Scenario, cluster: &Cluster) -> Option<&'static str> {
+    use ChaosFault::*;
+    let is_dynamic =
+        |node: &cluster::Broker| node.list("controller.quorum.voters").next().is_none();
+    let works = || base.clients.iter().map(|client| &client.work);
+    let has_group = works().any(|work| work.group().is_some());
+    let (is_met, premise) = match fault {
+        ChangeVoters => (cluster.all_controllers().any(is_dynamic), "a dynamic KRaft quorum"),
+        ForceStandalone => (!cluster.controllers.is_empty(), "a dedicated controller"),
+        UnregisterBroker => (cluster.is_kraft() && cluster.brokers.len() > 1, "two KRaft brokers"),
+        ReplaceDisk => (cluster.brokers.iter().any(|it| !it.is_controller()), "a dedicated broker"),
+        ExpireSession | ElectLeaders | CreateTopic | Describe | UncleanElection | Roll => {
+            (!cluster.brokers.is_empty(), "a broker")
+        }
+        AlterConfig | AddPartitions | ReassignPartitions | DeleteTopic => {
+            (!cluster.topics.is_empty() || !base.cluster_section.topics.is_empty(), "a topic")
+        }
+        ChangeMembers | DeleteGroup => (has_group, "a consumer group"),
+        ClientFailure => {
+            let mut producers = works().filter_map(|work| work.producer());
+            let has_transactions = producers.any(|producer| producer.transactions.is_some());
+            (has_group || has_transactions, "a consumer group or a transactional producer")
+        }
+        FailRequests => (works().any(|work| work.topic().is_some()), "a Kafka client"),
+        _ => return None,
+    };
+    (!is_met).then_some(premise)
+}
+
 /// Clients may be interrupted at any time, and may lose what Kafka's rules allow after these
 /// faults. In the end everything works again. Known behaviours are reported, and fail nothing.
 fn add_expectations(
@@ -235,7 +272,8 @@ fn add_expectations(
     for (topic, cause) in losses {
         scenario = scenario.expect(build::allowed_loss(topic, cause));
     }
-    if [ChaosFault::Wipe, ChaosFault::ForceStandalone].iter().any(|it| swarm.faults.contains(it)) {
+    let destroys_metadata = [ChaosFault::Wipe, ChaosFault::BitRot, ChaosFault::ForceStandalone];
+    if destroys_metadata.iter().any(|fault| swarm.faults.contains(fault)) {
         scenario = scenario.expect(build::allowed_metadata_loss());
     }
     scenario.expect(recovery.ends_run(!swarm.goes_on)).expect(build::known(ALL_KNOWN))
