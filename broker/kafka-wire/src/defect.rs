@@ -2,7 +2,8 @@
 //! ticket.
 //!
 //! A defect is here because a release had it, a lesson uses it, or it is the only proof that a
-//! check can report one of its violations. Its scenarios in `scenarios/failing` name that check.
+//! check can report one of its violations, or can tell it from a known issue. Its scenarios in
+//! `scenarios/failing` name that check.
 
 machine::declare_defects! {
     // Produce requests
@@ -87,6 +88,10 @@ machine::declare_defects! {
     /// A follower fetches at once in a new epoch, and truncates only if the leader's log is
     /// shorter.
     FetchesWithoutTruncating,
+    /// A follower whose leader stays the same does not fetch in a new leader epoch.
+    StopsFetchingInNewEpoch,
+    /// A follower whose leader stays the same ignores a new leader epoch.
+    FollowerIgnoresNewEpoch,
     /// Control requests of an old controller are applied.
     AcceptsStaleControllerEpoch,
     /// StopReplica deletes the log even if it is only to stop fetching. A controlled shutdown
@@ -118,6 +123,8 @@ machine::declare_defects! {
     CleanerDropsEverySecondKey,
     /// The cleaner removes a tombstone in its second pass, without regard to `delete.retention.ms`.
     CleanerDropsTombstonesAtOnce,
+    /// The cleaner removes old tombstones, but not the values before them. Deleted keys return.
+    CleanerKeepsOldValues,
 
     // The controller on ZooKeeper
     /// A new controller reuses the epoch of the previous one.
@@ -162,6 +169,8 @@ machine::declare_defects! {
     LosesConfigWatchWithSession,
     /// A reassignment deletes the old replicas before the new ones are in sync.
     CompletesReassignmentEarly,
+    /// A reassignment does not complete when its new replicas are in sync.
+    NeverCompletesReassignment,
     /// Replicas that a reassignment removes are stopped but not deleted. A live broker keeps the
     /// log of a partition that was moved away from it.
     OnlyStopsRemovedReplicas,

@@ -43,6 +43,12 @@ machine::declare_defects! {
     CopiesWithoutConfigs,
     /// In dual write, the driver fails at every change, although ZooKeeper works.
     FailsDualWrite,
+    /// Dual write leaves out new topics, so a rollback loses them.
+    DualWriteSkipsNewTopics,
+    /// Brokers in ZooKeeper mode get no StopReplica for a deleted topic, and keep its logs.
+    SendsNoStopReplicaInMigration,
+    /// A new controller finalizes the migration although it has the migration flag.
+    FinalizesAtFailover,
     /// A new leader becomes the active controller before it has applied the records of earlier
     /// epochs. It decides on outdated metadata.
     ActivatesBeforeReplay,
@@ -67,6 +73,8 @@ machine::declare_defects! {
     GivesNoFreshSessions,
     /// Silent brokers are not fenced.
     NeverFences,
+    /// A broker that is unfenced does not get the partitions that have no leader.
+    ElectsNobodyOnUnfence,
     /// A broker that is fenced or shuts down leaves only the ISRs that it leads. It blocks acks=all
     /// in the others, and their leaders cannot add replicas.
     KeepsFencedFollowersInIsr,

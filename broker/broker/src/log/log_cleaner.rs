@@ -262,6 +262,7 @@ impl Cleaner {
             latest.step_by(2).for_each(|offset| *offset = self.filter.end);
         });
         defect!(cx, CleanerDropsTombstonesAtOnce => self.filter.delete_horizon_ms = Some(i64::MAX));
+        defect!(cx, CleanerKeepsOldValues => self.filter.offset_map.clear());
         for batch @ (old, ..) in self.read(log, cx)? {
             let is_needed = old.next_offset() == self.group_end
                 || log.producer_state_manager.is_last_batch(&old);

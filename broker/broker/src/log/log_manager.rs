@@ -174,9 +174,14 @@ impl LogManager {
         self.state = LogManagerState::Loading(Box::new(loader));
     }
 
-    /// Until when followers fetch nothing new, if that is later. The first one begins that time.
-    pub fn catches_up_until(&mut self, now: Instant) -> Option<Instant> {
-        let until = *self.catch_up_began_at.get_or_insert(now) + self.catch_up_time;
+    /// The first role of a broker begins the time in which its followers fetch nothing new.
+    pub fn begin_catching_up(&mut self, now: Instant) {
+        self.catch_up_began_at.get_or_insert(now);
+    }
+
+    /// Until when followers fetch nothing new, if that is later.
+    pub fn catches_up_until(&self, now: Instant) -> Option<Instant> {
+        let until = self.catch_up_began_at? + self.catch_up_time;
         (until > now).then_some(until)
     }
 

@@ -1320,6 +1320,7 @@ impl ReplicaManager {
                         config,
                         ctx,
                     )?;
+                    self.log_manager.begin_catching_up(ctx.cx.now());
                     self.adopt_old_bytes(index, decision, ctx)?;
                     self.make_leader_or_follower(index, decision, ctx);
                 }
@@ -1402,6 +1403,13 @@ impl ReplicaManager {
         }
         let leader = decision.leader;
         let was_leader = partition.leader().is_some();
+        defect!(ctx.cx, FollowerIgnoresNewEpoch if !was_leader => {
+            if partition.leader_id() == leader {
+                return;
+            }
+        });
+        let mut fetches = !self.shutting_down;
+        defect!(ctx.cx, StopsFetchingInNewEpoch => fetches &= partition.leader_id() != leader);
         let log = self.log_manager.log_mut(partition.log);
         defect!(ctx.cx, Kafka1647 if partition.leader_epoch() == LeaderEpoch::UNKNOWN => {
             if !ctx.metadata.is_alive(leader) {
@@ -1423,9 +1431,7 @@ impl ReplicaManager {
             self.partition_changed(index, PartitionChange::Role);
             let listener = &self.config.inter_broker_listener;
             let address = ctx.metadata.broker_address(leader, listener);
-            if !self.shutting_down
-                && let Some(address) = address
-            {
+            if fetches && let Some(address) = address {
                 self.with_fetchers(ctx, |fetchers, fx| {
                     fetchers.add_fetcher_for_partition(leader, &address, index, fx);
                 });

@@ -201,6 +201,7 @@ pub fn maybe_complete_reassignment(
 let target = target_replicas(&controller.context, &name);
 let mut isr = partition_state(&replies[0]).map(|(state, _)| state.isr).unwrap_or_default();
 defect!(controller.config.mechanisms, CompletesReassignmentEarly => isr.clone_from(&target));
+defect!(controller.config.mechanisms, NeverCompletesReassignment => isr.clear());
 if without(&target, &isr).is_empty() || change == Reassignment::default() {
 complete_reassignment(controller, name, target, change.removing);
         } else {

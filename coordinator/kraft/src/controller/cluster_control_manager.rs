@@ -149,7 +149,11 @@ impl ClusterControlManager {
             Unfenced => {
                 metadata.report(ControllerEvent::BrokerUnfenced(broker));
                 change_registration(metadata, broker, -1, false);
-                update_leaders_and_isrs(metadata, Joins, StateChangeReason::Offline);
+                let mut elects = true;
+                defect!(metadata.config.mechanisms, ElectsNobodyOnUnfence => elects = false);
+                if elects {
+                    update_leaders_and_isrs(metadata, Joins, StateChangeReason::Offline);
+                }
             }
             ControlledShutdown => {
                 metadata.report(ControllerEvent::ControlledShutdownGranted(broker));

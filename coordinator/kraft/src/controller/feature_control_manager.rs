@@ -5,6 +5,7 @@
 use kafka_wire::messages::update_features_request::FeatureUpdateKey;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::{ApiError, error};
+use machine::defect;
 
 use super::controller_event::ControllerEvent;
 use super::metadata_writer::{MIN_INSYNC_REPLICAS, MetadataWriter};
@@ -94,9 +95,9 @@ pub(super) fn write_activation_records(metadata: &mut MetadataWriter) {
     if metadata.image().has_open_transaction() {
         metadata.write(MetadataRecord::AbortTransaction(EmptyRecord {}));
     }
-    if metadata.image().zk_migration_state == ZkMigrationState::Migration
-        && !metadata.is_migration_enabled()
-    {
+    let mut continues = metadata.is_migration_enabled();
+    defect!(metadata.config.mechanisms, FinalizesAtFailover => continues = false);
+    if metadata.image().zk_migration_state == ZkMigrationState::Migration && !continues {
         metadata.write(MetadataRecord::zk_migration_state(ZkMigrationState::PostMigration));
         metadata.report(ControllerEvent::MigrationFinalized);
     }

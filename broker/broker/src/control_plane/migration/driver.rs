@@ -329,7 +329,11 @@ impl KRaftMigrationDriver {
             }
         });
         let mut writer = self.writer();
-        if !Arc::ptr_eq(&previous, &self.image) {
+        let mut has_changed = !Arc::ptr_eq(&previous, &self.image);
+        defect!(self.config.kraft_mechanisms, kraft::DualWriteSkipsNewTopics => {
+            has_changed &= self.image.topics.len() <= previous.topics.len();
+        });
+        if has_changed {
             writer.add_difference(&previous, &self.image);
         }
         self.write_groups(writer.groups, move |driver, (), _| {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, TopicPartition};
 use kraft::metadata::{BrokerRegistration, MetadataDelta, MetadataImage, PartitionRegistration};
-use machine::SortedMap;
+use machine::{SortedMap, defect};
 
 use super::zk_writer::{partition_state, reassignment};
 use crate::channel_manager::ChannelManager;
@@ -96,6 +96,9 @@ impl MigrationPropagator {
             for partition in &image.partitions {
                 let name = self.add_to_context(topic, partition);
                 batch.add_update_metadata(self.zk_brokers.keys().copied(), [&name], &self.context);
+                defect!(self.config.kraft_mechanisms, kraft::SendsNoStopReplicaInMigration => {
+                    continue;
+                });
                 partition.replicas.iter().for_each(|id| batch.add_stop_replica(*id, &name, true));
             }
         }
