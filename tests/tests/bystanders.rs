@@ -177,3 +177,57 @@ fn a_broker_that_cannot_register_is_not_expected_in_the_isr() {
         { at = '15s', do = 'restart', nodes = 'kafka-2', kafka-version = '4.0' }]";
     assert_eq!(problems(&run_source(source, "x", 1)), "");
 }
+
+#[test]
+fn an_incompatible_controller_hides_no_other_crash() {
+    let rest = "controllers = 3\nbrokers = 2\nkafka-version = '4.0'\n\
+        kafka-mechanisms = { truncation = 'by-high-watermark', \
+          injected-defects = ['kafka-3410'] }\n\
+        topics = [{ name = 't', replicas = [[1, 2]] }]\n\
+        [[clients]]\nid = 'p'\nproduce = { topic = 't', batches = 10 }\n[timeline]\nsteps = [\
+        { at = '6s', do = 'stop', nodes = 'controller-1' }, \
+        { at = '7s', do = 'restart', nodes = 'controller-1', kafka-version = '3.9' }, \
+        { at = '12s', do = 'stop', nodes = 'kafka-2' }, \
+        { at = '14s', do = 'stop', nodes = 'kafka-1' }, \
+        { at = '16s', do = 'wipe', nodes = 'kafka-1' }, \
+        { at = '17s', do = 'restart', nodes = 'kafka-1' }, \
+        { at = '25s', do = 'cut', from = 'kafka-1', to = 'kafka-2', for = '6s' }, \
+        { at = '26s', do = 'restart', nodes = 'kafka-2' }]";
+    let run = run_source(&format!("name = 'x'\nduration = '40s'\n[cluster]\n{rest}"), "x", 1);
+    let crashes = run.violations.iter().filter(|it| it.check == "server-crashes");
+    let crashed: Vec<_> = crashes.filter_map(|it| it.message.split(' ').next()).collect();
+    assert_eq!(crashed, ["kafka-2"], "{}", problems(&run));
+    assert!(run.exemptions.iter().any(|it| it.exemption == "incompatible-node"));
+}
+
+#[test]
+fn a_group_that_never_read_the_deleted_topic_may_skip_nothing() {
+    let rest = "controllers = 1\nbrokers = 3\ntopics = [{ name = 't' }]\n\
+        kafka-mechanisms = { injected-defects = ['earliest-offset-is-end'] }\n\
+        [[clients]]\nid = 'p'\nstart = '10s'\nproduce = { topic = 't', rate = '2/s' }\n\
+        [[clients]]\nid = 'c'\nstart = '15s'\nconsume = { topic = 't', group = 'g' }\n\
+        [timeline]\nsteps = [{ at = '7s', do = 'delete-topic', topic = 't' }, \
+        { at = '8s', do = 'create-topic', topic = 't' }]";
+    assert_violates("group-skips-record", 30, rest);
+}
+
+#[test]
+fn a_partition_on_a_dead_broker_hides_no_other_mistake_in_its_topic() {
+    let rest = "zookeeper = 1\nbrokers = 2\nkafka-version = '3.9'\n\
+        kafka-mechanisms = { injected-defects = ['creates-topic-without-configs'] }\n\
+        [timeline]\nsteps = [{ at = '8s', do = 'stop', nodes = 'kafka-1' }, \
+        { at = '12s', do = 'create-topic', topic = 't', replicas = [[2], [1]], \
+          config = { 'retention.ms' = 600000 }, best-effort = true }]";
+    assert_violates("topics-as-requested", 60, rest);
+}
+
+#[test]
+fn corrupt_logs_of_a_majority_suspend_nothing_while_no_metadata_is_lost() {
+    let rest = "controllers = 3\nbrokers = 2\ntopics = [{ name = 't', replicas = [[1, 2]] }]\n\
+        kraft-mechanisms = { injected-defects = ['never-fences'] }\n[timeline]\nsteps = [\
+        { id = 'x', at = '10s', do = 'bit-rot', nodes = 'controller.followers', path = '.log' }, \
+        { at = '12s', do = 'kill', nodes = 'any 1 of victims(x)', for = '1s' }, \
+        { at = '25s', do = 'kill', nodes = 'kafka-1' }]";
+    assert_violates("partition-gets-leader", 100, rest);
+    assert_violates("committed-metadata-lost", 30, &rest.replace("any 1 of ", ""));
+}

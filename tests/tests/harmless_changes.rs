@@ -34,6 +34,7 @@ fn negligible_faults() -> Vec<(ActionKind, Option<ActionKind>)> {
         (ActionKind::Pause, Some(ActionKind::Resume)),
         (disk(DiskAction::Stall), Some(disk(DiskAction::Resume))),
         (ActionKind::Isolate, Some(ActionKind::Rejoin)),
+        (disk(DiskAction::Slow { reads: true, writes: true, latency: micros(1) }), None),
     ]
 }
 

@@ -99,3 +99,21 @@ fn an_ignored_setting_stands_beside_the_verdict() {
     let settings = ["max.connections", "num.network.threads"].map(str::to_owned).to_vec();
     assert_eq!(run(5, rest, 1).not_simulated, [NotSimulated::IgnoredSettings { settings }]);
 }
+
+#[test]
+fn old_data_is_lost_with_its_last_complete_copy() {
+    let wipe_both = |second_at: u32| {
+        let rest = format!(
+            "brokers = 2\ntopics = [{{ name = 't', replicas = [[1, 2]], size = '1GB' }}]\n\
+             [timeline]\nsteps = [{{ at = '8s', do = 'wipe', nodes = 'kafka-2' }}, \
+             {{ at = '18s', do = 'restart', nodes = 'kafka-2' }}, \
+             {{ at = '{second_at}s', do = 'wipe', nodes = 'kafka-1' }}]\n\
+             [expect]\nno-data-loss = true"
+        );
+        run(second_at + 1, &rest, 1)
+    };
+    let during_copy = wipe_both(22);
+    assert_eq!(during_copy.impact.lost_old_data, ["t-0"]);
+    assert!(during_copy.violations.iter().any(|it| it.check == "data-loss"));
+    assert_eq!(problems(&wipe_both(90)), "");
+}

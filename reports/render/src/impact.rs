@@ -39,6 +39,7 @@ pub(crate) fn partition_lines(run: &Run) -> Vec<String> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImpactDigest {
     lost: Vec<RecordLoss>,
+    lost_old_data: bool,
     lost_metadata: bool,
     has_outage: bool,
     has_lasting_outage: bool,
@@ -51,6 +52,7 @@ impl From<&Impact> for ImpactDigest {
     fn from(impact: &Impact) -> Self {
         Self {
             lost: impact.data_losses().cloned().collect(),
+            lost_old_data: !impact.lost_old_data.is_empty(),
             lost_metadata: impact.lost_metadata,
             has_outage: !impact.outages.is_empty(),
             has_lasting_outage: impact.has_lasting_outage(),
@@ -78,7 +80,7 @@ pub(crate) struct ImpactCounts {
 
 impl ImpactCounts {
     pub fn add(&mut self, seed: u64, impact: &ImpactDigest) {
-        self.data_loss += u64::from(!impact.lost.is_empty());
+        self.data_loss += u64::from(!impact.lost.is_empty() || impact.lost_old_data);
         self.metadata_loss += u64::from(impact.lost_metadata);
         self.outage += u64::from(impact.has_outage);
         self.lasting_outage += u64::from(impact.has_lasting_outage);

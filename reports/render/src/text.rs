@@ -629,6 +629,7 @@ pub(crate) fn missing_records(run: &Run) -> Vec<String> {
     let counts = counts.into_iter().filter(|(count, _)| *count > 0);
     let mut parts: Vec<_> =
         counts.map(|(count, what)| format!("{} {what}", records(count))).collect();
+    parts.extend(run.impact.lost_old_data_text());
     let skipping: Vec<_> = run.readers.iter().filter(|reader| reader.skipped > 0).collect();
     let skipped = records(skipping.iter().map(|reader| reader.skipped).sum());
     match skipping[..] {

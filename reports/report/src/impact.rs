@@ -18,6 +18,8 @@ pub struct Impact {
     pub outages: Vec<Outage>,
     /// Acknowledged records that are gone, by topic and cause.
     pub lost: Vec<RecordLoss>,
+    /// Partitions that began with data (`size`), of which no complete copy is left.
+    pub lost_old_data: Vec<String>,
     /// Partitions whose loss is unknown: all their copies are on disks that have lost power or were
     /// corrupted, and none of those brokers has started since.
     pub may_have_lost: Vec<String>,
@@ -135,6 +137,12 @@ impl Impact {
     /// The number of acknowledged records that applications have lost.
     pub fn lost_records(&self) -> u64 {
         self.data_losses().map(|loss| loss.records).sum()
+    }
+
+    /// [`Self::lost_old_data`] as a phrase; `None` if it is empty.
+    pub fn lost_old_data_text(&self) -> Option<String> {
+        (!self.lost_old_data.is_empty())
+            .then(|| format!("old data lost in {}", first_names(&self.lost_old_data, 3)))
     }
 
     /// [`Self::may_have_lost`] as a sentence; `None` if it is empty.

@@ -199,6 +199,8 @@ pub enum InconclusiveKind {
     ReadBackFailed,
     /// The run did not cover the time window of an expectation.
     ExpectationNotEvaluated,
+    /// Repeated faults kept restarting the time limit of an invariant.
+    TimeLimitRestarted,
     /// A client started too late to observe the steps, or not at all.
     ClientStartedLate,
     /// A guest program was still running at the end.

@@ -68,6 +68,9 @@ fn headline(run: &Run) -> String {
     } else if !run.violations.is_empty() {
         sentences.push("The run did not go as the scenario expects.".to_owned());
     }
+    if !run.impact.lost_old_data.is_empty() {
+        sentences.push("Data from before the run was lost.".to_owned());
+    }
     let never_arrived = run.impact.never_stored.values().sum();
     if never_arrived > 0 {
         let records = pluralize(never_arrived, "record", "records");

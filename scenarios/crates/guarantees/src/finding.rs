@@ -54,6 +54,8 @@ pub struct Finding {
     pub is_about_unknown_records: bool,
     /// The input and the outputs of a pipeline that it is about.
     pub records: Vec<(TopicPartition, Offset)>,
+    /// The numbers of the partitions that its topic lacks.
+    pub absent_partitions: Vec<i32>,
     /// If something has happened before its time: by how much clocks would have to be wrong.
     pub early_by: Option<Duration>,
     /// If two members have one partition: its topic, and from whose generation to whose.
@@ -72,6 +74,7 @@ impl Finding {
             is_about_acks_one: false,
             is_about_unknown_records: false,
             records: Vec::new(),
+            absent_partitions: Vec::new(),
             early_by: None,
             contested: None,
         }

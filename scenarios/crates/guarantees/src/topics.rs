@@ -280,7 +280,10 @@ impl ExpectedTopic<'_> {
             let must_exist =
                 !creations.may_be_unwritten(self.read) && states.iter().all(|it| it.is_some());
             let message = format!("{name} does not exist, although its creation has succeeded");
-            return must_exist.then(|| self.finding(message).unless_outdated());
+            let count = self.origins.iter().map(|origin| origin.partitions).min().unwrap_or(0);
+            let absent_partitions = (0..).take(count).collect();
+            return must_exist
+                .then(|| Finding { absent_partitions, ..self.finding(message).unless_outdated() });
         };
         if self.origins.is_empty() {
             return Some(self.finding(format!("{name} exists, although nobody has created it")));
@@ -308,7 +311,10 @@ impl ExpectedTopic<'_> {
             return None;
         }
         let message = format!("{name} has {count} partitions instead of {}", possible[0]);
-        Some(self.finding(message).unless_outdated())
+        let requested = possible.into_iter().filter(|requested| *requested > count).min();
+        let mut absent_partitions: Vec<i32> = (0..).take(requested.unwrap_or(0)).collect();
+        absent_partitions.retain(|number| partitions.iter().all(|it| it.number != *number));
+        Some(Finding { absent_partitions, ..self.finding(message).unless_outdated() })
     }
 
     /// How many replicas a partition may have at any time. During a reassignment it has the old and

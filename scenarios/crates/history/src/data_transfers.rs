@@ -26,6 +26,8 @@ pub struct DataTransfers {
     /// Old data delays all partitions of a follower, because they share its fetches.
     copying_until: SortedMap<NodeId, Instant>,
     throttled_until: SortedMap<(NodeId, TopicPartition), Instant>,
+    /// The partitions whose last copy of any old data was wiped.
+    lost: SortedSet<TopicPartition>,
 }
 
 impl DataTransfers {
@@ -68,6 +70,28 @@ impl DataTransfers {
         self.recovering.remove(&node);
         self.copying_until.remove(&node);
         self.throttled_until.retain(|(follower, _), _| *follower != node);
+    }
+
+    pub(super) fn disk_wiped(&mut self, node: NodeId, kafka: &KafkaState) {
+        for (_, partition) in kafka.active_partitions() {
+            let name = &partition.name;
+            let replicas = kafka.brokers.iter().zip(&partition.replicas);
+            let mut copies = replicas.filter(|(broker, replica)| {
+                let remaining = self.remaining.get(&(broker.node, name.clone()));
+                replica.exists && remaining.is_none_or(|bytes| *bytes == 0)
+            });
+            let is_only_copy = copies.next().is_some_and(|(first, _)| first.node == node)
+                && copies.next().is_none();
+            if is_only_copy {
+                self.lost.insert(name.clone());
+            }
+            self.remaining.insert((node, name.clone()), u64::MAX);
+        }
+    }
+
+    /// Whether no broker has all the old data of a partition any more, if it had any.
+    pub fn has_lost_old_data(&self, partition: &TopicPartition) -> bool {
+        self.lost.contains(partition)
     }
 
     pub fn is_recovering(&self, node: NodeId) -> bool {

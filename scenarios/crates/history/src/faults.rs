@@ -25,10 +25,10 @@ pub enum FaultKind {
     ServiceTime(Duration),
     /// Its syncs make nothing durable.
     IgnoredSyncs,
-    /// Its wall clock has jumped by this much, forwards or backwards.
-    ClockJump(Duration),
-    /// Its clocks run fast or slow by this many parts per million.
-    ClockDrift(u64),
+    /// Its wall clock has jumped forwards by this many microseconds.
+    ClockJump(i64),
+    /// Its clocks run fast by this many parts per million.
+    ClockDrift(i64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -142,13 +142,17 @@ impl Faults {
                 }
             }
             Fault::Clock { node, change: ClockFault::Step { micros } } => {
-                let kind = ClockJump(Duration::from_micros(micros.unsigned_abs()));
-                self.ended.push(FaultInterval { node, kind, from: now, to: now });
+                self.ended.push(FaultInterval {
+                    node,
+                    kind: ClockJump(micros),
+                    from: now,
+                    to: now,
+                });
             }
             Fault::Clock { node, change: ClockFault::Drift { ppm } } => {
                 self.end(now, node, |kind| matches!(kind, ClockDrift(_)));
                 if ppm != 0 {
-                    self.begin(now, node, ClockDrift(ppm.unsigned_abs()));
+                    self.begin(now, node, ClockDrift(ppm));
                 }
             }
             // The world tells whether a disk works, and the logs record what they have lost.
@@ -273,15 +277,51 @@ impl Faults {
         for fault in self.between(from, to).filter(|fault| fault.node == node) {
             shift = shift
                 + match fault.kind {
-                    FaultKind::ClockJump(by) => by,
+                    FaultKind::ClockJump(micros) => Duration::from_micros(micros.unsigned_abs()),
                     FaultKind::ClockDrift(ppm) => {
                         let time = fault.to.min(to).duration_since(fault.from.max(from));
-                        Duration::from_micros((time.as_millis() + 1).saturating_mul(ppm) / 1_000)
+                        let micros = (time.as_millis() + 1).saturating_mul(ppm.unsigned_abs());
+                        Duration::from_micros(micros / 1_000)
                     }
                     _ => Duration::ZERO,
                 };
         }
         shift
+    }
+
+    /// The most by which an age can be too high, and too low, if one of these clocks has given a
+    /// timestamp from `from` on, and one of them reads it by `to`.
+    pub fn age_errors(&self, clocks: &[NodeId], from: Instant, to: Instant) -> [Duration; 2] {
+        let changes = self.between(from, to).filter(|fault| clocks.contains(&fault.node));
+        let mut times: Vec<_> = changes.flat_map(|it| [it.from, it.to]).collect();
+        times.extend(times.clone().iter().map(|at| *at - Duration::from_micros(1)));
+        times.retain(|at| (from..=to).contains(at));
+        times.extend([from, to]);
+        times.sort();
+        let (mut slowest, mut fastest) = (i64::MAX, i64::MIN);
+        let (mut too_high, mut too_low) = (0, 0);
+        for at in times {
+            let offsets = || clocks.iter().map(|node| self.clock_offset(*node, at));
+            slowest = offsets().fold(slowest, i64::min);
+            fastest = offsets().fold(fastest, i64::max);
+            too_high = offsets().map(|it| it.saturating_sub(slowest)).fold(too_high, i64::max);
+            too_low = offsets().map(|it| fastest.saturating_sub(it)).fold(too_low, i64::max);
+        }
+        [too_high, too_low].map(|micros| Duration::from_micros(micros.unsigned_abs()))
+    }
+
+    /// By how many microseconds a node's wall clock is ahead at this time.
+    fn clock_offset(&self, node: NodeId, at: Instant) -> i64 {
+        let own = self.between(Instant::ZERO, at).filter(|fault| fault.node == node);
+        let changes = own.map(|fault| match fault.kind {
+            FaultKind::ClockJump(micros) => micros,
+            FaultKind::ClockDrift(ppm) => {
+                let time = fault.to.min(at).duration_since(fault.from);
+                time.as_millis().cast_signed().saturating_mul(ppm) / 1_000
+            }
+            _ => 0,
+        });
+        changes.fold(0, i64::saturating_add)
     }
 
     /// How long the node's faults now delay this work with the slowest of `peers`.
@@ -319,4 +359,28 @@ pub struct Work {
     pub inputs: u64,
     pub syncs: u64,
     pub packets: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_age_is_only_wrong_in_the_direction_of_a_jump_between_its_two_readings() {
+        let [first, second] = [NodeId(0), NodeId(1)];
+        let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
+        let mut faults = Faults::default();
+        for (seconds, micros) in [(10, 7_000_000), (20, -7_000_000)] {
+            let change = ClockFault::Step { micros };
+            faults.apply(at(seconds), &Fault::Clock { node: first, change });
+        }
+        let errors = |clocks: &[NodeId], from, to| {
+            faults.age_errors(clocks, at(from), at(to)).map(|error| error.as_millis() / 1_000)
+        };
+        assert_eq!(errors(&[first], 5, 15), [7, 0]);
+        assert_eq!(errors(&[first], 15, 25), [0, 7]);
+        assert_eq!(errors(&[first], 11, 19), [0, 0]);
+        assert_eq!(errors(&[first, second], 11, 19), [7, 7]);
+        assert_eq!(errors(&[first, second], 21, 30), [0, 0]);
+    }
 }

@@ -142,6 +142,8 @@ pub struct ServerCrash {
     pub name: String,
     pub at: Instant,
     pub reason: String,
+    /// Whether its release or its settings did not fit the committed metadata.
+    pub is_incompatible: bool,
 }
 
 impl History {
@@ -194,8 +196,8 @@ impl History {
 
     /// Only counts once KRaft is in charge.
     fn note_lost_metadata_log(&mut self) {
-        self.kafka.may_have_lost_metadata |= self.raft.may_have_lost_metadata()
-            && self.kafka.metadata_owner() == MetadataOwner::KRaft;
+        self.kafka.may_have_lost_metadata |=
+            self.raft.has_lost_metadata() && self.kafka.metadata_owner() == MetadataOwner::KRaft;
     }
 
     /// Whether a client may be unable to use a topic because it has known a deleted one of that
@@ -469,12 +471,15 @@ impl History {
                 self.raft.replica(node).is_some_and(|it| it.state.and(it.high_watermark).is_some())
             }
         };
-        if has_started
-            && !self.connecting_drivers.contains(&node)
-            && !self.kafka.is_incompatible_controller(node)
-        {
-            let name = name.to_owned();
-            self.crashes.push(ServerCrash { node, name, at: self.now, reason: reason.to_owned() });
+        if has_started && !self.connecting_drivers.contains(&node) {
+            self.crashes.push(ServerCrash {
+                node,
+                name: name.to_owned(),
+                at: self.now,
+                reason: reason.to_owned(),
+                is_incompatible: self.kafka.is_incompatible_controller(node)
+                    || self.kafka.is_too_old(node),
+            });
         }
     }
 
@@ -531,6 +536,7 @@ impl History {
                 server.disk_wiped();
             }
             self.metadata_disk_wiped(node);
+            self.transfers.disk_wiped(node, &self.kafka);
             let ensemble = self.kafka.ensemble;
             let wiped = self
                 .members(ensemble)

@@ -97,7 +97,8 @@ pub struct RaftState {
     is_committed_replaced: bool,
     last_leader: Option<(LeaderEpoch, NodeId)>,
     has_lost_metadata: bool,
-    /// Whether a voter has found its log corrupt while the disks of a majority were damaged.
+    /// Whether a voter has found its log corrupt while the disks of a majority were damaged. It
+    /// ends with the next commit that keeps all metadata.
     has_corrupt_majority: bool,
 }
 
@@ -156,7 +157,7 @@ impl RaftState {
         {
             self.has_corrupt_majority |= self.has_damaged_majority();
         }
-        let is_intact = !self.may_have_lost_metadata();
+        let is_intact = !self.has_lost_metadata;
         let replica = self.replicas.get_mut(&node)?;
         self.before = is_intact.then(|| replica.clone());
         let end = replica.end();
@@ -183,6 +184,8 @@ impl RaftState {
                 if replica.leads() {
                     replica.high_watermark = None;
                     self.last_leader = self.last_leader.max(Some((election.epoch, node)));
+                    self.has_lost_metadata |=
+                        self.has_corrupt_majority && !self.contains(end, self.committed);
                 }
             }
             RaftEvent::AppendedAsLeader { batch, crc } => {
@@ -246,6 +249,7 @@ impl RaftState {
             self.has_lost_metadata = true;
             self.last_leader = Some((end.epoch, leader));
         }
+        self.has_corrupt_majority &= is_rewritten;
         self.newly_committed.clear();
         let from = self.committed.offset;
         let mut to = end;
@@ -392,11 +396,17 @@ impl RaftState {
                     && (!compares_logs || voter.end() <= candidate.end())
             })
         };
+        let can_win_in_time = |candidate: &RaftReplica| {
+            !candidate.is_timer_stalled
+                && self.is_majority(&candidate.voters, &|node, voter| {
+                    takes_part(node) && !voter.is_timer_stalled && voter.end() <= candidate.end()
+                })
+        };
         if !members().max_by_key(|it| it.end()).is_some_and(|it| can_win(it, false)) {
             Some("a majority of the voters is lost")
         } else if !members().any(|it| it.is_one_of(&it.voters) && can_win(it, true)) {
             Some("the controller with the longest log is no longer a voter, and cannot be elected")
-        } else if members().any(|it| it.is_timer_stalled) {
+        } else if members().any(|it| it.is_timer_stalled) && !members().any(can_win_in_time) {
             Some("a controller's clock was set back, and its timer stands still for as long")
         } else {
             None
@@ -438,8 +448,8 @@ impl RaftState {
         self.has_lost_metadata
     }
 
-    /// Also if a majority has corrupt logs, although another voter may still have everything.
-    pub fn may_have_lost_metadata(&self) -> bool {
-        self.has_lost_metadata || self.has_corrupt_majority
+    /// Whether a majority may elect a leader without committed metadata, because of corrupt logs.
+    pub fn has_corrupt_majority(&self) -> bool {
+        self.has_corrupt_majority
     }
 }

@@ -2,7 +2,6 @@
 
 use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject};
-use crate::liveness::is_too_old;
 
 declare_check! {
     /// A ZooKeeper server, controller or broker that has started exits only when it is stopped, or
@@ -17,7 +16,7 @@ declare_check! {
         name: "server-crashes",
         rule: "A running server exits only when it is stopped or its disk fails.",
         subscription: Ticks,
-        exemptions: [DiskErrors],
+        exemptions: [DiskErrors, IncompatibleNode],
         suspended_by: [LostMetadata],
     }
 }
@@ -31,13 +30,10 @@ pub struct ServerCrashes {
 impl Check for ServerCrashes {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
         let state = cx.state;
-        for crash in &state.crashes[self.checked..] {
-            if state.kafka.broker_on(crash.node).is_some_and(|it| is_too_old(it, &state.kafka)) {
-                continue;
-            }
+        for (index, crash) in state.crashes.iter().enumerate().skip(self.checked) {
             let message = format!("{} has crashed: {}", crash.name, crash.reason);
             let disk = Subject::Disk { node: crash.node, at: crash.at };
-            cx.report(Detection::new(message).about([disk]));
+            cx.report(Detection::new(message).about([disk, Subject::Crash(index)]));
         }
         self.checked = state.crashes.len();
     }

@@ -3,9 +3,10 @@
 
 use std::ops::Range;
 use std::panic::Location;
+use std::sync::Arc;
 
 use broker::topic_names::CONSUMER_OFFSETS;
-use history::kafka::{KafkaState, PartitionKey, StateChange};
+use history::kafka::{BrokerKey, KafkaState, PartitionKey, ReplicaKey, StateChange};
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::{Duration, Instant, SortedSet};
 use world::NodeId;
@@ -21,6 +22,14 @@ pub enum Subject {
     Log { partition: PartitionKey, since: Instant },
     /// The disk of a node at this time.
     Disk { node: NodeId, at: Instant },
+    /// The records below `end` that a leader has, and another broker lacks.
+    MissingRecords { leader: ReplicaKey, on: BrokerKey, end: Offset },
+    /// The partitions of a topic, by their numbers, that a broker does not describe.
+    AbsentPartitions { topic: Arc<str>, numbers: Vec<i32> },
+    /// The crash with this index in the history.
+    Crash(usize),
+    /// The positions that the reader with this index has in a partition.
+    Positions { reader: usize, partition: PartitionKey },
     /// That the black-box model has seen all requests to the cluster.
     Requests,
 }
@@ -122,8 +131,13 @@ impl Subject {
 
     pub fn partition(&self) -> Option<PartitionKey> {
         match *self {
-            Self::Records { partition, .. } | Self::Log { partition, .. } => Some(partition),
-            Self::Disk { .. } | Self::Requests => None,
+            Self::Records { partition, .. }
+            | Self::Log { partition, .. }
+            | Self::Positions { partition, .. } => Some(partition),
+            Self::MissingRecords { leader, .. } => Some(leader.partition),
+            Self::Disk { .. } | Self::AbsentPartitions { .. } | Self::Crash(_) | Self::Requests => {
+                None
+            }
         }
     }
 }
@@ -147,6 +161,14 @@ pub(crate) struct ClockError {
     pub clocks: Vec<NodeId>,
     pub since: Instant,
     pub size: Duration,
+    /// `None` if it is not the age of a timestamp, or if either direction explains it.
+    pub age: Option<WrongAge>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum WrongAge {
+    TooHigh,
+    TooLow,
 }
 
 /// A violation that an invariant has detected.
@@ -180,6 +202,13 @@ impl Detection {
 
     /// It is no violation if these wall clocks have together moved by `size` since that time.
     pub fn off_by(self, size: Duration, clocks: impl Into<Vec<NodeId>>, since: Instant) -> Self {
-        Self { clock_error: Some(ClockError { clocks: clocks.into(), since, size }), ..self }
+        let error = ClockError { clocks: clocks.into(), since, size, age: None };
+        Self { clock_error: Some(error), ..self }
+    }
+
+    /// Narrows [`Self::off_by`]: the age of a timestamp must be wrong in this direction.
+    pub fn with_age(mut self, age: WrongAge) -> Self {
+        self.clock_error.as_mut().expect("it is off by some time").age = Some(age);
+        self
     }
 }

@@ -3,15 +3,15 @@
 //! An exemption applies only if its invariant declares it, and if an injected fault has affected
 //! one of the violation's subjects within its interval. Reports list the exemptions that were used.
 
-use broker::topic_names::CONSUMER_OFFSETS;
-use history::History;
+use broker::topic_names::{CONSUMER_OFFSETS, is_internal};
 use history::faults::FaultKind;
 use history::kafka::{KafkaState, PartitionKey};
+use history::{History, MetadataOwner};
 use machine::{Duration, Instant};
 use scenario::expect::LossCause;
 use world::NodeId;
 
-use crate::detection::{ClockError, Detection, Scope, Subject};
+use crate::detection::{ClockError, Detection, Scope, Subject, WrongAge};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exemption {
@@ -20,6 +20,10 @@ pub enum Exemption {
     DiskErrors,
     CorruptDisk,
     LostRecords,
+    RevivedRecords,
+    NoLiveReplica,
+    IncompatibleNode,
+    DeletedTopic,
     ForeignBrokers,
     Guests,
 }
@@ -35,6 +39,10 @@ impl Exemption {
             Self::DiskErrors => "disk-errors",
             Self::CorruptDisk => "corrupt-disk",
             Self::LostRecords => "lost-records",
+            Self::RevivedRecords => "revived-records",
+            Self::NoLiveReplica => "no-live-replica",
+            Self::IncompatibleNode => "incompatible-node",
+            Self::DeletedTopic => "deleted-topic",
             Self::ForeignBrokers => "foreign-brokers",
             Self::Guests => "guests",
         }
@@ -48,6 +56,14 @@ impl Exemption {
             Self::DiskErrors => "its disk was full, failing or corrupt",
             Self::CorruptDisk => "these records were on a disk that has corrupted data",
             Self::LostRecords => "it had lost records on which the invariant depends",
+            Self::RevivedRecords => {
+                "its new leader still had records that the previous one had lost"
+            }
+            Self::NoLiveReplica => {
+                "its brokers are away, so a controller on ZooKeeper has not given it a first state"
+            }
+            Self::IncompatibleNode => "its release or its settings do not fit the metadata",
+            Self::DeletedTopic => "its group may have offsets of a deleted topic with this name",
             Self::ForeignBrokers => "clients may reach the brokers of another cluster",
             Self::Guests => {
                 "a request of a test's own program, which no model sees, may explain it"
@@ -82,6 +98,28 @@ impl Exemption {
                 .find(|subject| is_tainted(subject, kafka))?
                 .partition()
                 .map(Scope::Partition),
+            Self::RevivedRecords => subjects
+                .find(|subject| lacks_only_revived_records(subject, kafka) == Some(true))?
+                .partition()
+                .map(Scope::Partition),
+            Self::NoLiveReplica => subjects.find_map(|subject| {
+                let Subject::AbsentPartitions { topic, numbers } = subject else { return None };
+                let keys = numbers.iter().map(|number| {
+                    kafka
+                        .find_partition_key(topic, *number)
+                        .filter(|key| cannot_begin(*key, history))
+                });
+                keys.collect::<Option<Vec<_>>>()?.first().copied().map(Scope::Partition)
+            }),
+            Self::IncompatibleNode => subjects.find_map(|subject| {
+                let Subject::Crash(index) = *subject else { return None };
+                let crash = &history.crashes[index];
+                crash.is_incompatible.then_some(Scope::Node(crash.node))
+            }),
+            Self::DeletedTopic => subjects.find_map(|subject| {
+                let Subject::Positions { reader, partition } = *subject else { return None };
+                kafka.readers[reader].has_read_deleted_topic.then_some(Scope::Partition(partition))
+            }),
             Self::ForeignBrokers => kafka.has_foreign_brokers.then_some(Scope::Cluster),
             Self::Guests => {
                 let applies = history.has_guests && subjects.any(|it| *it == Subject::Requests);
@@ -103,12 +141,21 @@ pub(crate) fn find(
 
 /// The clock that has moved most, if all together have moved by at least the error.
 fn moved_clock(error: &ClockError, history: &History) -> Option<Scope> {
-    let shift =
-        |node: &NodeId| (history.faults.clock_shift(*node, error.since, history.now), *node);
-    let shifts = error.clocks.iter().map(shift);
-    let sum = shifts.clone().fold(Duration::ZERO, |sum, (shift, _)| sum + shift);
-    let (_, node) = shifts.max()?;
-    (sum > Duration::ZERO && sum >= error.size).then_some(Scope::Node(node))
+    let History { faults, now, .. } = history;
+    let shifts =
+        |since| error.clocks.iter().map(move |it| (faults.clock_shift(*it, since, *now), *it));
+    let (possible, (_, node)) = match error.age {
+        None => {
+            let sum = shifts(error.since).fold(Duration::ZERO, |sum, (shift, _)| sum + shift);
+            (sum, shifts(error.since).max()?)
+        }
+        Some(age) => {
+            let [too_high, too_low] = faults.age_errors(&error.clocks, error.since, *now);
+            let possible = if matches!(age, WrongAge::TooHigh) { too_high } else { too_low };
+            (possible, shifts(Instant::ZERO).max()?)
+        }
+    };
+    (possible > Duration::ZERO && possible >= error.size).then_some(Scope::Node(node))
 }
 
 fn ignored_syncs(node: NodeId, at: Instant, history: &History) -> bool {
@@ -125,9 +172,13 @@ fn may_be_corrupt(subject: &Subject, kafka: &KafkaState) -> bool {
         }
         Subject::Log { partition, .. } => {
             let partition = kafka.partition(*partition);
-            partition.replicas.iter().any(|it| it.exists && it.log_start < partition.corrupt_before)
+            // Only a coordinator reads an internal topic.
+            let was_read = !is_internal(&partition.name.topic)
+                || partition.corrupt_replicas.iter().any(|it| partition.leaders.contains(it));
+            let mut replicas = partition.replicas.iter();
+            was_read && replicas.any(|it| it.exists && it.log_start < partition.corrupt_before)
         }
-        Subject::Disk { .. } | Subject::Requests => false,
+        _ => false,
     }
 }
 
@@ -142,8 +193,28 @@ fn is_tainted(subject: &Subject, kafka: &KafkaState) -> bool {
             kafka.partition(*partition).taints().any(|taint| taint.until >= *since)
                 || has_lost_unreplicated_commits(*partition, *since, kafka)
         }
-        Subject::Disk { .. } | Subject::Requests => false,
+        _ => false,
     }
+}
+
+fn lacks_only_revived_records(subject: &Subject, kafka: &KafkaState) -> Option<bool> {
+    let Subject::MissingRecords { leader, on, end } = *subject else { return None };
+    let partition = kafka.partition(leader.partition);
+    let leader = partition.replica(leader.broker)?;
+    Some(partition.has_all_of(on, leader, partition.revived_from(leader, end)?))
+}
+
+/// Whether faults keep all brokers of a new partition unregistered. Nobody hears of it then
+/// (`ZkPartitionStateMachine.initializeLeaderAndIsrForPartitions`).
+fn cannot_begin(key: PartitionKey, history: &History) -> bool {
+    let kafka = &history.kafka;
+    let partition = kafka.partition(key);
+    let is_away =
+        |node| !kafka.is_registered(node) && history.faults.active_on(node).next().is_some();
+    kafka.metadata_owner() == MetadataOwner::ZooKeeper
+        && partition.state.is_none()
+        && !partition.assigned_replicas.is_empty()
+        && partition.assigned_replicas.iter().all(|id| kafka.node_of(*id).is_some_and(is_away))
 }
 
 /// With `offsets.commit.required.acks=1`, a clean election can lose commits.

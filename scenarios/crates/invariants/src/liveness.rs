@@ -3,12 +3,10 @@
 //! brokers.
 
 use history::kafka::{
-    BrokerKey, KafkaState, ObservedBroker, ObservedPartition, ObservedReplica, PartitionKey,
-    PendingBatch, ReplicaRole,
+    BrokerKey, ObservedPartition, ObservedReplica, PartitionKey, PendingBatch, ReplicaRole,
 };
 use history::{History, ObservedServerState, ObservedZkServer, WorldQuery};
 use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
-use kraft::controller::METADATA_VERSION;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use world::NodeId;
 
@@ -244,12 +242,6 @@ fn is_catching_up(broker: NodeId, partition: &ObservedPartition, cx: &CheckConte
     cx.state.transfers.is_catching_up(broker, Some(&partition.name), cx.state.now)
 }
 
-/// Whether a broker cannot register, because its release does not support `metadata.version`.
-pub(crate) fn is_too_old(broker: &ObservedBroker, kafka: &KafkaState) -> bool {
-    let version = kafka.metadata.features.get(METADATA_VERSION);
-    broker.metadata_version_max.is_some_and(|max| version > Some(&max))
-}
-
 declare_check! {
     /// A broker is registered, and leads or follows all partitions assigned to it, in their
     /// latest epochs.
@@ -259,13 +251,12 @@ declare_check! {
     /// knows its own registration.
     ///
     /// The limit: the failover of its previous incarnation, one request timeout between brokers,
-    /// and 10 s to load logs. A broker whose release is too old for `metadata.version` is not
-    /// judged.
+    /// and 10 s to load logs.
     BrokerRejoin {
         name: "broker-rejoins",
         rule: "A restarted broker registers and takes part again in time.",
         subscription: Ticks,
-        suspended_by: [Disturbed, LostMetadata],
+        suspended_by: [Disturbed, OldRelease, LostMetadata],
     }
 }
 
@@ -288,7 +279,7 @@ impl Check for BrokerRejoin {
             }
         }
         for (index, broker) in kafka.brokers.iter().enumerate() {
-            if is_too_old(broker, kafka) {
+            if kafka.is_too_old(broker.node) {
                 continue;
             }
             let name = &broker.name;
@@ -358,7 +349,7 @@ declare_check! {
         name: "isr-follows-replicas",
         rule: "Followers join the ISR when they have caught up, and leave it when dead.",
         subscription: Ticks,
-        suspended_by: [Disturbed, CatchingUp, LostMetadata],
+        suspended_by: [Disturbed, CatchingUp, OldRelease, LostMetadata],
     }
 }
 
@@ -405,7 +396,7 @@ impl Check for IsrMembership {
                     matches!(replica.role, ReplicaRole::Following(_))
                         && replica.epoch == leader.epoch
                         && is_assigned
-                        && !is_too_old(broker, kafka)
+                        && !kafka.is_too_old(broker.node)
                         && !is_catching_up(broker.node, partition, cx)
                 });
                 let has_caught_up = leader.is_some_and(|leader| end >= leader.high_watermark);
@@ -580,7 +571,7 @@ impl Check for ProduceResponse {
 }
 
 /// Whether a client has transactions, and a leader cannot get an answer from their coordinator. To
-/// add a partition, that needs the in-sync replicas of its own log.
+/// add a partition, that needs enough in-sync replicas of its own log.
 fn is_coordinator_out_of_reach(client: usize, leader: BrokerKey, cx: &CheckContext<'_>) -> bool {
     let kafka = &cx.state.kafka;
     let Some(partition) = kafka.transaction_partition(&kafka.clients[client]) else { return false };
@@ -593,7 +584,9 @@ fn is_coordinator_out_of_reach(client: usize, leader: BrokerKey, cx: &CheckConte
             || cx.world.is_retransmitting(from, to)
     };
     let mut followers = partition.isr.iter().filter(|member| **member != coordinator);
-    is_unreachable(from, to) || followers.any(|it| is_unreachable(to, kafka.broker(*it).node))
+    partition.isr.len() < kafka.effective_min_isr(partition)
+        || is_unreachable(from, to)
+        || followers.any(|it| is_unreachable(to, kafka.broker(*it).node))
 }
 
 /// Clients, each with a leader at which one of its batches needs a follower that has a backlog. The

@@ -39,11 +39,11 @@ pub fn check_of(store: MetadataStore) -> &'static CheckDescription {
     }
 }
 
-/// Whether wiped disks explain that this check fails at this time.
+/// Whether wiped or corrupt disks explain that this check fails at this time.
 pub fn explains(check: &CheckDescription, at: Instant, history: &History) -> bool {
     let wipes = &history.metadata_wipes;
     if check.name == check_of(MetadataStore::KRaft).name {
-        return wipes.covers(MetadataStore::KRaft, at);
+        return wipes.covers(MetadataStore::KRaft, at) || history.raft.has_corrupt_majority();
     }
     let mut ensembles = (0..history.ensembles.len()).map(MetadataStore::Ensemble);
     BROKEN_BY_TWO_HISTORIES.contains(&check.name) && ensembles.any(|store| wipes.covers(store, at))

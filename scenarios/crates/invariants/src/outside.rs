@@ -49,9 +49,12 @@ fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<detection::Subject> {
             });
             !kafka.readers.iter().any(|reader| reader.is_group && reader.name == *group)
         }
-        Subject::Topic(_) | Subject::Config(..) | Subject::Partition(_) => {
-            return vec![Needed::Requests];
+        Subject::Topic(topic) => {
+            let numbers = finding.absent_partitions.clone();
+            let absent = Needed::AbsentPartitions { topic: topic.clone(), numbers };
+            return vec![absent, Needed::Requests];
         }
+        Subject::Config(..) | Subject::Partition(_) => return vec![Needed::Requests],
     };
     subjects.extend(needs_all_requests.then_some(Needed::Requests));
     for (name, offset) in &finding.records {
@@ -78,7 +81,8 @@ fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut CheckContext<'_>
         let partitions = detection.subjects.iter().filter_map(detection::Subject::partition);
         let mut clocks = detection::clocks_of(partitions, kafka);
         clocks.extend(kafka.clients.iter().map(|client| client.node));
-        detection = detection.off_by(early, clocks, Instant::ZERO);
+        detection =
+            detection.off_by(early, clocks, Instant::ZERO).with_age(detection::WrongAge::TooHigh);
     }
     cx.report(detection);
 }
@@ -139,7 +143,7 @@ declare_check! {
         name: "topics-as-requested",
         rule: "Clients find the topics as operators have asked for them.",
         subscription: Ticks,
-        exemptions: [ForeignBrokers, Guests],
+        exemptions: [NoLiveReplica, ForeignBrokers, Guests],
         suspended_by: [LostMetadata],
     }
 }

@@ -14,6 +14,7 @@ pub enum SuspensionCause {
     Disturbed,
     SlowQuorum,
     CatchingUp,
+    OldRelease,
     /// Invariants that declare it are no longer called.
     LostMetadata,
 }
@@ -28,6 +29,7 @@ impl SuspensionCause {
             Self::Disturbed => "disturbed",
             Self::SlowQuorum => "slow-quorum",
             Self::CatchingUp => "catching-up",
+            Self::OldRelease => "old-release",
             Self::LostMetadata => "lost-metadata",
         }
     }
@@ -40,6 +42,7 @@ impl SuspensionCause {
             }
             Self::SlowQuorum => "it was so slow that elections can time out",
             Self::CatchingUp => "it was copying old data, or a throttle held it back",
+            Self::OldRelease => "its release is too old for metadata.version",
             Self::LostMetadata => "committed metadata was lost, or the disks of a majority",
         }
     }
@@ -102,6 +105,7 @@ impl SuspensionLog {
                 (Disturbed, is_disturbed(node, history, world)),
                 (SlowQuorum, is_too_slow_to_vote(node, history)),
                 (CatchingUp, history.transfers.is_catching_up(node, None, now)),
+                (OldRelease, history.kafka.is_too_old(node)),
             ] {
                 applying.extend(applies.then_some((cause, Scope::Node(node))));
             }

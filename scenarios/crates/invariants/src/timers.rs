@@ -26,7 +26,13 @@ struct Timer {
     /// Whether a fault kept it from being reported at the last tick.
     is_blocked: bool,
     is_reported: bool,
+    limit: Duration,
+    /// The time that had counted before its restarts.
+    discarded: Duration,
 }
+
+/// A condition is undecidable once faults have discarded this many times its limit.
+const DISCARDED_LIMITS_MAX: u64 = 2;
 
 /// A condition that had neither ended nor violated its time limit when the run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +42,8 @@ pub struct OpenCondition {
     pub since: Instant,
     /// Whether a fault has stopped its time limit. Otherwise the run was too short.
     pub is_blocked: bool,
+    /// Whether repeated faults have restarted its limit so often that they may hide a violation.
+    pub is_undecidable: bool,
 }
 
 impl ConditionTimers {
@@ -50,6 +58,8 @@ impl ConditionTimers {
             has_run: false,
             is_blocked: false,
             is_reported: false,
+            limit: Duration::ZERO,
+            discarded: Duration::ZERO,
         });
         timer.last_seen = now;
         timer
@@ -66,6 +76,10 @@ impl ConditionTimers {
         now: Instant,
     ) -> bool {
         let timer = self.seen(key, subject, now);
+        if let Some(paused_at) = timer.paused_at.filter(|_| timer.restarts) {
+            timer.discarded = timer.discarded + paused_at.duration_since(timer.since);
+        }
+        timer.limit = limit;
         timer.since = timer.counted_since(now);
         timer.is_reported &= !timer.restarts;
         timer.paused_at = None;
@@ -125,7 +139,8 @@ impl ConditionTimers {
         self.0.values().filter(|timer| !timer.is_reported).map(|timer| OpenCondition {
             subject: timer.subject.clone(),
             since: timer.first_seen,
-            is_blocked: timer.is_blocked,
+            is_blocked: timer.is_blocked || timer.discarded > Duration::ZERO,
+            is_undecidable: timer.discarded > timer.limit.saturating_mul(DISCARDED_LIMITS_MAX),
         })
     }
 }

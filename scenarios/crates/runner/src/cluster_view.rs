@@ -554,7 +554,9 @@ impl KafkaQuery for ClusterView<'_> {
     fn lost_records(&self, topic: &str) -> u64 {
         let losses = self.kafka().losses().iter().filter(|loss| &*loss.topic == topic);
         let without_copy = self.kafka().losses_without_copy().filter(|(of, _)| *of == topic);
-        losses.map(|loss| loss.records).chain(without_copy.map(|(_, records)| records)).sum()
+        let with_metadata = self.kafka().lost_with_metadata.get(topic).copied();
+        let without_copy = without_copy.map(|(_, records)| records);
+        losses.map(|loss| loss.records).chain(without_copy).chain(with_metadata).sum()
     }
 
     fn may_have_lost_records(&self, topic: &str) -> bool {

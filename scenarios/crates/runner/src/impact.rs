@@ -12,8 +12,11 @@ use report::impact::{
 use report::run::{ClientSummary, Outage, ReaderSummary};
 use report::style::pluralize;
 use report::time::duration;
+use scenario::expect::LossCause;
+use scenario::plan::Plan;
 
 use crate::check_list::DATA_LOSS;
+use crate::deploy;
 
 /// Samples the availability of partitions at the ticks of the invariants.
 #[derive(Debug, Default)]
@@ -74,6 +77,7 @@ fn outage(
 }
 
 pub(crate) fn of(
+    plan: &Plan,
     history: &History,
     outages: Vec<Outage>,
     partitions: PartitionLog,
@@ -84,6 +88,11 @@ pub(crate) fn of(
     let mut impact = Impact::default();
     impact.outages = outages;
     impact.lost = losses(kafka);
+    for (partition, bytes) in deploy::old_bytes(plan) {
+        if bytes > 0 && history.transfers.has_lost_old_data(&partition) {
+            impact.lost_old_data.push(partition.to_string());
+        }
+    }
     impact.lost_metadata = history.has_lost_metadata();
     let unverified = kafka
         .active_partitions()
@@ -114,6 +123,9 @@ fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
     for (topic, records) in kafka.losses_without_copy() {
         *counts.entry((topic, NO_COPY_LEFT)).or_default() += records;
     }
+    for (topic, records) in &kafka.lost_with_metadata {
+        *counts.entry((topic, LossCause::ExternalDamage.keyword())).or_default() += records;
+    }
     let loss = |((topic, cause), records): ((&str, &str), u64)| {
         RecordLoss::new(
             topic.to_owned(),
@@ -132,6 +144,9 @@ pub(crate) fn data_loss_failures(impact: &Impact) -> Vec<CheckFailure> {
         let records = pluralize(*records, "acknowledged record", "acknowledged records");
         let message = format!("{topic} has lost {records} ({cause})");
         failures.push(CheckFailure::new(&DATA_LOSS, FailureReason::named(cause), message));
+    }
+    if let Some(message) = impact.lost_old_data_text() {
+        failures.push(CheckFailure::new(&DATA_LOSS, FailureReason::named("old-data"), message));
     }
     if impact.lost_metadata {
         let message = "committed metadata was lost".to_owned();

@@ -666,7 +666,8 @@ impl<'w> Runner<'w> {
         let clients = summary::clients(&self.plan, &self.deployment);
         let readers = summary::readers(&self.deployment.history.kafka);
         let partitions = std::mem::take(&mut self.evaluator.partitions);
-        let impact = impact::of(&self.deployment.history, outages, partitions, &clients, &readers);
+        let history = &self.deployment.history;
+        let impact = impact::of(&self.plan, history, outages, partitions, &clients, &readers);
         if self.plan.expectations.denies_data_loss {
             for failure in impact::data_loss_failures(&impact) {
                 self.log.add_violation(failure, end, false);
@@ -713,6 +714,7 @@ impl<'w> Runner<'w> {
             [summary::exemptions(&self.evaluator.checks, &self.deployment), exemptions].concat();
         run.suspensions =
             [summary::suspensions(&self.evaluator.checks, &self.deployment), unread].concat();
+        run.inconclusive_reasons.extend(summary::undecidable_limits(&self.evaluator.checks));
         run.steps = self.log.steps;
         run.expectations = expectations;
         run.marks = self.log.marks.iter().map(|mark| (*mark).to_owned()).collect();

@@ -6,7 +6,10 @@ use invariants::{CheckSet, OpenCondition, Scope, SuspensionCause, UsedExemption}
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::BrokerId;
 use machine::{Instant, Machine};
-use report::run::{ClientSummary, InvariantResults, ReaderSummary, Statistics, Suspension, Table};
+use report::run::{
+    ClientSummary, InconclusiveKind, InconclusiveReason, InvariantResults, ReaderSummary,
+    Statistics, Suspension, Table,
+};
 use report::time::duration;
 use scenario::cluster_query::GroupMetric;
 use scenario::plan::{Client, Plan};
@@ -236,7 +239,11 @@ pub fn suspensions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension
         let mut summary = Suspension::new(cause.name(), cause.reason(), from, checks);
         summary.subject = name_of(scope, deployment);
         summary.to = to.map(|to| duration(to.as_micros()));
-        summary.is_routine = cause == SuspensionCause::Disturbed;
+        // A node that is only slow looks as if it took part.
+        let world = &deployment.world;
+        let stays_slow = to.is_none()
+            && matches!(scope, Scope::Node(node) if world.is_up(node) && !world.is_healthy(node));
+        summary.is_routine = cause == SuspensionCause::Disturbed && !stays_slow;
         summary
     };
     let undecided = |(check, open): (_, OpenCondition)| {
@@ -255,6 +262,17 @@ pub fn suspensions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension
     let mut all: Vec<_> = intervals.chain(checks.open_conditions().map(undecided)).collect();
     all.dedup();
     all
+}
+
+/// The conditions that have lasted to the end, because faults kept restarting their time limits.
+pub(crate) fn undecidable_limits(checks: &CheckSet) -> impl Iterator<Item = InconclusiveReason> {
+    checks.open_conditions().filter(|(_, open)| open.is_undecidable).map(|(check, open)| {
+        let OpenCondition { subject, since, .. } = open;
+        InconclusiveKind::TimeLimitRestarted.with(format!(
+            "{check} has waited for {subject} since {since}, but faults kept restarting its time \
+             limit; let the run continue without faults"
+        ))
+    })
 }
 
 /// The result of each invariant. `is_violated` is asked with its name.

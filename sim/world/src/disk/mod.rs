@@ -178,10 +178,11 @@ impl SimDisk {
         self.blocked.clear();
     }
 
-    /// Whether the disk is not slow, accepts writes and completes syncs within a second.
+    /// Whether the disk accepts writes, answers within 10 ms and completes syncs within a second.
     pub(crate) fn is_healthy(&self) -> bool {
         let has_space = self.free_bytes.is_none_or(|free| free >= 1 << 20);
-        self.works() && self.sync_latency_max <= 1_000_000 && has_space && self.slow.is_none()
+        let is_fast = self.slow.as_ref().is_none_or(|slow| slow.settings().2.as_micros() <= 10_000);
+        self.works() && self.sync_latency_max <= 1_000_000 && has_space && is_fast
     }
 
     pub(crate) fn works(&self) -> bool {

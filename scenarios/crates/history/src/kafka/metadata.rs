@@ -8,7 +8,7 @@ use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use machine::{Instant, SortedMap};
 use report::impact::{LowestRedundancy, Redundancy};
 
-use super::{Assignment, KafkaState, PartitionKey, StateChange};
+use super::{Assignment, BrokerKey, KafkaState, PartitionKey, StateChange};
 
 /// The system whose committed state says who leads, and which brokers and topics exist.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -82,6 +82,9 @@ impl KafkaState {
     ) {
         let leader = self.broker_by_id(now.leader);
         let isr = self.broker_keys(&now.isr);
+        if self.metadata_owner() == MetadataOwner::ZooKeeper {
+            self.note_late_expansion(partition, &isr);
+        }
         let is_allowed = self.allows_unclean_election(&self.partition(partition).name);
         let known = &mut self.partitions[partition.index()];
         let was_in_sync = known.state.as_ref().is_none_or(|was| was.isr.contains(&now.leader));
@@ -104,6 +107,25 @@ impl KafkaState {
         }
         self.changes.push(StateChange::PartitionStateChanged { partition, was, now });
         self.update_confirmed_leader(partition);
+    }
+
+    /// A delayed request may add a broker whose dead process is still registered. For what its disk
+    /// has lost, that is the same as if it had joined just before the loss.
+    fn note_late_expansion(&mut self, partition: PartitionKey, isr: &[BrokerKey]) {
+        for key in isr {
+            let broker = self.broker(*key);
+            let has_former_session =
+                broker.broker_epoch.is_none() && self.is_id_registered(broker.id);
+            let partition = &mut self.partitions[partition.index()];
+            if has_former_session
+                && !partition.isr.is_empty()
+                && !partition.isr.contains(key)
+                && let Some(replica) = partition.replicas.get_mut(key.index())
+                && let Some(lost) = &mut replica.lost_range
+            {
+                lost.still_in_isr = true;
+            }
+        }
     }
 
     pub(super) fn note_redundancy(&mut self, state: Redundancy, partition: Option<PartitionKey>) {

@@ -42,6 +42,13 @@ impl KafkaState {
         });
     }
 
+    /// Whether a broker cannot register, because its release does not support `metadata.version`.
+    pub fn is_too_old(&self, node: NodeId) -> bool {
+        let max = self.broker_on(node).and_then(|broker| broker.metadata_version_max);
+        let version = || self.metadata.features.get(kraft::controller::METADATA_VERSION);
+        max.is_some_and(|max| version() > Some(&max))
+    }
+
     /// Whether a controller cannot work with the committed metadata: its release is too old, or it
     /// is to migrate a log that began without the migration.
     pub(crate) fn is_incompatible_controller(&self, node: NodeId) -> bool {
@@ -178,8 +185,24 @@ impl KafkaState {
         if self.metadata.load_snapshot(&values, &mut delta).is_ok() && is_owner {
             self.controller_epoch = batches.last().map(|last| ControllerEpoch(last.epoch.0));
             self.registered_brokers.clear();
+            self.count_records_of_vanished_topics(&delta);
             self.apply_delta(&delta, Offset::ZERO);
             self.keep_only_losses();
+        }
+    }
+
+    fn count_records_of_vanished_topics(&mut self, delta: &MetadataDelta) {
+        for (topic, image) in &delta.deleted_topics {
+            let numbers = image.partitions.iter().map(|partition| partition.partition_id);
+            let partitions = numbers.filter_map(|number| self.find_partition(topic, number));
+            let records = partitions.map(|partition| {
+                let retained = partition.committed.end().0 - partition.deleted_before.0;
+                let retained = u64::try_from(retained).unwrap_or(0);
+                retained.saturating_sub(self.records_without_copy(partition))
+            });
+            if let lost @ 1.. = records.sum::<u64>() {
+                *self.lost_with_metadata.entry(topic.clone()).or_default() += lost;
+            }
         }
     }
 

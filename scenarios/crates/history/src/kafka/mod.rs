@@ -61,6 +61,10 @@ pub use state_change::{
 };
 pub use transactions::{BatchKey, BatchOutcome, ObservedTransactionalId, ObservedTransactions};
 
+/// What the paths of the files of every partition contain.
+const LOG_FILE_NAMES: &str =
+    "/kafka/ .log .index .timeindex .txnindex .snapshot leader-epoch-checkpoint partition.metadata";
+
 /// Three times the default of `group.consumer.heartbeat.interval.ms`.
 const GROUP_FORMATION_TIME: machine::Duration = machine::Duration::from_secs(15);
 
@@ -141,6 +145,8 @@ pub struct KafkaState {
     pub may_have_lost_metadata: bool,
     /// By topic: the records that had no copy left when it was deleted.
     lost_before_deletion: SortedMap<Arc<str>, u64>,
+    /// By topic: the committed records that it had when lost metadata made it vanish.
+    pub lost_with_metadata: SortedMap<Arc<str>, u64>,
     pub lowest_redundancy: Option<report::impact::LowestRedundancy>,
     /// The changes made by the last event.
     pub changes: Vec<StateChange>,
@@ -288,10 +294,12 @@ impl KafkaState {
             let folder = format!("/{}/", partition.name);
             folder.contains(path) || path.contains(&folder[1..])
         };
-        let names_any = self.partitions.iter().any(is_named) && path.contains('-');
+        let is_in_any_folder = LOG_FILE_NAMES.contains(path) || path.parse::<u64>().is_ok();
+        let names_any = self.partitions.iter().any(is_named) && !is_in_any_folder;
         for partition in self.partitions.iter_mut().filter(|it| it.replica(key).is_some()) {
             if !names_any || is_named(partition) {
                 partition.may_be_corrupt = true;
+                partition.corrupt_replicas.insert(key);
                 let end = partition.replica(key).map_or(Offset::ZERO, |it| it.max_log_end);
                 partition.corrupt_before = partition.corrupt_before.max(end);
             }

@@ -55,6 +55,7 @@ pub struct ObservedPartition {
     pub may_be_corrupt: bool,
     /// The end of the records that were on that disk.
     pub corrupt_before: Offset,
+    pub corrupt_replicas: SortedSet<BrokerKey>,
     /// How many times its topic was deleted.
     pub deletions: u32,
     /// The highest leader epoch of this topic, and of the deleted topics with its name.
@@ -177,6 +178,7 @@ impl ObservedPartition {
             confirmed_loss_events: 0,
             may_be_corrupt: false,
             corrupt_before: Offset::ZERO,
+            corrupt_replicas: SortedSet::new(),
             deletions: 0,
             highest_epoch: LeaderEpoch::default(),
             committed_before_deletion: Batches::default(),
@@ -213,6 +215,16 @@ impl ObservedPartition {
     #[inline(always)]
     pub fn has_all_of(&self, broker: BrokerKey, leader: &ObservedReplica, end: Offset) -> bool {
         self.replica(broker).is_some_and(|replica| replica.contains(leader, end))
+    }
+
+    /// Where the lost records begin that `leader` still has, if they reach up to `end`. It did not
+    /// hear from the leader that lacked them.
+    pub fn revived_from(&self, leader: &ObservedReplica, end: Offset) -> Option<Offset> {
+        let last = leader.log.containing(Offset(end.0 - 1))?;
+        let taints = self.taints.iter().filter(|taint| {
+            taint.offsets.start < end && end <= taint.offsets.end && last.epoch < taint.epoch
+        });
+        taints.map(|taint| taint.offsets.start).min()
     }
 
     /// Whether a deleted topic of this name had a higher leader epoch than this one has.

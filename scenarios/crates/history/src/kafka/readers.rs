@@ -24,6 +24,8 @@ pub struct Reader {
     /// `None` for all partitions.
     pub(super) only_partitions: Option<Vec<i32>>,
     pub has_started: bool,
+    /// Whether it has had a position in a deleted topic of the same name.
+    pub has_read_deleted_topic: bool,
     first_position_at: Option<Instant>,
     partitions: SortedMap<PartitionKey, ReadPartition>,
 }
@@ -67,6 +69,7 @@ impl Reader {
             reads_committed: config.read_committed,
             only_partitions: if config.group.is_none() { config.partitions.clone() } else { None },
             has_started: false,
+            has_read_deleted_topic: false,
             first_position_at: None,
             partitions: SortedMap::new(),
         }
@@ -113,7 +116,7 @@ impl Reader {
     }
 
     pub(super) fn partition_removed(&mut self, key: PartitionKey) {
-        self.partitions.remove(&key);
+        self.has_read_deleted_topic |= self.partitions.remove(&key).is_some();
     }
 
     /// When it first had a position in any partition.

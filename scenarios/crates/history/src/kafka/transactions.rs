@@ -52,6 +52,8 @@ pub struct ObservedTransactionalId {
     pub coordinator_epoch: LeaderEpoch,
     pub state: TransactionState,
     pub changed_at: Instant,
+    /// When its transaction began, or earlier if a coordinator has loaded that.
+    pub began_at: Instant,
     pub timeout: Duration,
 }
 
@@ -229,7 +231,10 @@ impl ObservedTransactions {
         }
         let known = self.ids.entry(id.clone()).or_insert(now);
         let was = (known.coordinator_epoch <= now.coordinator_epoch).then_some(known.producer)?;
-        *known = ObservedTransactionalId { producer: now.producer.or(was), ..now };
+        let is_open =
+            matches!(known.state, TransactionState::Ongoing | TransactionState::Prepare(_));
+        let began_at = if is_open { known.began_at.min(now.began_at) } else { now.began_at };
+        *known = ObservedTransactionalId { producer: now.producer.or(was), began_at, ..now };
         was
     }
 
@@ -344,6 +349,7 @@ impl KafkaState {
                     coordinator_epoch: *coordinator_epoch,
                     state: *state,
                     changed_at: now,
+                    began_at: if *is_loaded { Instant::ZERO } else { now },
                     timeout: machine::Duration::from_millis(timeout_ms.unsigned_abs().into()),
                 };
                 let stored = StoredTransaction {

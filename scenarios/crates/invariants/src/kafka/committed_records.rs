@@ -13,7 +13,7 @@ use scenario::expect::LossCause;
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
-use crate::detection::Detection;
+use crate::detection::{Detection, Subject, WrongAge};
 
 /// Losses that a scenario may allow: the number of records by topic and cause, and when the first
 /// one was noticed.
@@ -161,6 +161,7 @@ declare_check! {
                 | LeaderIsrChanged(_)
                 | PartitionStateChanged { .. }
         ),
+        exemptions: [RevivedRecords],
         suspended_by: [LostMetadata],
     }
 }
@@ -195,6 +196,7 @@ declare_check! {
                 | LeaderIsrChanged(_)
                 | PartitionStateChanged { .. }
         ),
+        exemptions: [RevivedRecords],
     }
 }
 
@@ -347,10 +349,12 @@ fn report_missing_records(
     let name = &kafka.broker(member).name;
     let end = partition.replica(member).map_or(Offset::ZERO, |replica| replica.log.end());
     let status = if partition.elr.contains(&member) { "an eligible leader" } else { "in sync" };
-    cx.fail_with(
-        Anomaly::ElectableWithoutRecords(kafka.broker(member).node, partition.name.clone()),
-        format!("{who} has high watermark {to}, but the log of {name}, {status}, ends at {end}"),
-    );
+    let message =
+        format!("{who} has high watermark {to}, but the log of {name}, {status}, ends at {end}");
+    let anomaly =
+        Anomaly::ElectableWithoutRecords(kafka.broker(member).node, partition.name.clone());
+    let missing = Subject::MissingRecords { leader: at, on: member, end: to };
+    cx.report(Detection::new(message).about([missing]).with(anomaly));
 }
 
 declare_check! {
@@ -657,7 +661,8 @@ impl Check for RetentionTime {
                     );
                     let early = retention.saturating_sub(age + APPEND_GROUPING);
                     let clocks: Vec<_> = clocks().collect();
-                    cx.report(Detection::new(message).off_by(early, clocks, Instant::ZERO));
+                    let detection = Detection::new(message).off_by(early, clocks, now - age);
+                    cx.report(detection.with_age(WrongAge::TooHigh));
                 }
             }
             _ => {}

@@ -662,14 +662,13 @@ declare_check! {
     /// With `auto.offset.reset=earliest`, a group passes no committed record that still exists,
     /// however often it rebalances, and whichever coordinator it has.
     ///
-    /// To break it: answer a request for the earliest offset with a later one. A topic that was
-    /// deleted and created again is not evaluated: its old offsets survive if the group had no
-    /// coordinator at that moment.
+    /// To break it: answer a request for the earliest offset with a later one. The offsets of a
+    /// deleted topic survive if the group had no coordinator at that moment, or commits them again.
     GroupGaps {
         name: "group-skips-record",
         rule: "A group skips only records that retention or compaction has removed.",
         subscription: Ticks,
-        exemptions: [CorruptDisk, LostRecords, Guests],
+        exemptions: [CorruptDisk, LostRecords, DeletedTopic, Guests],
         suspended_by: [LostMetadata],
     }
 }
@@ -680,10 +679,8 @@ pub struct GroupGaps;
 impl Check for GroupGaps {
     fn finish(&mut self, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
-        for group in kafka.readers.iter().filter(|it| it.is_group && !it.resets_to_end) {
-            if !group.has_started
-                || kafka.topics.get(&group.topic).is_none_or(|it| it.deletions > 0)
-            {
+        for (reader, group) in kafka.readers.iter().enumerate() {
+            if !group.is_group || group.resets_to_end || !group.has_started {
                 continue;
             }
             cx.mark_evaluated();
@@ -693,7 +690,11 @@ impl Check for GroupGaps {
                     "group {} has skipped {name} from {} to {}, which is committed",
                     group.name, offsets.start, offsets.end
                 );
-                let subjects = [Subject::Records { partition, offsets }, Subject::Requests];
+                let subjects = [
+                    Subject::Records { partition, offsets },
+                    Subject::Positions { reader, partition },
+                    Subject::Requests,
+                ];
                 cx.report(Detection::new(message).about(subjects));
             }
         }

@@ -7,7 +7,7 @@ use kafka_wire::id::Offset;
 use machine::{Duration, Instant, SortedSet};
 
 use crate::check::{Check, CheckContext, declare_check};
-use crate::detection::{Detection, Subject};
+use crate::detection::{Detection, Subject, WrongAge};
 
 declare_check! {
     /// A leader asks to remove a follower from the ISR when it has lagged for
@@ -184,7 +184,8 @@ impl Check for ReplicaLag {
                 let message =
                     format!("{who} keeps a follower in its ISR that has lagged for {limit}");
                 let detection = Detection::new(message).about([Subject::whole_log(at.partition)]);
-                if !cx.report(detection.off_by(late, [broker.node], Instant::ZERO)) {
+                let detection = detection.off_by(late, [broker.node], Instant::ZERO);
+                if !cx.report(detection.with_age(WrongAge::TooLow)) {
                     cx.timers().rearm(condition);
                 }
             }

@@ -18,7 +18,7 @@ use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
-use crate::detection::{Detection, Subject, clocks_of};
+use crate::detection::{Detection, Subject, WrongAge, clocks_of};
 
 /// What the coordinator of a client has stored of it.
 fn state_of(client: &ObservedKafkaClient, kafka: &KafkaState) -> Option<Subject> {
@@ -304,7 +304,8 @@ impl Check for TransactionCompletion {
                 let detection = Detection::new(message)
                     .with(known.producer.map(|producer| Anomaly::TransactionOpen(producer.id)))
                     .about(Subject::transactional_id(id, kafka))
-                    .off_by(late, coordinators(id, kafka), Instant::ZERO);
+                    .off_by(late, coordinators(id, kafka), known.began_at)
+                    .with_age(WrongAge::TooLow);
                 if !cx.report(detection) {
                     cx.timers().rearm(condition);
                 }

@@ -238,7 +238,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
 }
 
 /// The partitions that do not begin empty, with their sizes.
-fn old_bytes(plan: &Plan) -> SortedMap<TopicPartition, u64> {
+pub(crate) fn old_bytes(plan: &Plan) -> SortedMap<TopicPartition, u64> {
     let mut sizes = SortedMap::new();
     for topic in &plan.topics {
         for (number, size) in &topic.sizes {
