@@ -8,7 +8,7 @@ use explore::chaos::ChaosSource;
 use kafka_wire::release::KafkaRelease;
 use render::sweep::{SweepSummary, SweptRun};
 use report::known::ViolationKind;
-use report::run::{Run, Verdict};
+use report::run::{Run, Verdict, Violation};
 use report::style::Style;
 use runner::check_list::{self, KnownBehaviour, describe_known};
 use scenario::platform::Platform;
@@ -36,6 +36,8 @@ fn scenario_of(behaviour: KnownBehaviour) -> &'static str {
         ReassignmentNotResumed => "admin-operation-completes--reassigned-before-its-first-leader",
         StrayLeader => "recovery--stray-leader",
         IsrExpansionUnnoticed => "isr-has-committed-records--isr-reply-lost-with-the-session",
+        DelayedIsrExpansion => "isr-has-committed-records--delayed-isr-expansion",
+        FollowerThrottlesItself => "recovery--follower-throttles-itself",
         RepeatedIsrWrite => "leader-answers-producer--controller-repeats-an-isr-write",
         ConcurrentPartitionIncrease => "partitions-keep-replicas--two-requests-at-once",
         ConfigChangeUndone => "topics-as-requested--config-change-undone",
@@ -70,6 +72,7 @@ fn scenario_of(behaviour: KnownBehaviour) -> &'static str {
         CopyUnrecorded => "dual-write-keeps-up--copy-not-recorded",
         DualWriteFails => "dual-write-keeps-up--answer-lost",
         HybridMissesDeletion => "topic-stays-deleted--missed-in-hybrid-mode",
+        HybridDiskNeverLeads => "preferred-leader-returns--new-disk-in-hybrid-mode",
         RollbackLosesChanges => "rollback-keeps-metadata--controllers-stopped-too-early",
         RollbackPartitionEpoch => "isr-follows-replicas--partition-epoch-after-a-rollback",
         RollbackMeetsNewDisk => "recovery--rollback-meets-a-new-disk",
@@ -220,8 +223,8 @@ fn a_symptom_on_an_unaffected_release_is_not_known() {
 fn with_all_triggers(script: Scenario) -> Option<Scenario> {
     use scenario::build::*;
     let mut builder = Builder::from(script.clone());
-    let has_brokers = !script.build_cluster(None)?.brokers.is_empty();
-    if has_brokers {
+    let brokers = script.build_cluster(None)?.brokers;
+    if let Some(broker) = brokers.first() {
         builder =
             builder.client(client("spare").does(consume("spare").group("spare")).start(secs(5)));
         let commands = [
@@ -232,7 +235,8 @@ fn with_all_triggers(script: Scenario) -> Option<Scenario> {
             delete_topic("spare"),
         ];
         let move_it = reassign_partitions("spare", [[1]]).general();
-        for step in commands.into_iter().map(Step::general).chain([move_it]) {
+        let move_it = broker.release.has_reassignment_api().then_some(move_it);
+        for step in commands.into_iter().map(Step::general).chain(move_it) {
             builder = builder.step(step.at(secs(4)).best_effort(true));
         }
     } else {
@@ -243,43 +247,21 @@ fn with_all_triggers(script: Scenario) -> Option<Scenario> {
     Scenario::try_from(builder).ok()
 }
 
-/// The issues whose symptom no injected bug causes yet. Do not add to this list.
-const WITHOUT_COUNTERPART: &[&str] = &[
-    "eligible-without-log",
-    "removed-replica-blocks-election",
-    "min-isr-change-erases-elr",
-    "elr-enabled-while-leaderless",
-    "min-isr-raised-behind-leader",
-    "replaced-disk-delays-election",
-    "only-voter-commits-before-flush",
-    "first-state-abandoned",
-    "cancellation-removes-last-replica",
-    "reassignment-not-resumed",
-    "isr-expansion-unnoticed",
-    "concurrent-partition-increase",
-    "follower-joins-in-old-epoch",
-    "empty-epoch-stalls-follower",
-    "newer-broker-epoch-rejected",
-    "follower-misses-tombstone",
-    "snapshot-has-only-last-batch",
-    "producer-forgotten-in-restart",
-    "producer-forgotten-with-records",
-    "finalized-by-accident",
-    "hybrid-misses-deletion",
-    "rollback-loses-changes",
-    "rollback-partition-epoch",
-    "unsynced-snapshot-lost",
-    "epoch-entered-before-history",
-];
+/// Only the issue's own cause reaches the statement that reports its symptom. Its counterpart
+/// violates the same invariant in another way.
+const OWN_STATEMENT: [KnownBehaviour; 2] =
+    [KnownBehaviour::ConcurrentPartitionIncrease, KnownBehaviour::FollowerJoinsInOldEpoch];
 
-/// Each other issue has a scenario in which an injected bug causes its symptom, on an affected
-/// release and after its trigger. That violation must not be attributed to it.
+/// Each issue has a scenario in which an injected bug causes its symptom, on an affected release
+/// and after its trigger. That violation must not be attributed to any issue.
 #[test]
 #[ignore = "full suite"]
 fn the_same_symptom_from_an_injected_bug_is_not_known() {
     let parse = |source: &str| scenario::parse(source, "test").expect("it is valid");
     let mut others = FailingScenario::all();
     others.retain(|it| it.source.contains("injected-defects"));
+    let violations: Vec<_> =
+        others.iter().map(|it| run_source(&it.source, "bug", 1).violations).collect();
     let mut without_counterpart = Vec::new();
     for issue in KnownBehaviour::ALL {
         let own = source_of(scenario_of(*issue));
@@ -287,6 +269,9 @@ fn the_same_symptom_from_an_injected_bug_is_not_known() {
         let known = run_source(&own, "known", 1).violations;
         let symptom = known.iter().find(|it| it.check == check && it.kind.known().is_some());
         let symptom = &symptom.expect("its scenario shows it").reason;
+        let is_symptom = |it: &&Violation| {
+            it.check == check && (it.reason == *symptom || OWN_STATEMENT.contains(issue))
+        };
         let cluster = parse(&own).build_cluster(None).expect("it defines its own cluster");
         let shows_symptom = |other: &FailingScenario| {
             let mut script = parse(&other.source);
@@ -294,27 +279,38 @@ fn the_same_symptom_from_an_injected_bug_is_not_known() {
             let releases: Vec<_> = its_own.kafka_nodes().map(|node| node.release).collect();
             let zookeeper: Vec<_> = its_own.zookeepers.iter().map(|it| it.release).collect();
             if !issue.description().releases.include_any(&releases, &zookeeper) {
-                script.cluster_section.platform = Some(Platform::of(&cluster)?);
+                if cluster.brokers.is_empty() {
+                    script.cluster_section.zookeeper_version = Some(cluster.zookeepers[0].release);
+                } else {
+                    script.cluster_section.platform = Some(Platform::of(&cluster)?);
+                }
             }
             let script = with_all_triggers(script)?;
             let moved = TargetCluster::FromScenario.resolve(&script).ok()?;
             let plan = scenario::plan::make_plan(&script, &moved, script.seed.unwrap_or(1));
             let run = runner::run(&plan, &moved, &mut runner::RunObserver::default());
-            let mut same =
-                run.violations.iter().filter(|it| it.check == check && it.reason == *symptom);
-            let kind = &same.next()?.kind;
+            let kind = &run.violations.iter().find(is_symptom)?.kind;
             assert!(kind.known().is_none(), "{} passes for {kind:?}", other.name);
             Some(())
         };
-        if !others
-            .iter()
-            .filter(|it| check_named(&it.name) == check)
-            .any(|it| shows_symptom(it).is_some())
-        {
+        let mut candidates = others.iter().zip(&violations);
+        if !candidates.any(|(other, violations)| {
+            violations.iter().any(|it| it.check == check) && shows_symptom(other).is_some()
+        }) {
             without_counterpart.push(issue.name());
         }
     }
-    assert_eq!(without_counterpart, WITHOUT_COUNTERPART);
+    // It has the next test.
+    assert_eq!(without_counterpart, ["only-voter-commits-before-flush"]);
+}
+
+#[test]
+fn an_only_voter_that_loses_flushed_metadata_has_no_known_issue() {
+    let source = source_of(scenario_of(KnownBehaviour::OnlyVoterCommitsBeforeFlush));
+    let ignores_syncs = "steps = [\n{ at = '1s', do = 'lying-fsync', nodes = 'controller-1' },";
+    let run = run_accepting(&source.replace("steps = [", ignores_syncs), "*");
+    assert!(run.violations.iter().any(|it| it.check == "committed-metadata-lost"));
+    assert_eq!(run.accepted, []);
 }
 
 #[test]

@@ -403,6 +403,32 @@ known_behaviours! {
             proposed.",
         evidence: Evidence::Seen(&["2.5.0"]),
     }
+    DelayedIsrExpansion {
+        name: "delayed-isr-expansion",
+        what_happens: "A leader's request to add a follower to the ISR is delayed until that \
+            follower has lost records and registered again. The controller accepts it, so the \
+            follower can be elected without committed records.",
+        affects: "Kafka 2.8 and 3.9 with ZooKeeper",
+        releases: Releases::Kafka(&["2.8", "3.9"]),
+        triggers: &[PowerLoss, EmptyDisk],
+        source: "KAFKA-14139, KafkaController.tryProcessAlterPartition",
+        avoided_by: "KRaft, whose controller compares the broker epochs (KIP-903).",
+        evidence: Evidence::NotPlayable("it needs a power loss while one request is delayed"),
+    }
+    FollowerThrottlesItself {
+        name: "follower-throttles-itself",
+        what_happens: "A follower forgets its lag in a new leader epoch. If it is over its \
+            replication quota, it then sends no fetch although it is in the ISR, and writes with \
+            acks=all wait for it.",
+        affects: "Kafka 2.5 and later",
+        releases: Releases::Kafka(&["2.5", "2.8", "3.9", "4.0", "4.1", "4.2", "4.3", "4.4"]),
+        triggers: &[Reassignment, ConfigChange],
+        source: "AbstractFetcherThread.partitionFetchState, \
+            RemoteLeaderEndPoint.shouldFollowerThrottle",
+        avoided_by: "Choose a throttle far above the write rate, and remove it with --verify as \
+            soon as the reassignment is complete.",
+        evidence: Evidence::NotPlayable("it has no story yet"),
+    }
     RepeatedIsrWrite {
         name: "repeated-isr-write",
         what_happens: "The controller writes the ISR that a leader has proposed, and ZooKeeper's \
@@ -778,13 +804,26 @@ known_behaviours! {
     HybridMissesDeletion {
         name: "hybrid-misses-deletion",
         what_happens: "A broker in ZooKeeper mode is fenced while a topic is deleted. Nobody \
-            tells it later, so it keeps the logs.",
+            tells it later, so it keeps the logs, and refuses its replicas of a new topic with \
+            that name.",
         affects: "Kafka 3.9 in a migration",
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[TopicDeletion],
         source: "MigrationPropagator.sendRPCsToBrokersFromMetadataDelta",
         avoided_by: "Delete no topics in hybrid mode, or restart the active controller when all \
             brokers are back.",
+        evidence: Evidence::NotPlayable("it has no story yet"),
+    }
+    HybridDiskNeverLeads {
+        name: "hybrid-disk-never-leads",
+        what_happens: "A broker in ZooKeeper mode gets a new disk during dual write. Its replicas \
+            of topics that KRaft has created stay assigned to the old directory, so it joins \
+            their ISRs but is never elected.",
+        affects: "Kafka 3.9 in a migration",
+        releases: Releases::Kafka(&["3.9"]),
+        triggers: &[EmptyDisk],
+        source: "ReplicationControlManager.LeaderAcceptor, KafkaServer.startup",
+        avoided_by: "Replace no disk until its broker runs in KRaft mode.",
         evidence: Evidence::NotPlayable("it has no story yet"),
     }
     RollbackLosesChanges {

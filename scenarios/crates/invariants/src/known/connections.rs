@@ -255,7 +255,8 @@ impl ConnectionCauses {
         is_cause.then_some(KnownBehaviour::NewPartitionsUnnoticed)
     }
 
-    /// Why a client cannot use the broker that it takes for the leader of a partition.
+    /// Why a client cannot use the broker that it takes for the leader of a partition, or the
+    /// follower to which that has sent it.
     pub fn explain_partition_wait(
         &self,
         node: NodeId,
@@ -268,7 +269,10 @@ impl ConnectionCauses {
         if is_replaced && client.full_buffers.contains(&broker) {
             return Some(KnownBehaviour::AcksZeroMissesNewLeader);
         }
-        let current = client.attempts.get(&broker).and_then(|attempt| attempt.explain(history.now));
-        current.or_else(|| client.long_attempts.get(&broker)?.explain(history.now))
+        let key = history.kafka.find_partition_key(&name.topic, name.partition);
+        let follower = || history.kafka.client_on(node)?.read_replica(key?, history.now);
+        let source = follower().unwrap_or(broker);
+        let current = client.attempts.get(&source).and_then(|attempt| attempt.explain(history.now));
+        current.or_else(|| client.long_attempts.get(&source)?.explain(history.now))
     }
 }

@@ -1,9 +1,10 @@
 //! Known behaviours of the migration from ZooKeeper. They follow from its history alone.
 
 use history::kafka::{KafkaState, ObservedMigration};
-use kafka_wire::id::TopicPartition;
+use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
 use scenario::cluster_query::MigrationPhase;
 use scenario::known_behaviour::KnownBehaviour;
+use world::NodeId;
 
 use crate::anomaly::Anomaly;
 
@@ -26,12 +27,26 @@ pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBeha
             Some(KnownBehaviour::RollbackMeetsNewDisk)
         }
         Anomaly::DeletedTopicStays(node, topic) => {
-            let deleted_at = kafka.topics.get(topic)?.deleted_at?;
-            let was_away = kafka.broker_on(*node)?.registered_at > deleted_at;
-            let is_cause = was_away
-                && migration.zk_brokers.contains(node)
-                && migration.hybrid_deletions.contains(topic);
+            let is_cause = has_missed_deletion(*node, topic, migration, kafka);
             is_cause.then_some(KnownBehaviour::HybridMissesDeletion)
+        }
+        Anomaly::TakesNoPart(node, name)
+        | Anomaly::NotInIsr(node, name)
+        | Anomaly::CopiesNothing(node, name)
+            if has_missed_deletion(*node, &name.topic, migration, kafka)
+                && has_deleted_replica(*node, name, kafka) == Some(true) =>
+        {
+            Some(KnownBehaviour::HybridMissesDeletion)
+        }
+        Anomaly::NotHandedOver(name)
+            if is_on_old_disk(kafka.replicas(&name.topic, name.partition).first(), name, kafka) =>
+        {
+            Some(KnownBehaviour::HybridDiskNeverLeads)
+        }
+        Anomaly::NoLeader(name)
+            if is_on_old_disk(kafka.isr(&name.topic, name.partition).first(), name, kafka) =>
+        {
+            Some(KnownBehaviour::HybridDiskNeverLeads)
         }
         Anomaly::NoLeader(name)
         | Anomaly::DeadInIsr(name)
@@ -43,6 +58,34 @@ pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBeha
         | Anomaly::ReassignmentUnfinished(name) => stuck_partition(name, migration, kafka),
         _ => None,
     }
+}
+
+/// Whether a broker in ZooKeeper mode was away when KRaft deleted a topic.
+fn has_missed_deletion(
+    node: NodeId,
+    topic: &str,
+    migration: &ObservedMigration,
+    kafka: &KafkaState,
+) -> bool {
+    let deleted_at = kafka.topics.get(topic).and_then(|topic| topic.deleted_at);
+    deleted_at.zip(kafka.broker_on(node)).is_some_and(|(at, broker)| broker.registered_at > at)
+        && migration.zk_brokers.contains(&node)
+        && migration.hybrid_deletions.contains(topic)
+}
+
+fn has_deleted_replica(node: NodeId, name: &TopicPartition, kafka: &KafkaState) -> Option<bool> {
+    let broker = kafka.broker_by_id(kafka.broker_on(node)?.id)?;
+    let partition = kafka.find_partition_key(&name.topic, name.partition)?;
+    Some(kafka.retired_replicas.contains_key(&(broker, partition)))
+}
+
+/// Whether the replica of a broker in ZooKeeper mode is assigned to a directory that it has lost.
+fn is_on_old_disk(broker: Option<&BrokerId>, name: &TopicPartition, kafka: &KafkaState) -> bool {
+    let Some(id) = broker else { return false };
+    let Some(registration) = kafka.metadata.brokers.get(id) else { return false };
+    let assigned = kafka.metadata.partition(name).and_then(|partition| partition.directory(*id));
+    registration.is_migrating_zk_broker
+        && assigned.is_some_and(|it| it != Uuid::ZERO && !registration.log_dirs.contains(&it))
 }
 
 fn stopped_driver(migration: &ObservedMigration, kafka: &KafkaState) -> Option<KnownBehaviour> {

@@ -69,6 +69,10 @@ pub struct KnownCauses {
     /// The group and the transactional producer id of each client that has one.
     groups: SortedMap<NodeId, Arc<str>>,
     producer_ids: SortedMap<NodeId, i64>,
+    /// The member that has each partition in a group.
+    owners: SortedMap<(Arc<str>, TopicPartition), NodeId>,
+    /// The producers whose transactional id has expired while a known issue held them up.
+    expired_producers: SortedMap<NodeId, KnownBehaviour>,
     /// The partitions that were added to existing topics.
     added_partitions: SortedSet<TopicPartition>,
     /// The known issues that have left wrong data: in a partition, or else in the metadata.
@@ -123,13 +127,21 @@ impl KnownCauses {
         let kafka = &history.kafka;
         match event {
             NodeEvent::ZooKeeper(event) => self.zookeeper.on_event(node, event),
-            NodeEvent::KafkaClient(KafkaClientEvent::PartitionsAssigned { group, .. }) => {
+            NodeEvent::KafkaClient(KafkaClientEvent::PartitionsAssigned {
+                group,
+                partitions,
+                ..
+            }) => {
                 self.groups.insert(node, group.clone());
+                for name in partitions.iter() {
+                    self.owners.insert((group.clone(), name.clone()), node);
+                }
             }
             NodeEvent::KafkaClient(KafkaClientEvent::TransactionsInitialized {
                 producer, ..
             }) => {
                 self.producer_ids.insert(node, producer.id);
+                self.expired_producers.remove(&node);
             }
             NodeEvent::KafkaClient(KafkaClientEvent::EndTxnAbandoned { producer, result }) => {
                 self.transactions.end_abandoned(*producer, *result);
@@ -148,6 +160,13 @@ impl KnownCauses {
             NodeEvent::KafkaClient(event) => self.connections.on_event(node, event, history),
             NodeEvent::Broker(BrokerEvent::Controller(event)) => {
                 self.controller.on_quorum_controller_event(event);
+            }
+            NodeEvent::Broker(BrokerEvent::TransactionalIdExpired { transactional_id }) => {
+                let id = Some(transactional_id);
+                for client in kafka.clients.iter().filter(|it| it.transactional_id.as_ref() == id) {
+                    let cause = self.connections.explain_attempt(client.node, history.now);
+                    self.expired_producers.extend(cause.map(|cause| (client.node, cause)));
+                }
             }
             NodeEvent::Broker(event) if kafka.broker_on(node).is_some() => {
                 self.controller.on_event(event, kafka);
@@ -186,6 +205,7 @@ impl KnownCauses {
     /// A client's next process begins with other connections and batches.
     pub fn process_exited(&mut self, node: NodeId, history: &History) {
         self.connections.process_exited(node);
+        self.owners.retain(|_, owner| *owner != node);
         self.producers.process_exited(node, &history.kafka);
     }
 
@@ -261,7 +281,8 @@ impl Inquiry<'_> {
             Anomaly::Interrupted(client) => self
                 .stopped_client(*client)
                 .or_else(|| self.every_wait(*client))
-                .or_else(|| self.blocked_pipeline(*client)),
+                .or_else(|| self.blocked_pipeline(*client))
+                .or_else(|| self.unknown_topic(*client)),
             Anomaly::TransactionOpen(producer) => self.blocked_transaction(*producer),
             Anomaly::TransactionSplit(transaction) => {
                 let client = kafka.client(kafka.transactions.transactions[*transaction].client);
@@ -277,7 +298,8 @@ impl Inquiry<'_> {
             }
             Anomaly::ProducerFailed(client) => {
                 let is_cause = causes.transactions.is_forgotten(*causes.producer_ids.get(client)?);
-                is_cause.then_some(KnownBehaviour::HangingTransaction)
+                let expired = causes.expired_producers.get(client).copied();
+                is_cause.then_some(KnownBehaviour::HangingTransaction).or(expired)
             }
             Anomaly::MemberRejected(group) => {
                 causes.coordinators.explain_rejection(group, history.now)
@@ -336,6 +358,12 @@ impl Inquiry<'_> {
                 {
                     first.get_or_insert(KnownBehaviour::NewPartitionsUnnoticed);
                 }
+                (Some(index), Symptom::NoMemberReads) => {
+                    let name = &kafka.partitions[index].name;
+                    first.get_or_insert(
+                        self.wait(client, name).or_else(|| self.owner_wait(client, name))?,
+                    );
+                }
                 (Some(index), _) => {
                     first.get_or_insert(self.wait(client, &kafka.partitions[index].name)?);
                 }
@@ -351,6 +379,27 @@ impl Inquiry<'_> {
         }
         // Without a batch, a transactional producer waits for its coordinator.
         first.or_else(|| self.causes.connections.explain_attempt(client, self.history.now))
+    }
+
+    /// Why the member of a client's group that has a partition does not read it.
+    fn owner_wait(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
+        let group = self.causes.groups.get(&client)?;
+        let owner = *self.causes.owners.get(&(group.clone(), name.clone()))?;
+        self.stopped_client(owner).or_else(|| self.wait(owner, name))
+    }
+
+    /// Why a client knows no partition of its topic: none of them has a leader.
+    fn unknown_topic(&self, client: NodeId) -> Option<KnownBehaviour> {
+        let kafka = &self.history.kafka;
+        let topic = kafka.client_on(client)?.topic.as_ref()?;
+        let known = self.causes.connections.believed_leaders(client);
+        if known.iter().any(|(name, _)| name.topic == *topic) {
+            return None;
+        }
+        let causes = kafka.topics.get(topic)?.assignment.keys().map(|number| {
+            self.explain(&Anomaly::NoLeader(TopicPartition::new(topic.clone(), *number)))
+        });
+        causes.collect::<Option<Vec<_>>>()?.first().copied()
     }
 
     /// Whether a static member may have been given an assignment from before a partition was added.

@@ -19,6 +19,11 @@ pub(super) fn explain(
         | Anomaly::NotInIsr(node, _)
         | Anomaly::TakesNoPart(node, _) => is_ahead(*node, history, world),
         Anomaly::NoLeader(name) => has_only_candidates_ahead(name, history, world),
+        // A controller starts the timer that fences brokers when the first of them reaches it.
+        Anomaly::DeadInIsr(_) => {
+            let nodes = history.kafka.brokers.iter().map(|broker| broker.node);
+            are_all_ahead(nodes, history, world)
+        }
         _ => false,
     };
     is_cause.then_some(KnownBehaviour::BrokerAheadOfQuorum)
@@ -45,6 +50,15 @@ fn has_only_candidates_ahead(
     let kafka = &history.kafka;
     let Some(partition) = kafka.find_partition(&name.topic, name.partition) else { return false };
     let candidates = partition.isr.iter().chain(&partition.elr).map(|key| kafka.broker(*key).node);
-    let mut running = candidates.filter(|node| world.is_up(*node)).peekable();
+    are_all_ahead(candidates, history, world)
+}
+
+/// Whether some of these brokers are up, and all of those are ahead of the quorum.
+fn are_all_ahead(
+    brokers: impl Iterator<Item = NodeId>,
+    history: &History,
+    world: &dyn WorldQuery,
+) -> bool {
+    let mut running = brokers.filter(|node| world.is_up(*node)).peekable();
     running.peek().is_some() && running.all(|node| is_ahead(node, history, world))
 }

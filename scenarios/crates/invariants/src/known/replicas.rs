@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use broker::event::{BrokerEvent, ControlRejection};
-use history::KafkaState;
 use history::kafka::{ObservedReplica, ReplicaRole};
+use history::{KafkaState, MetadataOwner};
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use machine::SortedMap;
 use scenario::known_behaviour::KnownBehaviour;
@@ -40,6 +40,10 @@ pub(super) struct ReplicaCauses {
     rejected: SortedMap<Replica, (LeaderEpoch, u64)>,
     /// The ISRs that leaders have asked for and not used since.
     proposed_isrs: SortedMap<Replica, ProposedIsr>,
+    /// The leader epoch and the incarnation in which each follower was last proposed for the ISR.
+    proposed_members: SortedMap<Replica, (LeaderEpoch, u64)>,
+    /// The epoch and the log end of followers when their own quota last held them back.
+    self_throttled: SortedMap<Replica, (LeaderEpoch, Offset)>,
     /// The offsets that a broker has compacted before another replica had them.
     compacted_unseen: SortedMap<(TopicPartition, Offset), Offset>,
     /// Offsets that a leader has counted to the epoch before theirs, since they were compacted away
@@ -90,6 +94,12 @@ impl ReplicaCauses {
                     let proposed =
                         ProposedIsr { epoch: leader.epoch, isr: isr.to_vec(), is_given_up: false };
                     self.proposed_isrs.insert(here(partition), proposed);
+                    let stored = kafka.isr(&partition.topic, partition.partition);
+                    let added = isr.iter().filter(|id| !stored.contains(id));
+                    for follower in added.filter_map(|id| kafka.node_of(*id)) {
+                        let state = (leader.epoch, incarnation(follower, kafka));
+                        self.proposed_members.insert((partition.clone(), follower), state);
+                    }
                 }
             }
             BrokerEvent::IsrUpdateDone { partition } => {
@@ -109,6 +119,13 @@ impl ReplicaCauses {
                         .entry((partition.clone(), replica.log.end()))
                         .or_default();
                     *to = (*end).max(*to);
+                }
+            }
+            BrokerEvent::ReplicationThrottled { partition, follower }
+                if kafka.node_of(*follower) == Some(node) =>
+            {
+                if let Some(own) = find(&here(partition), kafka) {
+                    self.self_throttled.insert(here(partition), (own.epoch, own.log.end()));
                 }
             }
             BrokerEvent::EmptyEpochKept { partition } => {
@@ -171,6 +188,8 @@ impl ReplicaCauses {
         self.empty_epochs.retain(|(name, _), _| is_other(name));
         self.rejected.retain(|(name, _), _| is_other(name));
         self.proposed_isrs.retain(|(name, _), _| is_other(name));
+        self.proposed_members.retain(|(name, _), _| is_other(name));
+        self.self_throttled.retain(|(name, _), _| is_other(name));
         self.compacted_unseen.retain(|(name, _), _| is_other(name));
         self.hidden_epoch_starts.retain(|(name, _)| is_other(name));
     }
@@ -198,6 +217,11 @@ impl ReplicaCauses {
                 if self.has_joined_unnoticed(*node, name, kafka) =>
             {
                 Some(KnownBehaviour::IsrExpansionUnnoticed)
+            }
+            Anomaly::ElectableWithoutRecords(node, name)
+                if self.was_proposed_before_loss(&(name.clone(), *node), kafka) =>
+            {
+                Some(KnownBehaviour::DelayedIsrExpansion)
             }
             // In its old epoch, the follower has not truncated what the leader does not have.
             Anomaly::JoinsInOldEpoch(node, name) | Anomaly::ElectableWithoutRecords(node, name) => {
@@ -237,6 +261,14 @@ impl ReplicaCauses {
         if self.lowered.get(&at) == Some(&(*epoch, *high_watermark)) {
             return Some(KnownBehaviour::MinIsrLoweredTooLate);
         }
+        let mut isr = kafka.find_partition(&name.topic, name.partition)?.isr.iter();
+        if isr.any(|member| {
+            let follower = (name.clone(), kafka.broker(*member).node);
+            let end = find(&follower, kafka).map_or(log.end(), |replica| replica.log.end());
+            end < log.end() && self.self_throttled.get(&follower) == Some(&(*epoch, end))
+        }) {
+            return Some(KnownBehaviour::FollowerThrottlesItself);
+        }
         let is_cause = self.awaited.get(&at) == Some(&(*epoch, *high_watermark, log.end()));
         is_cause.then_some(KnownBehaviour::HighWatermarkAwaitsLostFollower)
     }
@@ -261,6 +293,16 @@ impl ReplicaCauses {
             && proposed.epoch == leader.epoch
             && proposed.isr.iter().any(|id| kafka.node_of(*id) == Some(follower))
             && leader.isr_keys.iter().all(|key| kafka.broker(*key).node != follower)
+    }
+
+    /// Whether a follower has lost records and restarted since its leader proposed it for the ISR.
+    fn was_proposed_before_loss(&self, at: &Replica, kafka: &KafkaState) -> bool {
+        let (name, node) = at;
+        let Some(&(epoch, proposed)) = self.proposed_members.get(at) else { return false };
+        kafka.metadata_owner() == MetadataOwner::ZooKeeper
+            && kafka.leader_epoch(&name.topic, name.partition) == Some(epoch)
+            && proposed < incarnation(*node, kafka)
+            && find(at, kafka).is_some_and(|replica| replica.lost_range.is_some())
     }
 
     /// Whether some replica keeps a batch of an earlier epoch where a leader has not known that a

@@ -157,11 +157,17 @@ impl TransactionCauses {
         let stored = self.producer_of(self.ids.get(&producer)?)?;
         let state_log = self.state_partition(producer, kafka)?;
         let state_log = kafka.find_partition(&state_log.topic, state_log.partition)?;
-        let is_refused = self.unfinished.iter().any(|&(id, key)| {
-            let log = kafka.partition(key).leader_replica().map(|leader| &leader.log);
-            id == producer
-                && log
-                    .is_some_and(|it| kafka.transactions.fencing_marker(stored, key, it).is_some())
+        let state = kafka.transactions.ids.get(self.ids.get(&producer)?).map(|it| it.state);
+        let is_ending = matches!(state, Some(TransactionState::Prepare(_)));
+        let previous = ProducerIdAndEpoch { epoch: stored.epoch - 1, ..stored };
+        let mut own = self.unfinished.iter().filter(|(id, _)| *id == producer);
+        let is_refused = own.any(|&(_, key)| {
+            let Some(leader) = kafka.partition(key).leader_replica() else { return false };
+            let transactions = &kafka.transactions;
+            let is_fenced = |it| transactions.fencing_marker(it, key, &leader.log).is_some();
+            // A repeated marker is refused once the next transaction has begun (KIP-1228).
+            let has_next = || transactions.open_in(key, &leader.log).contains_key(&producer);
+            is_fenced(stored) || is_ending && is_fenced(previous) && has_next()
         });
         let is_cause = is_refused && !state_log.loss_events.is_empty();
         is_cause.then_some(KnownBehaviour::HangingTransaction)
