@@ -427,7 +427,7 @@ known_behaviours! {
             RemoteLeaderEndPoint.shouldFollowerThrottle",
         avoided_by: "Choose a throttle far above the write rate, and remove it with --verify as \
             soon as the reassignment is complete.",
-        evidence: Evidence::NotPlayable("it has no story yet"),
+        evidence: Evidence::SeenManually(&["4.4.0"]),
     }
     RepeatedIsrWrite {
         name: "repeated-isr-write",
@@ -824,7 +824,7 @@ known_behaviours! {
         triggers: &[EmptyDisk],
         source: "ReplicationControlManager.LeaderAcceptor, KafkaServer.startup",
         avoided_by: "Replace no disk until its broker runs in KRaft mode.",
-        evidence: Evidence::NotPlayable("it has no story yet"),
+        evidence: Evidence::Seen(&["3.9.2"]),
     }
     RollbackLosesChanges {
         name: "rollback-loses-changes",
