@@ -230,8 +230,14 @@ impl ReadBack {
             }
             (Call::ListGroups, Response::ListGroups(response)) => {
                 self.contents.has_all_groups &= response.error_code == error::NONE;
-                let groups = response.groups.iter().map(|group| group.group_id.as_str().into());
-                self.calls.entry(node).or_default().extend(groups.map(Call::FetchOffsets));
+                for group in response.groups.iter().map(|group| group.group_id.as_str()) {
+                    if self.is_coordinator_offline(node, group) {
+                        self.contents.has_all_groups = false;
+                    } else {
+                        let calls = self.calls.entry(node).or_default();
+                        calls.push_back(Call::FetchOffsets(group.into()));
+                    }
+                }
             }
             (Call::FetchOffsets(group), Response::OffsetFetch(response)) => {
                 self.offsets_fetched(group, &response);
@@ -282,6 +288,17 @@ impl ReadBack {
             self.contents.racks.extend(broker.rack.as_ref().map(|rack| (id, rack.to_string())));
             self.calls.insert(id, [Call::DescribeTopics, Call::ListGroups].into());
         }
+    }
+
+    /// Whether a broker knows that the partition of a group has no leader. If it was the last one,
+    /// it may still list the group, but no client would be sent to it.
+    fn is_coordinator_offline(&self, node: BrokerId, group: &str) -> bool {
+        let topics = self.contents.topics.get(&node);
+        let offsets = topics.and_then(|topics| topics.get(topic_names::CONSUMER_OFFSETS));
+        offsets.filter(|partitions| !partitions.is_empty()).is_some_and(|partitions| {
+            let number = topic_names::partition_for(group, partitions.len() as i32);
+            partitions.iter().any(|it| it.number == number && it.leader == BrokerId::NONE)
+        })
     }
 
     fn topics_described(&mut self, node: BrokerId, response: &m::MetadataResponse) {

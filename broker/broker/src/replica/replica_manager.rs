@@ -1272,6 +1272,7 @@ impl ReplicaManager {
                     continue;
                 }
                 request.epochs_checked = true;
+                header.report_applied(ctx.cx);
                 let current_epoch = |topic: &str, number| {
                     let index = self.partitions.index_of(topic, number);
                     let partition = index.and_then(|index| self.partitions.get(index));
@@ -1284,9 +1285,6 @@ impl ReplicaManager {
             match self.apply_control_request(&mut request, ctx) {
                 Ok(()) => {
                     self.fetcher_manager.shutdown_idle_fetchers(ctx.cx);
-                    if let Some((_, header)) = request.sender {
-                        header.report_applied(ctx.cx);
-                    }
                     ctx.events.extend(request.into_response(error::NONE));
                 }
                 Err(DiskError::WouldBlock(ticket)) => {

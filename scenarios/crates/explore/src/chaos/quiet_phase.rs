@@ -87,11 +87,18 @@ pub(super) fn supervised_clients(
 ) -> Vec<String> {
     let scenario = scenario.with_members();
     let names = ScenarioNames::new(&scenario, cluster);
-    let removals = scenario.steps.iter().filter(|step| {
-        matches!(step.action.kind, ActionKind::Kill | ActionKind::Stop) && step.undo_after.is_none()
-    });
-    let removed: SortedSet<_> =
-        removals.filter_map(|step| names.static_nodes(&step.action.targets)).flatten().collect();
+    let mut removed = SortedSet::new();
+    let is_exit = |kind: &ActionKind| matches!(kind, ActionKind::Kill | ActionKind::Stop);
+    for step in scenario.steps.iter().filter(|step| is_exit(&step.action.kind)) {
+        for name in names.static_nodes(&step.action.targets).into_iter().flatten() {
+            // The end of a later fault starts it again.
+            if step.undo_after.is_some() {
+                removed.remove(&name);
+            } else {
+                removed.insert(name);
+            }
+        }
+    }
     let mut transactional_ids = SortedSet::new();
     let mut supervised = Vec::new();
     for client in scenario.clients.iter().rev().filter(|client| client.work.topic().is_some()) {
