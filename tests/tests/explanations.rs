@@ -125,3 +125,12 @@ fn a_slow_disk_does_not_decide_the_wait_for_a_dead_member() {
     let report = report(80, &cluster, &[PRODUCER, members], steps);
     assert_says(&report, &["session.timeout.ms=45000"], &["the speed of"]);
 }
+
+#[test]
+fn the_session_timeout_does_not_decide_a_shorter_pause_of_a_member() {
+    let cluster = KRAFT.replace("[[1, 2, 3]]", "[[1, 2, 3], [2, 3, 1]]");
+    let members = ("m", "consume = { topic = 't', group = 'g', members = 2 }");
+    let pause = "{ at = '20s', do = 'pause', nodes = 'm-1', for = '6s' }";
+    let report = report(40, &cluster, &[PRODUCER, members], pause);
+    assert_says(&report, &["no single setting"], &["decided by  session.timeout.ms"]);
+}

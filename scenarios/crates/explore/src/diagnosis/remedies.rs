@@ -53,6 +53,8 @@ enum Change {
     /// A quorum of this size, with default settings.
     Voters(u64),
     RequestTimeout(Duration),
+    /// The `session.timeout.ms` of all members of classic groups.
+    SessionTimeout(Duration),
     AcksAll,
     NoDnsCache,
     AllBootstrapServers,
@@ -60,6 +62,9 @@ enum Change {
 
 /// A remedy has to save this part of an interruption: less may be the luck of a timer.
 const SAVED_PART: u64 = 5;
+
+/// The default of `group.min.session.timeout.ms`.
+const SESSION_TIMEOUT_MIN: Duration = Duration::from_secs(6);
 
 /// A mitigation is also tried with this many other seeds.
 const OTHER_SEEDS: u64 = 2;
@@ -211,6 +216,10 @@ pub(super) fn retain_deciding(
 /// one, so a longer one is tried too.
 fn probes(hindrance: &Hindrance, plan: &Plan, cluster: &Cluster) -> Vec<Change> {
     let mut probes = Vec::new();
+    if let Some(timeout) = hindrance.member_session {
+        let shorter = timeout.divided_by(2).max(SESSION_TIMEOUT_MIN);
+        probes.extend([shorter, timeout.saturating_mul(2)].map(Change::SessionTimeout));
+    }
     for change in proposals(hindrance, &[], plan, cluster) {
         let longer = match change {
             Change::BrokerSetting { key, value } => {
@@ -433,6 +442,13 @@ impl Change {
                     }
                 }
             }
+            Self::SessionTimeout(timeout) => {
+                for client in &mut plan.clients {
+                    if let ClientWorkload::Consume(consumer) = &mut client.work {
+                        consumer.session_timeout = Some(*timeout);
+                    }
+                }
+            }
             Self::NoDnsCache => cluster.hardware.dns_cache = Duration::ZERO,
             Self::AllBootstrapServers => {
                 for client in plan.clients.iter_mut().filter(|it| it.work.topic().is_some()) {
@@ -470,6 +486,7 @@ impl Change {
                 "a partition stays offline until an in-sync replica returns"
             }
             Self::RequestTimeout(_) => "slow requests are sent again, which can duplicate records",
+            Self::SessionTimeout(_) => "a shorter pause then counts as the death of a member",
             Self::NoDnsCache => "every connection needs a lookup",
             Self::AcksAll => "writes wait for the followers",
         })
@@ -493,6 +510,9 @@ impl std::fmt::Display for Change {
             }
             Self::Spread { topic, kind, .. } => {
                 write!(f, "spreading the replicas of {topic} over all {kind}")
+            }
+            Self::SessionTimeout(timeout) => {
+                write!(f, "session.timeout.ms={}", timeout.as_millis())
             }
             Self::Voters(count) => write!(f, "a quorum of {count} servers"),
             Self::NoDnsCache => f.write_str("dns-cache=0s"),

@@ -35,6 +35,8 @@ pub struct Hindrance {
     /// The topic in which it lay.
     pub topic: Option<String>,
     pub rule: DecidingSetting,
+    /// The `session.timeout.ms` that the rule names, if it names that of a classic group.
+    pub member_session: Option<Duration>,
     pub lasted: Duration,
     /// Whether it was still there at the end of the run.
     pub remains: bool,
@@ -86,6 +88,7 @@ pub fn hindrances(wait: &Wait, deployment: &Deployment, cluster: &Cluster) -> Ve
                 obstacle: interval.obstacle,
                 topic,
                 rule,
+                member_session: rules.classic_session(interval.obstacle),
                 lasted: Duration::ZERO,
                 remains: false,
                 seen_at: interval.from,
@@ -331,6 +334,11 @@ impl Rules<'_> {
         let origin = Origin::Derived("the client".to_owned());
         let setting = Setting { key: "bootstrap.servers", value, origin };
         (!client.waits.has_worked()).then(|| setting.decides("none of these brokers runs"))
+    }
+
+    fn classic_session(&self, obstacle: Obstacle) -> Option<Duration> {
+        let member = (obstacle == Obstacle::MemberSession).then(|| self.consumer())?;
+        (!member.has_consumer_protocol).then_some(member.session_timeout)
     }
 
     fn consumer(&self) -> &ObservedKafkaClient {
