@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use report::style::Style;
-use runner::check_list;
+use runner::check_list::{self, SkipReason};
 use tests::{assert_generated, check_named, scenarios, stem};
 
 #[test]
@@ -34,6 +34,11 @@ fn the_page_lists_every_check() {
     let causes: BTreeSet<_> = check_list::all().flat_map(|check| check.suspended_by).collect();
     for cause in causes {
         page += &format!("| `{}` | {} |\n", cause.name(), cause.reason());
+    }
+    page += "\nIn some states an invariant cannot tell a violation from what Kafka may do. `--verbose` and\n\
+        `--json` list the subjects that it has skipped.\n\n| skipped for | reason |\n|---|---|\n";
+    for (name, reason) in SkipReason::ALL.map(SkipReason::describe) {
+        page += &format!("| `{name}` | {reason} |\n");
     }
     for check in check_list::all() {
         page += &format!("\n## {}\n\n", check.name);

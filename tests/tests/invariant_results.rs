@@ -82,3 +82,17 @@ fn every_invariant_holds_in_some_scenario() {
     }
     panic!("never marked as evaluated: {missing:?}");
 }
+
+#[test]
+fn a_skipped_subject_is_reported_with_its_interval_and_reason() {
+    let rest = "[timeline]\nsteps = [\
+        { at = '8s', do = 'create-topic', topic = 'moved', replicas = [[2]] }, \
+        { at = '9s', do = 'stop', nodes = 'kafka-1', for = '1s' }, \
+        { at = '25s', do = 'cut', from = 'kafka-1', to = 'kafka-2' }, \
+        { at = '26s', do = 'reassign-partitions', topic = 'moved', replicas = [[1]] }]";
+    let run = run(35, rest);
+    let skip = run.suspensions.iter().find(|it| it.exemption == "reassignment");
+    let skip = skip.expect("kafka-1 does not lead t-0, while another partition is moved");
+    assert_eq!(skip.checks, ["preferred-leader-returns"]);
+    assert_eq!((skip.subject.as_deref(), skip.from.as_secs()), (Some("kafka-1"), 26));
+}

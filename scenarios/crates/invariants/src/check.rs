@@ -20,6 +20,7 @@ use zookeeper::id::{SessionId, Zxid};
 use crate::anomaly::Anomaly;
 use crate::detection::{Detection, Subject};
 use crate::exemption::{self, Exemption, UsedExemption};
+use crate::skip::{Skip, SkipReason};
 use crate::stability::{StabilityTracker, UnsettledPartitions};
 use crate::suspension::SuspensionCause;
 use crate::timers::{ConditionKey, ConditionTimers};
@@ -180,6 +181,7 @@ pub(crate) struct CheckProgress {
     pub description: &'static CheckDescription,
     pub is_evaluated: Cell<bool>,
     pub timers: ConditionTimers,
+    pub skips: Vec<Skip>,
 }
 
 impl CheckContext<'_> {
@@ -218,6 +220,21 @@ impl CheckContext<'_> {
     pub(crate) fn pause(&mut self, key: ConditionKey, subject: &dyn Display) {
         let state = self.state;
         self.timers().pause(key, subject, state.kafka.limits.brief_fault_time(), state.now);
+    }
+
+    /// Whether one of these reasons applies to a suspected violation. The first that does is
+    /// recorded, so that the report lists the subject as not evaluated.
+    #[cold]
+    pub(crate) fn skips(&mut self, subject: &dyn Display, reasons: &[(bool, SkipReason)]) -> bool {
+        let Some(&(_, reason)) = reasons.iter().find(|(applies, _)| *applies) else { return false };
+        let now = self.state.now;
+        let subject = subject.to_string();
+        let skips = &mut self.progress[self.index].skips;
+        match skips.iter_mut().find(|skip| skip.reason == reason && skip.subject == subject) {
+            Some(skip) => skip.last_at = now,
+            None => skips.push(Skip { reason, subject, first_at: now, last_at: now }),
+        }
+        true
     }
 
     /// Reports a violation, if `message` is `Some`. Each call site is a separate

@@ -22,6 +22,7 @@ use crate::check::{
 use crate::exemption::UsedExemption;
 use crate::metadata_loss;
 use crate::registry::ALL_CHECKS;
+use crate::skip::Skip;
 use crate::stability::{StabilityTracker, UnsettledPartitions};
 use crate::suspension::{Suspension, SuspensionCause, SuspensionLog};
 use crate::timers::{ConditionTimers, OpenCondition};
@@ -128,6 +129,7 @@ impl CheckSet {
             description: &one.definition.description,
             is_evaluated: Cell::new(false),
             timers: ConditionTimers::default(),
+            skips: Vec::new(),
         });
         Self {
             progress: progress.collect(),
@@ -429,6 +431,12 @@ impl CheckSet {
         self.progress.iter().flat_map(|progress| {
             progress.timers.open_conditions().map(|open| (progress.description.name, open))
         })
+    }
+
+    /// The subjects that were skipped, each with the name of its invariant.
+    pub fn skips(&self) -> impl Iterator<Item = (&'static str, &Skip)> {
+        let all = self.progress.iter();
+        all.flat_map(|progress| progress.skips.iter().map(|skip| (progress.description.name, skip)))
     }
 
     /// The exemptions that have kept violations from being reported, in order.

@@ -31,6 +31,7 @@ pub mod obstacles;
 mod outside;
 mod raft;
 mod registry;
+mod skip;
 mod stability;
 mod suspension;
 #[cfg(test)]
@@ -45,5 +46,6 @@ pub use detection::{Scope, Subject};
 pub use exemption::{Exemption, UsedExemption};
 pub use known::KnownCauses;
 pub use registry::{ALL_CHECKS, CHECKS_OF_REAL_RUNS};
+pub use skip::{Skip, SkipReason};
 pub use suspension::{Suspension, SuspensionCause};
 pub use timers::OpenCondition;

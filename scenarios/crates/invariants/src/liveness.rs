@@ -12,6 +12,7 @@ use world::NodeId;
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
+use crate::skip::SkipReason;
 
 declare_check! {
     /// If a quorum of servers is up, healthy and connected without interruption, there is a
@@ -508,7 +509,8 @@ impl Check for ProduceResponse {
         let world = cx.world;
         let limit = kafka.limits.replica_fetch_wait_max + RESPONSE_SLACK;
         let failover = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
-        let mut held_up = producers_behind_backlogs(cx);
+        let mut queued = producers_behind_backlogs(cx);
+        let mut without_coordinator = SortedSet::new();
         for (index, _, batch) in pending_batches(cx) {
             let partition = kafka.partition(batch.partition);
             let is_stable = |member: &BrokerKey| {
@@ -517,7 +519,7 @@ impl Check for ProduceResponse {
             };
             let is_below_minimum = partition.isr.len() < kafka.effective_min_isr(partition);
             if is_below_minimum || !partition.isr.iter().all(is_stable) {
-                held_up.extend(partition.confirmed_leader.map(|leader| (index, leader)));
+                queued.extend(partition.confirmed_leader.map(|leader| (index, leader)));
             }
             let Some(leader) = partition.confirmed_leader else { continue };
             if is_coordinator_out_of_reach(index, leader, cx) {
@@ -526,14 +528,15 @@ impl Check for ProduceResponse {
             if let Some(missed_at) = self.coordinator_missed_at.get(&(index, leader))
                 && batch.last_sent.is_some_and(|(sent, _)| sent <= *missed_at)
             {
-                held_up.insert((index, leader));
+                without_coordinator.insert((index, leader));
             }
         }
         let pairs = awaited_partitions(cx).into_iter().filter_map(|(index, client, key)| {
             let partition = kafka.partition(key);
             let (leader, replica) = stability.stable_leader(partition, failover, state)?;
             let in_order = !replica.isr_update_pending
-                && !held_up.contains(&(index, leader))
+                && !queued.contains(&(index, leader))
+                && !without_coordinator.contains(&(index, leader))
                 && partition.isr.len() >= kafka.effective_min_isr(partition)
                 && world.has_healthy_connection(client, kafka.broker(leader).node)
                 && !world.is_retransmitting(client, kafka.broker(leader).node);
@@ -544,6 +547,26 @@ impl Check for ProduceResponse {
         cx.mark_evaluated_if(!self.healthy_pairs.0.is_empty());
         self.update_oldest_requests(cx);
         for (index, client) in kafka.clients.iter().enumerate() {
+            for batch in client.pending_batches() {
+                let partition = kafka.partition(batch.partition);
+                if batch.last_sent.is_some_and(|(sent, _)| sent + limit < state.now)
+                    && let Some((leader, replica)) =
+                        stability.stable_leader(partition, failover, state)
+                {
+                    let key = (index, leader);
+                    cx.skips(
+                        &client.name,
+                        &[
+                            (queued.contains(&key), SkipReason::QueuedRequest),
+                            (
+                                without_coordinator.contains(&key),
+                                SkipReason::UnavailableCoordinator,
+                            ),
+                            (replica.isr_update_pending, SkipReason::PendingIsrChange),
+                        ],
+                    );
+                }
+            }
             let stuck = client.pending_batches().filter(|batch| {
                 let Some((sent, to)) = batch.last_sent else { return false };
                 let Some(&(_, since)) = self.oldest_requests.get(&(index, to)) else {
@@ -661,9 +684,8 @@ impl Check for PreferredLeader {
         let limit = interval + REBALANCE_SLACK;
         let controlled = stability.has_stable_controller(limit, state);
         // A new controller has its own schedule, and none rebalances during a reassignment.
-        if self.controller_epoch != kafka.controller_epoch()
-            || kafka.topics.values().any(|topic| !topic.reassignments.is_empty())
-        {
+        let is_reassigning = kafka.topics.values().any(|topic| !topic.reassignments.is_empty());
+        if self.controller_epoch != kafka.controller_epoch() || is_reassigning {
             self.controller_epoch = kafka.controller_epoch();
             cx.timers().restart();
         }
@@ -683,7 +705,10 @@ impl Check for PreferredLeader {
                 elsewhere.len() * 100 > all * kafka.limits.imbalance_percentage as usize;
             let stable = stability.stable_for(broker.node, state).is_some_and(|one| one > limit);
             let applies = controlled && stable;
-            if unbalanced && cx.has_exceeded((index, 0), &broker.name, limit, applies) {
+            if unbalanced
+                && !cx.skips(&broker.name, &[(is_reassigning, SkipReason::Reassignment)])
+                && cx.has_exceeded((index, 0), &broker.name, limit, applies)
+            {
                 let name = &broker.name;
                 let leads = all - elsewhere.len();
                 let message = format!(

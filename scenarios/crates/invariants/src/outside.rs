@@ -16,6 +16,7 @@ use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{self, Detection};
 use crate::kafka::groups::durable_partition;
+use crate::skip::SkipReason;
 
 /// The group of a finding, if its state is stored durably.
 fn durable_group<'a>(finding: &'a Finding, cx: &CheckContext<'_>) -> Option<&'a Arc<str>> {
@@ -71,7 +72,8 @@ fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut CheckContext<'_>
     // acks=1 guarantees nothing across a change of the leader. `acks-one-record-lost` covers that.
     if let Subject::Record(name, _) = &finding.subject
         && finding.is_about_acks_one
-        && kafka.leader_epoch(&name.topic, name.partition).is_none_or(|epoch| epoch.0 > 0)
+        && let epoch = kafka.leader_epoch(&name.topic, name.partition)
+        && cx.skips(name, &[(epoch.is_none_or(|it| it.0 > 0), SkipReason::UnreplicatedWrite)])
     {
         return;
     }
@@ -255,7 +257,7 @@ declare_check! {
         rule: "With transactions, every input has exactly one committed output.",
         subscription: Ticks,
         exemptions: [CorruptDisk, LostRecords, ForeignBrokers, Guests],
-        suspended_by: [LostMetadata],
+        suspended_by: [OffsetsNotDurable, LostMetadata],
     }
 }
 
@@ -294,7 +296,7 @@ declare_check! {
         rule: "A group has the offsets that it has committed last, and none once it is deleted.",
         subscription: Kafka(GroupChanged { .. } | CommandStarted(..) | CommandSucceeded(_)),
         exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
-        suspended_by: [LostMetadata],
+        suspended_by: [OffsetsNotDurable, LostMetadata],
     }
 }
 
@@ -345,9 +347,13 @@ impl Check for GroupOffsetsAsCommitted {
         let Some(group) = durable_group(finding, cx) else { return };
         let partition = cx.state.kafka.offsets_partition(group).expect("it is durable");
         let leaders = partition.replicas.iter().filter(|it| it.role == ReplicaRole::Leading);
-        let may_be_undeleted = leaders.count() > 1
-            || self.tombstones.get(group).is_some_and(|it| !partition.committed.has_records(it));
-        if finding.guarantee == Guarantee::DeletedOffsets && may_be_undeleted {
+        let is_unreplicated =
+            self.tombstones.get(group).is_some_and(|it| !partition.committed.has_records(it));
+        let reasons = [
+            (leaders.count() > 1, SkipReason::ReplacedCoordinator),
+            (is_unreplicated, SkipReason::UnreplicatedWrite),
+        ];
+        if finding.guarantee == Guarantee::DeletedOffsets && cx.skips(group, &reasons) {
             return;
         }
         report(finding, None, cx);
@@ -370,7 +376,7 @@ declare_check! {
         rule: "A member whose heartbeats are accepted keeps its place and its partitions.",
         subscription: Kafka(GroupChanged { .. } | TopicRemoved(_)),
         exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
-        suspended_by: [LostMetadata],
+        suspended_by: [OffsetsNotDurable, LostMetadata],
     }
 }
 
@@ -419,14 +425,17 @@ impl Check for HealthyMemberStays {
             return;
         }
         let Some(group) = durable_group(finding, cx) else { return };
-        if let Some((topic, generations)) = &finding.contested
-            && let Some(epochs) = self.epochs_at_deletion.get(topic)
-            && epochs.get(group).is_some_and(|epoch| generations.contains(epoch))
-        {
-            return;
-        }
+        let spans_deletion = finding.contested.as_ref().is_some_and(|(topic, generations)| {
+            let epoch = self.epochs_at_deletion.get(topic).and_then(|epochs| epochs.get(group));
+            epoch.is_some_and(|epoch| generations.contains(epoch))
+        });
         let session = self.session_timeouts.get(group).copied().unwrap_or_default();
-        if self.misled_at.get(group).is_none_or(|at| *at + session < cx.state.now) {
+        let was_misled = self.misled_at.get(group).is_some_and(|at| cx.state.now <= *at + session);
+        let reasons = [
+            (spans_deletion, SkipReason::DeletedTopic),
+            (was_misled, SkipReason::ReplacedCoordinator),
+        ];
+        if !cx.skips(group, &reasons) {
             let is_rejected = finding.contested.is_none();
             report(finding, is_rejected.then(|| Anomaly::MemberRejected(group.clone())), cx);
         }

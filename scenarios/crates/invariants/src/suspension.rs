@@ -1,6 +1,7 @@
 //! When invariants are not evaluated: a time limit pauses while a node that it needs is disturbed,
 //! and invariants that rest on the metadata stop once that is lost. Reports list these times.
 
+use broker::topic_names::CONSUMER_OFFSETS;
 use history::faults::Work;
 use history::{History, WorldQuery};
 use machine::Instant;
@@ -15,6 +16,7 @@ pub enum SuspensionCause {
     SlowQuorum,
     CatchingUp,
     OldRelease,
+    OffsetsNotDurable,
     /// Invariants that declare it are no longer called.
     LostMetadata,
 }
@@ -30,6 +32,7 @@ impl SuspensionCause {
             Self::SlowQuorum => "slow-quorum",
             Self::CatchingUp => "catching-up",
             Self::OldRelease => "old-release",
+            Self::OffsetsNotDurable => "offsets-not-durable",
             Self::LostMetadata => "lost-metadata",
         }
     }
@@ -43,6 +46,7 @@ impl SuspensionCause {
             Self::SlowQuorum => "it was so slow that elections can time out",
             Self::CatchingUp => "it was copying old data, or a throttle held it back",
             Self::OldRelease => "its release is too old for metadata.version",
+            Self::OffsetsNotDurable => "__consumer_offsets was deleted, or is not compacted",
             Self::LostMetadata => "committed metadata was lost, or the disks of a majority",
         }
     }
@@ -99,6 +103,9 @@ impl SuspensionLog {
         let mut applying = Vec::new();
         if history.kafka.may_have_lost_metadata {
             applying.push((LostMetadata, Scope::Cluster));
+        }
+        if history.kafka.topic_exists(CONSUMER_OFFSETS) && !history.kafka.are_offsets_durable() {
+            applying.push((OffsetsNotDurable, Scope::Cluster));
         }
         for &node in history.faults.cluster_nodes() {
             for (cause, applies) in [

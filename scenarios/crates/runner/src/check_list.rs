@@ -2,6 +2,7 @@
 //! scenario. `docs/reference/checks.md` is generated from this list.
 
 pub use invariants::CheckDescription;
+pub use invariants::SkipReason;
 use report::known::KnownBehaviourInfo;
 pub use scenario::known_behaviour::KnownBehaviour;
 

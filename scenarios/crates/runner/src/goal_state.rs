@@ -35,6 +35,7 @@ pub(crate) enum NotOwed {
     KnownBrokersLost,
     ProducerReplaced,
     ClientStopped,
+    NewPartition,
 }
 
 impl NotOwed {
@@ -49,6 +50,7 @@ impl NotOwed {
             Self::KnownBrokersLost => "known-brokers-lost",
             Self::ProducerReplaced => "producer-replaced",
             Self::ClientStopped => "client-stopped",
+            Self::NewPartition => "new-partition",
         }
     }
 
@@ -62,6 +64,7 @@ impl NotOwed {
             Self::StateOfDeletedTopic => "it keeps positions or leader epochs of a deleted topic",
             Self::KnownBrokersLost => "it knows only brokers that are lost (KIP-899)",
             Self::ClientStopped => "a step has stopped or paused it",
+            Self::NewPartition => "it finds a new partition only after metadata.max.age.ms",
             Self::ProducerReplaced => {
                 "it has exited, and another producer has its transactional id"
             }
@@ -96,6 +99,9 @@ pub(crate) struct GoalState {
 
 /// The time in which a coordinator completes a transaction that it has found to be expired.
 const ABORT_TIME: Duration = Duration::from_secs(10);
+
+/// For this long after a batch of acks=0 that was never stored, its producer counts as unavailable.
+const UNANSWERED_TIME: Duration = Duration::from_secs(10);
 
 /// The time in which a healthy migration driver writes a change to ZooKeeper.
 const DUAL_WRITE_TIME: Duration = Duration::from_secs(1);
@@ -324,7 +330,23 @@ impl GoalState {
                 self.not_owed.push((NotOwed::ClientStopped, client.id.clone()));
             }
         }
-        for (client, service) in outages::interrupted_now(view) {
+        let history = &view.deployment.history;
+        let mut unavailable = outages::interrupted_now(view);
+        for client in &history.kafka.clients {
+            let since = history.now - UNANSWERED_TIME;
+            if !history.kafka.partitions_losing_records(client, since, history.now).is_empty()
+                && unavailable.iter().all(|(name, _)| *name != client.name)
+            {
+                let name = view.deployment.world.name_of(client.node);
+                unavailable.push((name, format!("produce({name})")));
+            }
+        }
+        for reader in &history.kafka.readers {
+            if history.kafka.has_unnoticed_partition(reader) {
+                self.not_owed.push((NotOwed::NewPartition, reader.name.to_string()));
+            }
+        }
+        for (client, service) in unavailable {
             if client_view(client, view.deployment).is_some_and(|client| client.is_finished) {
                 continue;
             }

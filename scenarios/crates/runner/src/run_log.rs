@@ -41,7 +41,8 @@ impl Attribution {
         let world = SimWorldQuery(&deployment.world);
         let known =
             anomaly.and_then(|anomaly| causes.explain(anomaly, &deployment.history, &world));
-        known.map(Self::Known).or_else(|| causes.corruption_of(subjects).map(Self::Consequence))
+        let consequence = || causes.consequence_of(anomaly, subjects, &deployment.history);
+        known.map(Self::Known).or_else(|| consequence().map(Self::Consequence))
     }
 }
 

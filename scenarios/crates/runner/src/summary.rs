@@ -258,7 +258,17 @@ pub fn suspensions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension
         summary.is_routine = true;
         summary
     };
-    let intervals = checks.suspensions().into_iter().map(summary);
+    let skipped = |(check, skip): (_, &invariants::Skip)| {
+        let (name, reason) = skip.reason.describe();
+        let from = duration(skip.first_at.as_micros());
+        let mut summary = Suspension::new(name, reason, from, vec![check]);
+        summary.subject = Some(skip.subject.clone());
+        summary.to = Some(duration(skip.last_at.as_micros()));
+        summary.is_routine = true;
+        summary
+    };
+    let intervals =
+        checks.suspensions().into_iter().map(summary).chain(checks.skips().map(skipped));
     let mut all: Vec<_> = intervals.chain(checks.open_conditions().map(undecided)).collect();
     all.dedup();
     all

@@ -23,6 +23,8 @@ pub struct ObservedKafkaClient {
     pub keeps_order: bool,
     /// A consumer with `isolation.level=read_committed`.
     pub reads_committed: bool,
+    /// A consumer that writes what it reads to another topic.
+    pub has_output: bool,
     /// A producer with acks=0 or acks=1.
     pub needs_only_leader: bool,
     /// `request.timeout.ms`; zero for admin tools.
@@ -207,6 +209,7 @@ impl ObservedKafkaClient {
             counts: ClientRecordCounts::default(),
             keeps_order: consumer.is_none() && producer.is_some_and(|it| it.in_flight_max <= 1),
             reads_committed: consumer.is_some_and(|it| it.read_committed),
+            has_output: consumer.is_some() && producer.is_some(),
             needs_only_leader: producer.is_some_and(|it| it.acks != -1),
             request_timeout: consumer
                 .map(|it| it.request_timeout)

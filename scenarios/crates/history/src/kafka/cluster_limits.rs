@@ -1,7 +1,7 @@
 //! Time limits and permissions, derived from the configurations of the brokers.
 
 use broker::config::KafkaConfig;
-use broker::mechanism::{HighWatermarkUnderMinIsr, IsrWrite};
+use broker::mechanism::{HighWatermarkUnderMinIsr, IsrWrite, ProducerRetention};
 use machine::Duration;
 
 /// The largest values of all brokers, and the `tickTime` of their ZooKeeper.
@@ -34,6 +34,8 @@ pub struct ClusterLimits {
     pub replicates_commits: bool,
     /// The shortest time for which a log remembers an idle producer.
     pub producer_expiration: Duration,
+    /// Whether a broker forgets a producer when retention deletes its records (before KIP-360).
+    pub forgets_deleted_producers: bool,
     /// The shortest `offsets.retention.minutes`.
     pub offsets_retention: Duration,
     has_broker_config: bool,
@@ -54,6 +56,7 @@ impl Default for ClusterLimits {
             imbalance_percentage: 10,
             min_insync_replicas: (1, 1),
             is_min_isr_capped: false,
+            forgets_deleted_producers: false,
             does_controller_write_isr: false,
             unclean_leader_election: false,
             flushes_every_batch: false,
@@ -107,6 +110,8 @@ impl ClusterLimits {
 
     fn add_broker_role(&mut self, config: &KafkaConfig) {
         self.does_controller_write_isr |= config.mechanisms.isr_write == IsrWrite::AlterPartition;
+        self.forgets_deleted_producers |=
+            config.mechanisms.producer_retention == ProducerRetention::UntilDeletion;
         self.is_min_isr_capped |=
             config.mechanisms.high_watermark_under_min_isr == HighWatermarkUnderMinIsr::Stays;
         let new = Self {

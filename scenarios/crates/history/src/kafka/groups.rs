@@ -161,6 +161,13 @@ impl ObservedGroups {
         *reached = to.max(*reached);
     }
 
+    /// The committed records from this offset on are lost. Others will get their offsets.
+    pub(super) fn truncated(&mut self, key: PartitionKey, to: Offset) {
+        for reached in self.groups.values_mut().filter_map(|group| group.reached.get_mut(&key)) {
+            *reached = to.min(*reached);
+        }
+    }
+
     pub(super) fn consumed(
         &mut self,
         client: ClientKey,

@@ -556,6 +556,7 @@ impl KafkaState {
             let log_end = partition.replicas[leader.index()].log.end();
             if committed < committed_before {
                 self.readers.iter_mut().for_each(|reader| reader.truncated(key, committed));
+                self.groups.truncated(key, committed);
             }
             let now = self.moment();
             for client in &self.partitions[key.index()].clients {

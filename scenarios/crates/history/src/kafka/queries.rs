@@ -272,6 +272,12 @@ impl KafkaState {
             && matches!(damages.min(), Some(DiskDamage::PowerLoss | DiskDamage::Corrupted))
     }
 
+    /// Whether the offsets topic is compacted, and was never deleted.
+    pub fn are_offsets_durable(&self) -> bool {
+        self.topics.get(CONSUMER_OFFSETS).is_some_and(|topic| topic.deletions == 0)
+            && self.topic_config(CONSUMER_OFFSETS, "cleanup.policy") == Some("compact")
+    }
+
     pub fn topic_config(&self, topic: &str, key: &str) -> Option<&str> {
         self.topics.get(topic)?.config.as_ref()?.get(key).map(|value| value.trim())
     }
@@ -366,6 +372,34 @@ impl KafkaState {
             missing += absent.map(|batch| u64::from(batch.records)).sum::<u64>();
         }
         missing
+    }
+
+    /// Whether a partition with records was added that a started reader has not found.
+    pub fn has_unnoticed_partition(&self, reader: &Reader) -> bool {
+        reader.has_started
+            && self.partitions_of(reader).into_iter().any(|key| {
+                reader.partition(key).is_none()
+                    && self.partition(key).committed.end() > Offset::ZERO
+            })
+    }
+
+    /// The partitions whose leaders lack the last batch that a running producer has sent with
+    /// acks=0 from `since` on, apart from those of the last second.
+    pub fn partitions_losing_records(
+        &self,
+        client: &ObservedKafkaClient,
+        since: Instant,
+        now: Instant,
+    ) -> Vec<PartitionKey> {
+        let losing = client.unanswered_batches().filter(|(key, batches)| {
+            let last = batches.iter().rfind(|batch| batch.sent_at + INTERRUPTION_MIN < now);
+            let last = last.filter(|batch| batch.sent_at >= since);
+            let leader = self.partition(*key).leader_replica();
+            last.zip(leader).is_some_and(|(last, leader)| {
+                leader.log.from_index(0).iter().rfind(|batch| batch.crc == last.crc).is_none()
+            })
+        });
+        losing.map(|(key, _)| key).collect()
     }
 
     fn skipped_records(&self, reader: &Reader) -> u64 {

@@ -381,8 +381,8 @@ declare_check! {
     /// records were deleted or lost.
     ///
     /// After a reset it skips or repeats records. To break it: answer OFFSET_OUT_OF_RANGE for an
-    /// offset that exists. Members of groups start where the group has committed, and are not
-    /// judged.
+    /// offset that exists. Members of groups start where the group has committed, so only their
+    /// resets are checked.
     ConsumerPositions {
         name: "consumer-position",
         rule: "Consumers start at an end of the log, and keep a position that exists.",
@@ -408,7 +408,10 @@ impl Check for ConsumerPositions {
         let may_have_changed = kafka.may_know_deleted_topic(client, &partition.name.topic)
             || partition.replicas.iter().any(|replica| replica.lost_range.is_some());
         let is_retained = partition.replicas.iter().all(|replica| replica.log_start < offset);
-        if may_have_changed || !is_retained || client.assigned_partitions > 0 {
+        // A group may have committed an offset of a deleted topic.
+        let is_of_group = client.assigned_partitions > 0
+            && (matches!(change, StateChange::PositionSet { .. }) || partition.deletions > 0);
+        if may_have_changed || !is_retained || is_of_group {
             return;
         }
         let who = &client.name;

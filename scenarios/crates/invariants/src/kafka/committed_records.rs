@@ -14,6 +14,7 @@ use scenario::expect::LossCause;
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
 use crate::detection::{Detection, Subject, WrongAge};
+use crate::skip::SkipReason;
 
 /// Losses that a scenario may allow: the number of records by topic and cause, and when the first
 /// one was noticed.
@@ -178,9 +179,7 @@ impl Check for IsrCompleteness {
         for member in partition.isr.iter().chain(partition.elr.iter().filter(is_assigned)) {
             let replica = partition.replicas.get(member.index());
             let lost = replica.and_then(|replica| replica.lost_range);
-            if !lost.is_some_and(|lost| lost.still_in_isr) {
-                check_records(*member, at, to, cx);
-            }
+            check_records(*member, at, to, lost.is_some_and(|lost| lost.still_in_isr), cx);
         }
     }
 }
@@ -209,8 +208,8 @@ impl Check for LeaderIsrCompleteness {
         let Some((at, to, leader)) = committed_up_to(change, kafka) else { return };
         for member in &leader.isr_keys {
             let replica = kafka.partition(at.partition).replicas.get(member.index());
-            if replica.is_some_and(|replica| replica.lost_range.is_none()) {
-                check_records(*member, at, to, cx);
+            if let Some(replica) = replica {
+                check_records(*member, at, to, replica.lost_range.is_some(), cx);
             }
         }
     }
@@ -293,8 +292,9 @@ impl Check for JoiningReplicas {
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
         let Some(leader) = partition.replica(at.broker) else { return };
+        let is_deleted = kafka.topics_to_be_deleted.contains(&partition.name.topic);
         if partition.confirmed_leader != Some(at.broker)
-            || kafka.topics_to_be_deleted.contains(&partition.name.topic)
+            || cx.skips(&partition.name, &[(is_deleted, SkipReason::BeingRemoved)])
         {
             return;
         }
@@ -323,17 +323,38 @@ impl Check for JoiningReplicas {
 
 /// Fails unless `member` has what the leader `at` has below `to`.
 #[inline(always)]
-fn check_records(member: BrokerKey, at: ReplicaKey, to: Offset, cx: &mut CheckContext<'_>) {
+fn check_records(
+    member: BrokerKey,
+    at: ReplicaKey,
+    to: Offset,
+    has_lost_data: bool,
+    cx: &mut CheckContext<'_>,
+) {
     let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
     let Some(leader) = partition.replica(at.broker) else { return };
     if member == at.broker || to <= leader.log_start {
         return;
     }
-    cx.mark_evaluated();
-    if !partition.has_all_of(member, leader, to) && !kafka.is_being_removed(partition, member) {
+    cx.mark_evaluated_if(!has_lost_data);
+    if !partition.has_all_of(member, leader, to)
+        && !skips_replica(member, partition, has_lost_data, cx)
+    {
         report_missing_records(member, at, to, cx);
     }
+}
+
+/// Whether a replica need not have the committed records.
+#[cold]
+fn skips_replica(
+    broker: BrokerKey,
+    partition: &ObservedPartition,
+    has_lost_data: bool,
+    cx: &mut CheckContext<'_>,
+) -> bool {
+    let is_removed = cx.state.kafka.is_being_removed(partition, broker);
+    let reasons = [(has_lost_data, SkipReason::LostData), (is_removed, SkipReason::BeingRemoved)];
+    cx.skips(&partition.name, &reasons)
 }
 
 #[cold]
@@ -425,15 +446,16 @@ impl Check for CommittedTruncation {
         let committed = &partition.committed;
         let lost_data = kafka.replica(*at).is_none_or(|replica| replica.lost_range.is_some());
         let end = committed.end();
-        let is_in_sync =
-            partition.isr.contains(&at.broker) && !kafka.is_being_removed(partition, at.broker);
+        let is_in_sync = partition.isr.contains(&at.broker);
         cx.mark_evaluated_if(is_in_sync && !lost_data);
-        if *to >= end || to >= was || !is_in_sync || lost_data {
+        if *to >= end || to >= was || !is_in_sync {
             return;
         }
         let truncated = committed.from_index(committed.index_of(*to)).iter();
         let mut truncated = truncated.take_while(|batch| batch.base_offset < *was);
-        if truncated.any(|one| partition.loss_cause(one).is_none()) {
+        if truncated.any(|one| partition.loss_cause(one).is_none())
+            && !skips_replica(at.broker, partition, lost_data, cx)
+        {
             let who = kafka.describe_replica(*at);
             cx.fail(format!(
                 "{who} is in sync and truncates from {was} to {to}, although {end} is committed"
@@ -533,14 +555,13 @@ impl Check for MinInSyncReplicas {
             self.committed_before.insert(key, leader.high_watermark);
             return;
         };
-        let topic = &kafka.partition(at.partition).name.topic;
         let in_sync = leader.isr_keys.len();
         let needed = kafka.lowest_min_isr(kafka.partition(at.partition));
         cx.mark_evaluated_if(needed > 1);
         if in_sync < needed
             && leader.role == ReplicaRole::Leading
             && self.committed_before.get(&key).is_some_and(|before| last >= *before)
-            && kafka.knows_topic_config(at.broker, topic)
+            && !skips_new_config(at, cx)
         {
             let who = kafka.describe_replica(at);
             cx.fail(format!(
@@ -652,7 +673,7 @@ impl Check for RetentionTime {
                     && let Some(age) = newest.map(|since| now.duration_since(since))
                     && let Some(retention) = kafka.retention(topic)
                     && age + APPEND_GROUPING + CLOCK_ERROR_MAX < retention
-                    && kafka.knows_topic_config(at.broker, topic)
+                    && !skips_new_config(at, cx)
                 {
                     let who = kafka.describe_replica(at);
                     let message = format!(
@@ -668,4 +689,11 @@ impl Check for RetentionTime {
             _ => {}
         }
     }
+}
+
+/// Whether a broker may still act on the previous config of a topic.
+fn skips_new_config(at: ReplicaKey, cx: &mut CheckContext<'_>) -> bool {
+    let kafka = &cx.state.kafka;
+    let name = &kafka.partition(at.partition).name;
+    cx.skips(name, &[(!kafka.knows_topic_config(at.broker, &name.topic), SkipReason::NewConfig)])
 }

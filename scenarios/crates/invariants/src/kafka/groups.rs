@@ -4,9 +4,8 @@
 use std::sync::Arc;
 
 use broker::event::GroupEvent;
-use broker::topic_names::CONSUMER_OFFSETS;
 use history::kafka::{
-    BrokerKey, ClientKey, KafkaState, ObservedPartition, PartitionKey, ReplicaRole, StateChange,
+    BrokerKey, ClientKey, ObservedPartition, PartitionKey, ReplicaRole, StateChange,
 };
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
@@ -14,15 +13,12 @@ use report::run::Symptom;
 
 use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject};
+use crate::skip::SkipReason;
 
 /// The partition that stores a group, unless an operator has deleted it or lets retention do so.
 pub fn durable_partition<'a>(group: &str, cx: &CheckContext<'a>) -> Option<&'a ObservedPartition> {
     let kafka = &cx.state.kafka;
-    kafka.offsets_partition(group).filter(|it| it.deletions == 0 && is_compacted(kafka))
-}
-
-fn is_compacted(kafka: &KafkaState) -> bool {
-    kafka.topic_config(CONSUMER_OFFSETS, "cleanup.policy") == Some("compact")
+    kafka.offsets_partition(group).filter(|_| kafka.are_offsets_durable())
 }
 
 declare_check! {
@@ -39,7 +35,7 @@ declare_check! {
             GroupChanged { .. } | GroupsLoaded { .. } | Assigned { .. } | Revoked { .. }
         ),
         exemptions: [CorruptDisk, LostRecords],
-        suspended_by: [LostMetadata],
+        suspended_by: [OffsetsNotDurable, LostMetadata],
     }
 }
 
@@ -190,7 +186,7 @@ declare_check! {
         rule: "Generations increase, and members of older ones cannot commit.",
         subscription: Kafka(GroupChanged { .. }),
         exemptions: [CorruptDisk, LostRecords],
-        suspended_by: [LostMetadata],
+        suspended_by: [OffsetsNotDurable, LostMetadata],
     }
 }
 
@@ -500,9 +496,9 @@ declare_check! {
     ///
     /// Otherwise nobody reads a partition that was added. To break it: assign only once.
     ///
-    /// Static members are not judged: a leader that has restarted does not watch for new partitions
-    /// (KAFKA-13435), and since KIP-814 misses those that were added in its absence. Nor are
-    /// members with the consumer protocol, whose coordinator assigns the partitions.
+    /// A static member is skipped after a fault of its own: a leader that has restarted does not
+    /// watch for new partitions (KAFKA-13435), and since KIP-814 misses those that were added in
+    /// its absence. With the consumer protocol, the coordinator assigns the partitions instead.
     AllPartitionsAssigned {
         name: "group-reads-all-partitions",
         rule: "A group assigns every partition that its members know.",
@@ -550,7 +546,6 @@ impl Check for AllPartitionsAssigned {
             StateChange::Assigned { client, group, generation, partitions } => {
                 if let Some(latest) = self.generations.get_mut(group)
                     && latest.number == *generation
-                    && !cx.state.kafka.client(*client).is_static
                 {
                     let member =
                         AssignedMember { assigned: partitions.len(), ..Default::default() };
@@ -572,8 +567,13 @@ impl Check for AllPartitionsAssigned {
 }
 
 impl AllPartitionsAssigned {
-    fn heartbeat_answered(&mut self, client: ClientKey, cx: &CheckContext<'_>) -> Option<String> {
-        let group = cx.state.kafka.client(client).group.as_ref()?;
+    fn heartbeat_answered(
+        &mut self,
+        client: ClientKey,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String> {
+        let state = cx.state;
+        let group = state.kafka.client(client).group.as_ref()?;
         let Generation { number, size, members } = self.generations.get_mut(group)?;
         let member = members.get_mut(&client)?;
         member.found_before = member.found_at_last;
@@ -582,6 +582,14 @@ impl AllPartitionsAssigned {
         let assigned: usize = members.values().map(|member| member.assigned).sum();
         cx.mark_evaluated_if(members.len() == *size);
         if members.len() != *size || assigned >= found as usize {
+            return None;
+        }
+        let may_have_returned = |key: &ClientKey| {
+            let member = state.kafka.client(*key);
+            let mut faults = state.faults.between(Instant::ZERO, state.now);
+            member.is_static && faults.any(|fault| fault.node == member.node)
+        };
+        if cx.skips(group, &[(members.keys().any(may_have_returned), SkipReason::StaticMember)]) {
             return None;
         }
         members.clear();

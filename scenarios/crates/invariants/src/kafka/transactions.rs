@@ -19,6 +19,7 @@ use world::NodeId;
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject, WrongAge, clocks_of};
+use crate::skip::SkipReason;
 
 /// What the coordinator of a client has stored of it.
 fn state_of(client: &ObservedKafkaClient, kafka: &KafkaState) -> Option<Subject> {
@@ -87,17 +88,23 @@ impl Check for ReadCommitted {
         cx.mark_evaluated_if(
             kafka.client(client).reads_committed && !kafka.transactions.ids.is_empty(),
         );
-        let what = match (kafka.transactions.outcome(batch, partition), is_dropped) {
-            (BatchOutcome::Open, _) if partition.is_of_this_topic(batch.1, batch.2) => {
-                "whose transaction is open"
+        let outcome = kafka.transactions.outcome(batch, partition);
+        let (what, skip) = match (outcome, is_dropped) {
+            (BatchOutcome::Open, _) => {
+                let is_of_deleted_topic = !partition.is_of_this_topic(batch.1, batch.2);
+                ("whose transaction is open", Some((is_of_deleted_topic, SkipReason::DeletedTopic)))
             }
-            (BatchOutcome::Aborted, false) => "whose transaction was aborted",
-            (BatchOutcome::Marker, false) => "which is a marker",
-            (BatchOutcome::Committed, true) if batch.1 >= partition.cleaned_before => {
-                "which is committed"
+            (BatchOutcome::Aborted, false) => ("whose transaction was aborted", None),
+            (BatchOutcome::Marker, false) => ("which is a marker", None),
+            (BatchOutcome::Committed, true) => {
+                let is_cleaned = batch.1 < partition.cleaned_before;
+                ("which is committed", Some((is_cleaned, SkipReason::RemovedRecords)))
             }
             _ => return,
         };
+        if cx.skips(&partition.name, skip.as_slice()) {
+            return;
+        }
         let who = &kafka.client(client).name;
         let does = if is_dropped { "drops" } else { "gets" };
         let message = format!("{who} {does} {}, {what}", describe(batch, kafka));
@@ -151,10 +158,8 @@ impl Check for Atomicity {
         if self.reported.insert(index) {
             let batches = known.committed.into_iter().chain(known.aborted);
             // Records of a deleted topic have no outcome, and share their offsets with others.
-            if batches
-                .clone()
-                .all(|(key, base, crc)| kafka.partition(key).is_of_this_topic(base, crc))
-            {
+            let is_deleted = |(key, base, crc)| !kafka.partition(key).is_of_this_topic(base, crc);
+            if !cx.skips(who, &[(batches.clone().any(is_deleted), SkipReason::DeletedTopic)]) {
                 let records = batches.map(|(key, base, _)| Subject::records_from(key, base));
                 let state = state_of(kafka.client(known.client), kafka);
                 let detection = Detection::new(message).about(records.chain(state));
@@ -193,10 +198,16 @@ impl Check for ZombieFencing {
             // Producers expire by the wall clock.
             let until_expiry =
                 (Instant::ZERO + kafka.limits.producer_expiration).duration_since(cx.state.now);
-            let may_be_forgotten = replica.log_start > Offset::ZERO
-                || kafka.partition(at.partition).cleaned_before > marker
-                || until_expiry == Duration::ZERO;
-            if !may_be_forgotten {
+            let partition = kafka.partition(at.partition);
+            // An old release forgets a producer with its last record, whatever markers follow.
+            let kept_from =
+                if kafka.limits.forgets_deleted_producers { Offset::ZERO } else { marker };
+            let is_removed = replica.log_start > kept_from || partition.cleaned_before > marker;
+            let reasons = [
+                (is_removed, SkipReason::RemovedRecords),
+                (until_expiry == Duration::ZERO, SkipReason::ExpiredProducer),
+            ];
+            if !cx.skips(&partition.name, &reasons) {
                 let who = kafka.describe_replica(at);
                 let message =
                     format!("{who} accepts {producer}, which is fenced at offset {marker}");
@@ -398,9 +409,10 @@ impl Check for MarkersBeforeCompletion {
                     let partition = kafka.partition(key);
                     cx.mark_evaluated();
                     let marker = kafka.transactions.next_marker(producer, key, added.committed_end);
+                    let is_deleted = added.deletions != Some(partition.deletions)
+                        || kafka.topics_to_be_deleted.contains(&partition.name.topic);
                     if marker.is_none_or(|at| at >= partition.max_high_watermark)
-                        && added.deletions == Some(partition.deletions)
-                        && !kafka.topics_to_be_deleted.contains(&partition.name.topic)
+                        && !cx.skips(&partition.name, &[(is_deleted, SkipReason::DeletedTopic)])
                     {
                         let who = &kafka.broker(stored.by).name;
                         let name = &partition.name;
@@ -528,10 +540,9 @@ impl Check for FatalProducerErrors {
                 ending != Some(result)
             }
         };
-        let has_reason = is_fenced
-            || code == ErrorCode::INVALID_TXN_STATE && has_other_outcome
-            || has_replaced_coordinator(kafka);
-        if !has_reason {
+        let has_reason = is_fenced || code == ErrorCode::INVALID_TXN_STATE && has_other_outcome;
+        let reasons = [(has_replaced_coordinator(id, kafka), SkipReason::ReplacedCoordinator)];
+        if !has_reason && !cx.skips(id, &reasons) {
             let message =
                 format!("{} gets {code}, although it is the producer of {id}", client.name);
             let detection = Detection::new(message).about(state_of(client, kafka));
@@ -540,9 +551,9 @@ impl Check for FatalProducerErrors {
     }
 }
 
-fn has_replaced_coordinator(kafka: &KafkaState) -> bool {
-    let mut logs = kafka.active_partitions().filter(|(_, it)| *it.name.topic == *TRANSACTION_STATE);
-    logs.any(|(_, partition)| {
+fn has_replaced_coordinator(id: &str, kafka: &KafkaState) -> bool {
+    kafka.transaction_state_partition(id).is_some_and(|key| {
+        let partition = kafka.partition(key);
         let leaders = partition.replicas.iter().filter(|it| it.role == ReplicaRole::Leading);
         leaders.count() > usize::from(partition.confirmed_leader.is_some())
     })

@@ -30,6 +30,7 @@ use broker::event::BrokerEvent;
 use history::kafka::{ObservedPartition, PartitionKey, StateChange};
 use history::{History, NodeEvent, Service, WorldQuery};
 use kafka_client::event::KafkaClientEvent;
+use kafka_wire::error::ErrorCode;
 use kafka_wire::id::TopicPartition;
 use kafka_wire::release::KafkaRelease;
 use machine::{SortedMap, SortedSet};
@@ -69,8 +70,12 @@ pub struct KnownCauses {
     /// The group and the transactional producer id of each client that has one.
     groups: SortedMap<NodeId, Arc<str>>,
     producer_ids: SortedMap<NodeId, i64>,
-    /// The member that has each partition in a group.
-    owners: SortedMap<(Arc<str>, TopicPartition), NodeId>,
+    /// The member that was last given each partition in a group; `None` if it has exited since.
+    owners: SortedMap<(Arc<str>, TopicPartition), Option<NodeId>>,
+    /// The members that were told that their group's offsets are in an open transaction.
+    awaiting_stable_offsets: SortedMap<NodeId, Arc<str>>,
+    /// The processes that have initialised their transactions.
+    initialized: SortedSet<NodeId>,
     /// The producers whose transactional id has expired while a known issue held them up.
     expired_producers: SortedMap<NodeId, KnownBehaviour>,
     /// The partitions that were added to existing topics.
@@ -133,8 +138,9 @@ impl KnownCauses {
                 ..
             }) => {
                 self.groups.insert(node, group.clone());
+                self.awaiting_stable_offsets.remove(&node);
                 for name in partitions.iter() {
-                    self.owners.insert((group.clone(), name.clone()), node);
+                    self.owners.insert((group.clone(), name.clone()), Some(node));
                 }
             }
             NodeEvent::KafkaClient(KafkaClientEvent::TransactionsInitialized {
@@ -142,6 +148,7 @@ impl KnownCauses {
             }) => {
                 self.producer_ids.insert(node, producer.id);
                 self.expired_producers.remove(&node);
+                self.initialized.insert(node);
             }
             NodeEvent::KafkaClient(KafkaClientEvent::EndTxnAbandoned { producer, result }) => {
                 self.transactions.end_abandoned(*producer, *result);
@@ -156,6 +163,9 @@ impl KnownCauses {
                 ..
             }) => {
                 self.coordinators.request_rejected(group, *code, *by, history);
+                if *code == ErrorCode::UNSTABLE_OFFSET_COMMIT {
+                    self.awaiting_stable_offsets.insert(node, group.clone());
+                }
             }
             NodeEvent::KafkaClient(event) => self.connections.on_event(node, event, history),
             NodeEvent::Broker(BrokerEvent::Controller(event)) => {
@@ -190,6 +200,7 @@ impl KnownCauses {
             match change {
                 StateChange::TopicRemoved(topic) => {
                     self.replicas.topic_removed(topic);
+                    self.owners.retain(|(_, name), _| name.topic != *topic);
                     self.added_partitions.retain(|name| name.topic != *topic);
                 }
                 StateChange::AssignmentChanged { topic, was, now } if !was.is_empty() => {
@@ -205,7 +216,9 @@ impl KnownCauses {
     /// A client's next process begins with other connections and batches.
     pub fn process_exited(&mut self, node: NodeId, history: &History) {
         self.connections.process_exited(node);
-        self.owners.retain(|_, owner| *owner != node);
+        self.awaiting_stable_offsets.remove(&node);
+        self.initialized.remove(&node);
+        self.owners.values_mut().for_each(|owner| _ = owner.take_if(|it| *it == node));
         self.producers.process_exited(node, &history.kafka);
     }
 
@@ -233,9 +246,32 @@ impl KnownCauses {
         }
     }
 
+    /// The known issue whose wrong data accounts for a violation with these subjects. A consumer
+    /// reads its partitions independently, so each one for which it waits must have wrong data.
+    pub fn consequence_of(
+        &self,
+        anomaly: Option<&Anomaly>,
+        subjects: &[Subject],
+        history: &History,
+    ) -> Option<KnownBehaviour> {
+        let kafka = &history.kafka;
+        if let Some(Anomaly::Interrupted(node)) = anomaly
+            && kafka.client_on(*node).is_some_and(|it| it.is_consumer() && !it.has_output)
+        {
+            let waits = history.open_waits(*node, Service::Operations).into_iter();
+            for wait in waits.filter(|wait| wait.is_overdue(history.now)) {
+                let Some(index) = wait.partition else { continue };
+                self.corruption_of(
+                    Subject::named(&kafka.partitions[index].name, kafka).as_slice(),
+                )?;
+            }
+        }
+        self.corruption_of(subjects)
+    }
+
     /// The known issue that has left wrong data on which these subjects depend. Everything depends
     /// on the metadata.
-    pub fn corruption_of(&self, subjects: &[Subject]) -> Option<KnownBehaviour> {
+    fn corruption_of(&self, subjects: &[Subject]) -> Option<KnownBehaviour> {
         let mut corruptions = self.corruptions.iter();
         let found = corruptions.find(|(_, place)| {
             place.is_none() || subjects.iter().any(|subject| subject.partition() == *place)
@@ -282,7 +318,8 @@ impl Inquiry<'_> {
                 .stopped_client(*client)
                 .or_else(|| self.every_wait(*client))
                 .or_else(|| self.blocked_pipeline(*client))
-                .or_else(|| self.unknown_topic(*client)),
+                .or_else(|| self.unknown_topic(*client))
+                .or_else(|| self.records_to_former_leader(*client)),
             Anomaly::TransactionOpen(producer) => self.blocked_transaction(*producer),
             Anomaly::TransactionSplit(transaction) => {
                 let client = kafka.client(kafka.transactions.transactions[*transaction].client);
@@ -331,6 +368,21 @@ impl Inquiry<'_> {
                 let id = history.kafka.client_on(client)?.transactional_id.as_ref()?;
                 self.blocked_transaction(causes.transactions.producer_of(id)?.id)
             })
+            .or_else(|| self.unstable_offsets(causes.awaiting_stable_offsets.get(&client)?))
+            .or_else(|| self.uninitialized_producer(client))
+    }
+
+    /// Why a member of a group waits for its committed offsets, if one does.
+    fn unstable_offsets(&self, group: &Arc<str>) -> Option<KnownBehaviour> {
+        self.causes.awaiting_stable_offsets.values().find(|awaited| *awaited == group)?;
+        self.causes.transactions.explain_unstable_offsets(group, &self.history.kafka)
+    }
+
+    /// Why a process has not initialised its transactions. A pipeline reads nothing until then.
+    fn uninitialized_producer(&self, client: NodeId) -> Option<KnownBehaviour> {
+        self.history.kafka.client_on(client)?.transactional_id.as_ref()?;
+        let cause = self.causes.connections.explain_metadata_attempt(client, self.history.now);
+        cause.filter(|_| !self.causes.initialized.contains(&client))
     }
 
     /// A member reads nothing while a batch of its output is not acknowledged. Its producer may
@@ -383,9 +435,22 @@ impl Inquiry<'_> {
 
     /// Why the member of a client's group that has a partition does not read it.
     fn owner_wait(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
-        let group = self.causes.groups.get(&client)?;
-        let owner = *self.causes.owners.get(&(group.clone(), name.clone()))?;
+        let group = self.history.kafka.client_on(client)?.group.as_ref()?;
+        if let Some(cause) = self.unstable_offsets(group) {
+            return Some(cause);
+        }
+        let owner = (*self.causes.owners.get(&(group.clone(), name.clone()))?)?;
         self.stopped_client(owner).or_else(|| self.wait(owner, name))
+    }
+
+    /// Why the records of a producer with acks=0 are not stored, although it waits for nothing.
+    fn records_to_former_leader(&self, client: NodeId) -> Option<KnownBehaviour> {
+        let History { kafka, now, .. } = self.history;
+        let producer = kafka.client_on(client)?;
+        let losing = kafka.partitions_losing_records(producer, producer.started_at, *now);
+        let is_outdated = |key: &_| !self.causes.knows_leader(client, kafka.partition(*key));
+        (!losing.is_empty() && losing.iter().all(is_outdated))
+            .then_some(KnownBehaviour::AcksZeroMissesNewLeader)
     }
 
     /// Why a client knows no partition of its topic: none of them has a leader.
@@ -404,7 +469,10 @@ impl Inquiry<'_> {
 
     /// Whether a static member may have been given an assignment from before a partition was added.
     fn is_left_out(&self, client: NodeId, name: &TopicPartition) -> bool {
+        let group = self.causes.groups.get(&client);
+        let key = group.map(|group| (group.clone(), name.clone()));
         self.causes.added_partitions.contains(name)
+            && key.is_none_or(|key| !self.causes.owners.contains_key(&key))
             && self.history.kafka.client_on(client).is_some_and(|client| client.is_static)
     }
 

@@ -128,6 +128,23 @@ impl TransactionCauses {
         is_cause.then_some(KnownBehaviour::HangingTransaction)
     }
 
+    /// Whether a transaction with offsets hangs in the partition of a group.
+    pub fn explain_unstable_offsets(
+        &self,
+        group: &str,
+        kafka: &KafkaState,
+    ) -> Option<KnownBehaviour> {
+        let partition = kafka.offsets_partition(group)?;
+        let key = kafka.find_partition_key(&partition.name.topic, partition.name.partition)?;
+        let mut open =
+            kafka.transactions.open_in(key, &partition.leader_replica()?.log).into_iter();
+        let is_cause = open.any(|(producer, first)| {
+            self.forgotten.contains(&(producer, key))
+                || has_lost_marker((producer, key), first, kafka)
+        });
+        is_cause.then_some(KnownBehaviour::HangingTransaction)
+    }
+
     /// Whether a transaction was ended in its middle, or records that were left open in a partition
     /// have ended with the next one.
     pub fn explain_split(

@@ -4,7 +4,7 @@ use broker::event::{BrokerEvent, GroupEvent};
 use broker::zk::znode;
 use history::DiskDamage;
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
-use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
+use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, Offset};
 use machine::Duration;
 use scenario::expect::LossCause;
 
@@ -100,6 +100,7 @@ fn a_replica_that_rejoined_the_isr_must_have_what_it_lost() {
     kafka.state.disk_damaged(broker(2), DiskDamage::PowerLoss, "");
     kafka.kill_broker(2);
     kafka.restart_broker(2, 1);
+    kafka.broker_event(2, BrokerEvent::Registered { epoch: BrokerEpoch(102) });
     kafka.change_isr(1, 0, &[1, 3]);
     kafka.expect(&[]);
     kafka.change_isr(1, 0, &[1, 2, 3]);

@@ -411,7 +411,6 @@ impl CheckHarness {
         };
         let replicas = Arc::new([recovered]);
         self.broker_event(id, BrokerEvent::LogsLoaded { clean_shutdown: false, replicas });
-        self.broker_event(id, BrokerEvent::Registered { epoch: BrokerEpoch(100 + i64::from(id)) });
     }
 }
 
