@@ -718,7 +718,18 @@ impl<'a> FaultGenerator<'a> {
             // Below what the leader sends to all its old and new followers, it would never end.
             let throttle = self.bytes_per_second() * followers * rng.between(2, 6);
             let verify = verify_reassignment(&topic.name).at(at + lasts).general();
-            return vec![start.throttle(throttle).at(at).general(), verify];
+            if !lost.is_empty() || rng.random_ratio(1, 2) {
+                return vec![start.throttle(throttle).at(at).general(), verify];
+            }
+            // A throttle that holds replicas back is raised in the quiet phase. The tool may fail
+            // while a broker is still starting.
+            let low = (self.bytes_per_second() / rng.between(1, 8)).max(1);
+            let raises = [5, 15, 25].map(|seconds| {
+                let at = self.healed_at + Duration::from_secs(seconds);
+                start.clone().throttle(throttle * 100).at(at).general()
+            });
+            let first = [start.throttle(low).at(at).general(), verify];
+            return first.into_iter().chain(raises).collect();
         }
         // The tool would refuse a broker that is down.
         let start = start.admin_client(true).at(at).general();
