@@ -6,12 +6,14 @@ use scenario::known_behaviour::KnownBehaviour;
 /// Runs in 10,000, on the platform with the most: measured with 2,500 seeds each on 2.5 and 3.9
 /// with ZooKeeper, and 3.9 and 4.4 with KRaft. Measure them again when the generator changes.
 const RATES: &[(KnownBehaviour, u64)] = &[
-    (KnownBehaviour::NoConnectionTimeout, 460),
-    (KnownBehaviour::EpochEnteredBeforeHistory, 28),
-    (KnownBehaviour::RepeatedIsrWrite, 28),
-    (KnownBehaviour::EpochRenameUndone, 16),
-    (KnownBehaviour::EmptyLogStopsZookeeper, 12),
-    (KnownBehaviour::JoinWaitsForDeadCoordinator, 12),
+    (KnownBehaviour::NoConnectionTimeout, 412),
+    (KnownBehaviour::AcksZeroMissesNewLeader, 80),
+    (KnownBehaviour::EpochEnteredBeforeHistory, 24),
+    (KnownBehaviour::JoinWaitsForDeadCoordinator, 24),
+    (KnownBehaviour::RepeatedIsrWrite, 16),
+    (KnownBehaviour::FollowerMissesTombstone, 12),
+    (KnownBehaviour::HangingTransaction, 12),
+    (KnownBehaviour::MinIsrChangeErasesElr, 12),
 ];
 
 /// The rate of all other issues.

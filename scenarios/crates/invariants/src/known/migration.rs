@@ -10,6 +10,11 @@ use crate::anomaly::Anomaly;
 
 pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBehaviour> {
     let migration = kafka.migration.as_deref()?;
+    let keeps_deleted_replica = |node, name: &TopicPartition| {
+        has_missed_deletion(node, &name.topic, migration, kafka)
+            && has_deleted_replica(node, name, kafka) == Some(true)
+    };
+    let elected = |name: &TopicPartition| kafka.node_of(kafka.leader(&name.topic, name.partition)?);
     match anomaly {
         Anomaly::CopyDiffers => {
             migration.has_skipped_copy.then_some(KnownBehaviour::StaleMigrationZnode)
@@ -33,8 +38,12 @@ pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBeha
         Anomaly::TakesNoPart(node, name)
         | Anomaly::NotInIsr(node, name)
         | Anomaly::CopiesNothing(node, name)
-            if has_missed_deletion(*node, &name.topic, migration, kafka)
-                && has_deleted_replica(*node, name, kafka) == Some(true) =>
+            if keeps_deleted_replica(*node, name) =>
+        {
+            Some(KnownBehaviour::HybridMissesDeletion)
+        }
+        Anomaly::NoLeader(name)
+            if elected(name).is_some_and(|node| keeps_deleted_replica(node, name)) =>
         {
             Some(KnownBehaviour::HybridMissesDeletion)
         }
