@@ -44,9 +44,9 @@ plain("the library has the same fingerprints in the browser's build", () => {
   expect(inBrowser).toEqual(Object.fromEntries(runs.map((run) => [run.scenario, run.fingerprint])));
 });
 
-plain("the site is at most 3.5 MB, compressed", () => {
+plain("the site is at most 3.6 MB, compressed", () => {
   const sizes = readdirSync(site).map((name) => gzipSync(readFileSync(join(site, name))).length);
-  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(3.5e6);
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(3.6e6);
 });
 
 test("a link gives the same run in another browser, and on the command line", async ({

@@ -236,6 +236,16 @@ impl ConnectionCauses {
         self.clients.get(&client)?.attempts.values().find_map(|attempt| attempt.explain(now))
     }
 
+    /// The same for its connection to one broker.
+    pub fn explain_attempt_to(
+        &self,
+        client: NodeId,
+        to: BrokerId,
+        now: Instant,
+    ) -> Option<KnownBehaviour> {
+        self.clients.get(&client)?.attempts.get(&to)?.explain(now)
+    }
+
     /// Whether a client has been opening a connection for long, on which it wanted metadata.
     pub fn explain_metadata_attempt(&self, client: NodeId, now: Instant) -> Option<KnownBehaviour> {
         let attempts = self.clients.get(&client)?.attempts.values();

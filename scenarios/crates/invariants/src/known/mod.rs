@@ -370,6 +370,12 @@ impl Inquiry<'_> {
             })
             .or_else(|| self.unstable_offsets(causes.awaiting_stable_offsets.get(&client)?))
             .or_else(|| self.uninitialized_producer(client))
+            .or_else(|| {
+                let kafka = &history.kafka;
+                let log = &kafka.transaction_partition(kafka.client_on(client)?)?.name;
+                let coordinator = kafka.leader(&log.topic, log.partition)?;
+                causes.connections.explain_attempt_to(client, coordinator, history.now)
+            })
     }
 
     /// Why a member of a group waits for its committed offsets, if one does.
