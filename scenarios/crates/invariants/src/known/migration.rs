@@ -42,7 +42,7 @@ pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBeha
         {
             Some(KnownBehaviour::HybridMissesDeletion)
         }
-        Anomaly::NoLeader(name)
+        Anomaly::NoLeader(name) | Anomaly::NotInIsr(_, name)
             if elected(name).is_some_and(|node| keeps_deleted_replica(node, name)) =>
         {
             Some(KnownBehaviour::HybridMissesDeletion)
