@@ -314,7 +314,7 @@ fn generated_half(behaviour: KnownBehaviour) -> String {
     let about = source.split("\"\"\"").nth(1).expect("a control says what it changes").trim();
     format!(
         "## What avoids it\n\n{}\n\
-         ## The story, on real Kafka\n\n```text\n{}```\n\n\
+         ## Reproduction on real Kafka\n\n```text\n{}```\n\n\
          It was {}, in {} of {recorded} recorded runs.\n\n\
          ```text\n$ {}\n{text}```\n\n\
          {about}\n[Its real run](../../scenarios/real/known/{name}--control.toml) on Kafka {}: {}.\n\n\
