@@ -35,8 +35,8 @@ fn the_page_lists_every_check() {
     for cause in causes {
         page += &format!("| `{}` | {} |\n", cause.name(), cause.reason());
     }
-    page += "\nIn some states an invariant cannot tell a violation from what Kafka may do. `--verbose` and\n\
-        `--json` list the subjects that it has skipped.\n\n| skipped for | reason |\n|---|---|\n";
+    page += "\nIn some states an invariant cannot tell a violation from what Kafka may do. Reports list the\n\
+        subjects that it has skipped, and count it as partly evaluated.\n\n| skipped for | reason |\n|---|---|\n";
     for (name, reason) in SkipReason::ALL.map(SkipReason::describe) {
         page += &format!("| `{name}` | {reason} |\n");
     }

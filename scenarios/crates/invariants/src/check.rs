@@ -142,7 +142,11 @@ pub trait Check {
 /// A check that only needs the events of the KRaft quorum.
 pub trait RaftCheck {
     /// What the replica has done wrong, as a predicate.
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String>;
+    fn violation(
+        &mut self,
+        event: RaftReplicaEvent<'_>,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String>;
 }
 
 impl<T: RaftCheck> Check for T {

@@ -280,7 +280,7 @@ impl Check for BrokerRejoin {
             }
         }
         for (index, broker) in kafka.brokers.iter().enumerate() {
-            if kafka.is_too_old(broker.node) {
+            if !broker.is_alive || kafka.is_too_old(broker.node) {
                 continue;
             }
             let name = &broker.name;

@@ -21,10 +21,16 @@ pub enum SkipReason {
     PendingIsrChange,
     Reassignment,
     StaticMember,
+    ConcurrentCommand,
+    ReplacedController,
+    MissedRequest,
+    CorruptEpoch,
+    CopiedIsr,
+    SyncInProgress,
 }
 
 impl SkipReason {
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 19] = [
         Self::DeletedTopic,
         Self::BeingRemoved,
         Self::LostData,
@@ -38,6 +44,12 @@ impl SkipReason {
         Self::PendingIsrChange,
         Self::Reassignment,
         Self::StaticMember,
+        Self::ConcurrentCommand,
+        Self::ReplacedController,
+        Self::MissedRequest,
+        Self::CorruptEpoch,
+        Self::CopiedIsr,
+        Self::SyncInProgress,
     ];
 
     /// Its name, and why it applies as a clause about its subject.
@@ -45,7 +57,7 @@ impl SkipReason {
         match self {
             Self::DeletedTopic => ("topic-deleted", "its topic was deleted meanwhile"),
             Self::BeingRemoved => ("being-removed", "its topic or a replica was being removed"),
-            Self::LostData => ("lost-data", "a replica had lost the records with its disk"),
+            Self::LostData => ("lost-data", "a replica had lost data from its disk"),
             Self::NewConfig => ("new-config", "the broker may not have known the new config yet"),
             Self::RemovedRecords => {
                 ("removed-records", "retention or compaction had removed the records")
@@ -69,6 +81,22 @@ impl SkipReason {
             Self::Reassignment => ("reassignment", "no leaders are moved during a reassignment"),
             Self::StaticMember => {
                 ("static-member", "a static member may have rejoined (KAFKA-13435)")
+            }
+            Self::ConcurrentCommand => {
+                ("concurrent-command", "another command for its topic may have been in progress")
+            }
+            Self::ReplacedController => {
+                ("replaced-controller", "a replaced controller may still have answered")
+            }
+            Self::MissedRequest => {
+                ("missed-request", "the controller tells a broker only once (KIP-550)")
+            }
+            Self::CorruptEpoch => {
+                ("corrupt-epoch", "a damaged disk may have changed its leader epochs")
+            }
+            Self::CopiedIsr => ("copied-isr", "the migration had copied its ISR unchanged"),
+            Self::SyncInProgress => {
+                ("sync-in-progress", "a new leader, process or config need not wait for a sync")
             }
         }
     }

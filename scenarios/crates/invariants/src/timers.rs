@@ -102,8 +102,16 @@ impl ConditionTimers {
         now: Instant,
     ) {
         let timer = self.seen(key, subject, now);
-        timer.restarts = now.duration_since(*timer.paused_at.get_or_insert(now)) > brief;
+        timer.restarts |= now.duration_since(*timer.paused_at.get_or_insert(now)) > brief;
         timer.is_blocked = true;
+    }
+
+    /// A process that a condition needs has restarted, and so does the time of that condition.
+    pub fn process_restarted(&mut self, key: ConditionKey, now: Instant) {
+        if let Some(timer) = self.0.get_mut(&key) {
+            timer.paused_at.get_or_insert(now);
+            timer.restarts = true;
+        }
     }
 
     /// The violation of a condition was exempted, so it is reported again at the next tick.

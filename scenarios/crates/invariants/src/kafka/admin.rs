@@ -12,10 +12,11 @@ use history::kafka::{
 use kafka_client::Command;
 use kafka_wire::id::{BrokerEpoch, ControllerEpoch, TopicPartition};
 use kraft::controller::BrokerIds;
-use machine::{Duration, Instant, SortedMap};
+use machine::{Duration, SortedMap};
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
+use crate::skip::SkipReason;
 
 /// The limit of the checks in this file: a failover and one request timeout between brokers.
 fn time_limit(kafka: &KafkaState) -> Duration {
@@ -61,8 +62,10 @@ pub struct CommandEffects {
 struct StartedCommand {
     client: ClientKey,
     command: Arc<Command>,
-    /// Its topic when it started; `None` if the command is not checked.
-    before: Option<ObservedTopic>,
+    /// Its topic when it started.
+    before: ObservedTopic,
+    /// Why it may succeed without an effect.
+    skip: Option<SkipReason>,
 }
 
 impl Check for CommandEffects {
@@ -71,26 +74,32 @@ impl Check for CommandEffects {
         match change {
             StateChange::CommandStarted(client, command) => {
                 let Some(topic) = changed_topic(command) else { return };
-                let is_checked =
-                    !has_stale_controller(kafka) && !kafka.topics_to_be_deleted.contains(topic);
-                let mut before =
-                    is_checked.then(|| kafka.topics.get(topic).cloned().unwrap_or_default());
+                let before = kafka.topics.get(topic).cloned().unwrap_or_default();
+                let mut skip = if kafka.topics_to_be_deleted.contains(topic) {
+                    Some(SkipReason::BeingRemoved)
+                } else {
+                    has_stale_controller(kafka).then_some(SkipReason::ReplacedController)
+                };
                 for other in &mut self.unacknowledged {
                     if changed_topic(&other.command) == Some(topic) {
-                        other.before = None;
-                        before = None;
+                        other.skip = Some(SkipReason::ConcurrentCommand);
+                        skip = other.skip;
                     }
                 }
                 let client = *client;
                 let command = command.clone();
-                self.unacknowledged.push(StartedCommand { client, command, before });
+                self.unacknowledged.push(StartedCommand { client, command, before, skip });
             }
             StateChange::CommandSucceeded(client) => {
                 let index = self.unacknowledged.iter().rposition(|it| it.client == *client);
                 let Some(started) = index.map(|it| self.unacknowledged.remove(it)) else { return };
-                cx.mark_evaluated_if(started.before.is_some());
+                cx.mark_evaluated_if(started.skip.is_none());
                 let Some((what, anomaly)) = started.missing_effect(kafka) else { return };
-                let message = format!("{} has succeeded, but {what}", kafka.client(*client).name);
+                let who = &kafka.client(*client).name;
+                if cx.skips(who, started.skip.map(|reason| (true, reason)).as_slice()) {
+                    return;
+                }
+                let message = format!("{who} has succeeded, but {what}");
                 match anomaly {
                     Some(anomaly) => cx.fail_with(anomaly, message),
                     None => cx.fail(message),
@@ -115,7 +124,7 @@ fn changed_topic(command: &Command) -> Option<&str> {
 impl StartedCommand {
     fn missing_effect(&self, kafka: &KafkaState) -> Option<(String, Option<Anomaly>)> {
         let topic = changed_topic(&self.command)?;
-        let before = self.before.as_ref()?;
+        let before = &self.before;
         let Some(now) = kafka.topics.get(topic).filter(|it| it.exists) else {
             let creates = matches!(*self.command, Command::CreateTopic { .. });
             return creates.then(|| (format!("{topic} does not exist"), None));
@@ -239,7 +248,7 @@ declare_check! {
     ///
     /// To break it: stop the old replicas of a reassignment without deleting them.
     ///
-    /// With ZooKeeper, the controller says this only once (KIP-550). So a broker is excused unless
+    /// With ZooKeeper, the controller says this only once (KIP-550). So a broker is skipped unless
     /// it keeps its registration and its controller.
     BrokerCleanup {
         name: "moved-replica-removed",
@@ -252,6 +261,7 @@ declare_check! {
                 | TopicUnlisted(..)
                 | ReplicaDeleted(_)
         ),
+        suspended_by: [Disturbed],
     }
 }
 
@@ -262,6 +272,7 @@ pub struct BrokerCleanup {
     /// The topics in the metadata caches, each with the incarnation of its broker.
     listed: SortedMap<(BrokerKey, Arc<str>), u64>,
     leftovers: Vec<Leftover>,
+    next_id: usize,
 }
 
 type ControlEpochs = (ControllerEpoch, Option<BrokerEpoch>);
@@ -272,13 +283,15 @@ fn control_epochs(broker: BrokerKey, kafka: &KafkaState) -> ControlEpochs {
 
 /// What a broker still has to remove.
 struct Leftover {
+    /// Identifies its time limit.
+    id: usize,
     broker: BrokerKey,
     topic: Arc<str>,
     /// The replica of this partition, or else the metadata of the topic.
     partition: Option<i32>,
-    since: Instant,
     incarnation: u64,
     epochs: Option<ControlEpochs>,
+    may_have_missed_request: bool,
 }
 
 impl BrokerCleanup {
@@ -289,13 +302,15 @@ impl BrokerCleanup {
         partition: Option<i32>,
         cx: &CheckContext<'_>,
     ) {
+        self.next_id += 1;
         self.leftovers.push(Leftover {
+            id: self.next_id,
             broker,
             topic: topic.clone(),
             partition,
-            since: cx.state.now,
             incarnation: cx.state.kafka.broker(broker).incarnation,
             epochs: self.channels.get(&broker).copied(),
+            may_have_missed_request: false,
         });
     }
 
@@ -358,7 +373,7 @@ impl Check for BrokerCleanup {
 
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
         let kafka = &cx.state.kafka;
-        self.leftovers.retain(|it| {
+        self.leftovers.retain_mut(|it| {
             let broker = kafka.broker(it.broker);
             let topic = &it.topic;
             let limit = time_limit(kafka);
@@ -368,13 +383,19 @@ impl Check for BrokerCleanup {
                 Some(number) => kafka.replicas(topic, number).contains(&broker.id),
                 None => kafka.topic_exists(topic),
             };
-            if !is_told || is_back || broker.incarnation != it.incarnation {
+            let has_restarted = broker.incarnation != it.incarnation;
+            // A new process has a new metadata cache.
+            if is_back || has_restarted && it.partition.is_none() {
                 return false;
             }
-            if cx.state.now < it.since + limit || !is_controlled(it.broker, limit, cx) {
+            it.may_have_missed_request |= !is_told || has_restarted;
+            let who = &broker.name;
+            if !cx.has_exceeded((it.id, 0), who, limit, is_controlled(it.broker, limit, cx)) {
                 return true;
             }
-            let who = &broker.name;
+            if cx.skips(who, &[(it.may_have_missed_request, SkipReason::MissedRequest)]) {
+                return false;
+            }
             match it.partition {
                 Some(number) => {
                     cx.fail(format!("{who} still has {topic}-{number}, which was moved away"))
@@ -400,6 +421,7 @@ declare_check! {
         name: "topic-config-takes-effect",
         rule: "The config of a topic takes effect on all its replicas in time.",
         subscription: Kafka(LogConfigured(..) | ConfigAnnounced),
+        suspended_by: [Disturbed],
     }
 }
 

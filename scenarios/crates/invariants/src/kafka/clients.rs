@@ -14,6 +14,7 @@ use super::committed_records::PermissibleLosses;
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
 use crate::detection::{Detection, Subject};
+use crate::skip::SkipReason;
 
 declare_check! {
     /// Applications store offsets in databases and other topics. To break it: return the offset
@@ -45,7 +46,10 @@ impl Check for AckedOffset {
                     self.on_new_topic.extend(is_recreated.then_some(key));
                     return;
                 }
-                if partition.state.is_none() || is_recreated && !self.on_new_topic.contains(&key) {
+                let may_be_of_deleted_topic =
+                    partition.state.is_none() || is_recreated && !self.on_new_topic.contains(&key);
+                if cx.skips(&partition.name, &[(may_be_of_deleted_topic, SkipReason::DeletedTopic)])
+                {
                     return;
                 }
                 let (who, number, at) = describe(batch, kafka);
@@ -117,7 +121,7 @@ impl Check for OnceInOrder {
             return;
         };
         cx.mark_evaluated_if(ack.is_idempotent);
-        if !ack.is_idempotent || *copies == 1 && is_in_order(ack, &cx.state.kafka) {
+        if !ack.is_idempotent || *copies == 1 && !is_out_of_order(ack, cx) {
             return;
         }
         let (who, number, at) = describe(batch, &cx.state.kafka);
@@ -129,14 +133,20 @@ impl Check for OnceInOrder {
     }
 }
 
-/// Whether a batch is on the right side of the previous one, or that one is no longer in the log.
-fn is_in_order(ReceivedAck { batch, previous, .. }: &ReceivedAck, kafka: &KafkaState) -> bool {
-    let Some((number, base, crc)) = *previous else { return true };
-    let partition = kafka.partition(batch.partition);
-    (batch.number > number) == (batch.base > base)
-        || !partition.is_of_this_topic(base, crc)
-        || base < partition.deleted_before
-        || partition.was_lost(base, crc)
+/// Whether a batch is on the wrong side of the previous one, and that one is still in the log.
+fn is_out_of_order(ack: &ReceivedAck, cx: &mut CheckContext<'_>) -> bool {
+    let ReceivedAck { batch, previous, .. } = ack;
+    let Some((number, base, crc)) = *previous else { return false };
+    if (batch.number > number) == (batch.base > base) {
+        return false;
+    }
+    let partition = cx.state.kafka.partition(batch.partition);
+    let reasons = [
+        (partition.was_lost(base, crc), SkipReason::LostData),
+        (base < partition.deleted_before, SkipReason::RemovedRecords),
+        (!partition.is_of_this_topic(base, crc), SkipReason::DeletedTopic),
+    ];
+    !cx.skips(&partition.name, &reasons)
 }
 
 declare_check! {
@@ -405,27 +415,37 @@ impl Check for ConsumerPositions {
         let kafka = &cx.state.kafka;
         let client = kafka.client(client);
         let partition = kafka.partition(key);
-        let may_have_changed = kafka.may_know_deleted_topic(client, &partition.name.topic)
-            || partition.replicas.iter().any(|replica| replica.lost_range.is_some());
+        let is_rejected = matches!(change, StateChange::PositionRejected { .. });
+        let is_member = client.assigned_partitions > 0;
         let is_retained = partition.replicas.iter().all(|replica| replica.log_start < offset);
-        // A group may have committed an offset of a deleted topic.
-        let is_of_group = client.assigned_partitions > 0
-            && (matches!(change, StateChange::PositionSet { .. }) || partition.deletions > 0);
-        if may_have_changed || !is_retained || is_of_group {
+        if !is_retained || is_member && !is_rejected {
             return;
         }
+        // A group may have committed an offset of a deleted topic.
+        let may_be_of_deleted_topic = kafka.may_know_deleted_topic(client, &partition.name.topic)
+            || is_member && partition.deletions > 0;
+        let has_lost_data = partition.replicas.iter().any(|replica| replica.lost_range.is_some());
+        cx.mark_evaluated_if(!may_be_of_deleted_topic && !has_lost_data);
         let who = &client.name;
         let name = &partition.name;
-        cx.mark_evaluated();
         let end = client.committed_at_start.get(&key).copied().unwrap_or_default();
-        if matches!(change, StateChange::PositionRejected { .. }) {
+        let detection = if is_rejected {
             let message = format!("{who} must give up its position {name}:{offset}, which exists");
-            cx.report(Detection::new(message).about([Subject::record(key, Offset(offset.0 - 1))]));
+            Detection::new(message).about([Subject::record(key, Offset(offset.0 - 1))])
         } else if offset < end && !kafka.topic_exists("__transaction_state") {
             // With transactions, the end may be the last stable offset.
             let message = format!("{who} starts at {name}:{offset}, but the end was already {end}");
             let skipped = Subject::Records { partition: key, offsets: offset..end };
-            cx.report(Detection::new(message).about([skipped]));
+            Detection::new(message).about([skipped])
+        } else {
+            return;
+        };
+        let reasons = [
+            (may_be_of_deleted_topic, SkipReason::DeletedTopic),
+            (has_lost_data, SkipReason::LostData),
+        ];
+        if !cx.skips(name, &reasons) {
+            cx.report(detection);
         }
     }
 }

@@ -293,18 +293,21 @@ impl Check for JoiningReplicas {
         let partition = kafka.partition(at.partition);
         let Some(leader) = partition.replica(at.broker) else { return };
         let is_deleted = kafka.topics_to_be_deleted.contains(&partition.name.topic);
-        if partition.confirmed_leader != Some(at.broker)
-            || cx.skips(&partition.name, &[(is_deleted, SkipReason::BeingRemoved)])
-        {
+        if partition.confirmed_leader != Some(at.broker) {
             return;
         }
-        cx.mark_evaluated();
+        cx.mark_evaluated_if(!is_deleted);
         let committed = leader.high_watermark.max(partition.committed.end());
         let who = kafka.describe_replica(at);
         let name = &kafka.broker(joining).name;
         // The last fetch of a process may arrive after its end.
         let running = partition.replica(joining).filter(|it| it.role != ReplicaRole::None);
         let epoch = running.map_or(leader.epoch, |replica| replica.epoch);
+        if epoch >= leader.epoch && partition.has_all_of(joining, leader, committed)
+            || cx.skips(&partition.name, &[(is_deleted, SkipReason::BeingRemoved)])
+        {
+            return;
+        }
         if epoch < leader.epoch {
             let newest = leader.epoch;
             let anomaly =
@@ -313,7 +316,7 @@ impl Check for JoiningReplicas {
                 anomaly,
                 format!("{who} in epoch {newest} adds {name} of epoch {epoch} to the ISR"),
             );
-        } else if !partition.has_all_of(joining, leader, committed) {
+        } else {
             cx.fail(format!(
                 "{who} adds {name} to the ISR, which does not have all of {committed}"
             ));
@@ -346,7 +349,7 @@ fn check_records(
 
 /// Whether a replica need not have the committed records.
 #[cold]
-fn skips_replica(
+pub(super) fn skips_replica(
     broker: BrokerKey,
     partition: &ObservedPartition,
     has_lost_data: bool,

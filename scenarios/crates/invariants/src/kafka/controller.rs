@@ -327,11 +327,10 @@ impl Check for TopicDeletion {
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
         for (broker, partition) in kafka.retired_replicas.keys() {
             let condition = (broker.index(), partition.index());
-            if cx.stability.broker_stable_for(*broker, state).is_some()
-                && cx.has_exceeded(condition, &kafka.partition(*partition).name, limit, true)
-            {
+            let name = &kafka.partition(*partition).name;
+            let applies = cx.stability.broker_stable_for(*broker, state) >= Some(limit);
+            if cx.has_exceeded(condition, name, limit, applies) {
                 let who = &kafka.broker(*broker).name;
-                let name = &kafka.partition(*partition).name;
                 let anomaly =
                     Anomaly::DeletedTopicStays(kafka.broker(*broker).node, name.topic.clone());
                 cx.fail_with(anomaly, format!("{who} still has {name}, which was deleted"));

@@ -74,10 +74,12 @@ impl Check for DualWrite {
         let is_due = matches!(phase, MigrationPhase::Copying | MigrationPhase::DualWrite);
         if let Some((offset, _)) = migration.unwritten
             && is_due
-            && do_both_quorums_work(cx)
         {
             let limit = kafka.limits.max_failover_time() + POLL_INTERVAL_MAX;
-            if cx.has_exceeded((offset.0 as usize, 0), &"ZooKeeper", limit, true) {
+            let condition = (offset.0 as usize, 0);
+            if !do_both_quorums_work(cx) {
+                cx.pause(condition, &"ZooKeeper");
+            } else if cx.has_exceeded(condition, &"ZooKeeper", limit, true) {
                 let message = format!("ZooKeeper has got no change for {limit}, though it works");
                 cx.fail_with(Anomaly::DualWriteBehind, message);
             }

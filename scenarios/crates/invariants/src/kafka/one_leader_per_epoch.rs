@@ -8,8 +8,10 @@ use history::kafka::{
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset};
 use machine::{Instant, SortedMap, SortedSet};
 
+use super::committed_records::skips_replica;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject};
+use crate::skip::SkipReason;
 
 declare_check! {
     /// A partition's leader is in its stored ISR, which contains only assigned replicas. It is
@@ -309,27 +311,25 @@ fn second_leader(at: ReplicaKey, kafka: &KafkaState) -> Option<String> {
     Some(format!("{who} leads in epoch {epoch}, and so does {other}"))
 }
 
-fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &CheckContext<'_>) -> Option<String> {
+fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &mut CheckContext<'_>) -> Option<String> {
     let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
     let leader = partition.replica(at.broker)?;
     let epoch = leader.epoch;
     let newest = partition.state.as_ref()?.leader_epoch;
-    if epoch >= newest || kafka.topics_to_be_deleted.contains(&partition.name.topic) {
+    if epoch >= newest || to <= leader.log_start {
         return None;
     }
+    let is_deleted = kafka.topics_to_be_deleted.contains(&partition.name.topic);
     let lacks = |member: &&BrokerKey| {
         let replica = partition.replicas.get(member.index());
         let lost_data = replica.is_some_and(|replica| replica.lost_range.is_some());
         **member != at.broker
-            && !lost_data
             && !partition.has_all_of(**member, leader, to)
-            && !kafka.is_being_removed(partition, **member)
+            && !cx.skips(&partition.name, &[(is_deleted, SkipReason::BeingRemoved)])
+            && !skips_replica(**member, partition, lost_data, cx)
     };
     let member = partition.isr.iter().find(lacks)?;
-    if to <= leader.log_start {
-        return None;
-    }
     let who = kafka.describe_replica(at);
     let member = &kafka.broker(*member).name;
     Some(format!(

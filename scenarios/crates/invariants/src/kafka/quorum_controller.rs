@@ -12,6 +12,7 @@ use machine::{Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
+use crate::skip::SkipReason;
 
 /// The partitions that a change may have made wrong, each with its topic.
 fn affected_partitions<'a>(
@@ -64,15 +65,17 @@ impl Check for ActiveIsrMembers {
         for (topic, partition) in affected_partitions(change, kafka) {
             let PartitionRegistration { partition_id, isr, leader, .. } = partition;
             cx.mark_evaluated();
-            if let Some(id) = isr
-                .iter()
-                .find(|id| !kafka.metadata.is_active(**id) && !self.fenced_in_copy.contains(id))
-                && (leader.is_some() || isr.len() > 1)
-            {
-                cx.fail(format!(
-                    "broker {id} is fenced or shutting down, but in the ISR of \
-                     {topic}-{partition_id}"
-                ));
+            if !leader.is_some() && isr.len() <= 1 {
+                continue;
+            }
+            let name = format_args!("{topic}-{partition_id}");
+            for id in isr.iter().filter(|id| !kafka.metadata.is_active(**id)) {
+                if !cx.skips(&name, &[(self.fenced_in_copy.contains(id), SkipReason::CopiedIsr)]) {
+                    cx.fail(format!(
+                        "broker {id} is fenced or shutting down, but in the ISR of {name}"
+                    ));
+                    break;
+                }
             }
         }
     }

@@ -13,6 +13,7 @@ use machine::{Instant, SortedMap, SortedSet};
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject};
+use crate::skip::SkipReason;
 
 declare_check! {
     /// Below their high watermarks all replicas hold the same records.
@@ -62,7 +63,11 @@ impl Check for ReplicaAgreement {
                 || follows && leader.is_some_and(|leader| leader.log.has_records(batch))
         };
         let is_deleted = *from < partition.deleted_before && first_kept.is_none_or(agrees);
-        if (follows || partition.confirmed_leader == Some(at.broker)) && !corrupt && !is_deleted {
+        let reasons =
+            [(corrupt, SkipReason::CorruptEpoch), (is_deleted, SkipReason::RemovedRecords)];
+        if (follows || partition.confirmed_leader == Some(at.broker))
+            && !cx.skips(&partition.name, &reasons)
+        {
             let who = kafka.describe_replica(*at);
             let anomaly = Anomaly::RecordsDiffer(partition.name.clone(), *from);
             cx.fail_with(
@@ -140,20 +145,25 @@ impl Check for LeaderEpochOrder {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         cx.mark_evaluated_if(matches!(change, StateChange::Appended { .. }));
         match change {
-            StateChange::Appended { at, .. } => cx.fail(epoch_decreases(*at, &cx.state.kafka)),
+            StateChange::Appended { at, .. } => {
+                let message = epoch_decreases(*at, cx);
+                cx.fail(message);
+            }
             StateChange::Truncated { at, to, last_epoch_start: Some(start), .. } if start >= to => {
                 let who = cx.state.kafka.describe_replica(*at);
                 cx.fail(format!("{who} truncates to {to}, but keeps an epoch from {start} on"));
             }
             StateChange::ReplicaOpened(at, opened) => {
-                cx.fail(epoch_cache_mismatch(*at, opened, &cx.state.kafka));
+                let message = epoch_cache_mismatch(*at, opened, cx);
+                cx.fail(message);
             }
             _ => {}
         }
     }
 }
 
-fn epoch_decreases(at: ReplicaKey, kafka: &KafkaState) -> Option<String> {
+fn epoch_decreases(at: ReplicaKey, cx: &mut CheckContext<'_>) -> Option<String> {
+    let kafka = &cx.state.kafka;
     let log = &kafka.replica(at)?.log;
     let before = log.get(log.len().checked_sub(2)?)?;
     let last = log.last()?;
@@ -161,8 +171,11 @@ fn epoch_decreases(at: ReplicaKey, kafka: &KafkaState) -> Option<String> {
     let now = last.epoch;
     let base = last.base_offset;
     let corrupt = |batch| kafka.may_have_corrupt_epoch(at.partition, batch);
-    let decreases = now < was && now != LeaderEpoch::UNKNOWN;
-    (decreases && !corrupt(last) && !corrupt(before)).then(|| {
+    if now >= was || now == LeaderEpoch::UNKNOWN {
+        return None;
+    }
+    let reasons = [(corrupt(last) || corrupt(before), SkipReason::CorruptEpoch)];
+    (!cx.skips(&kafka.partition(at.partition).name, &reasons)).then(|| {
         let who = kafka.describe_replica(at);
         format!("{who} appends a batch of epoch {now} at {base}, after one of epoch {was}")
     })
@@ -171,8 +184,9 @@ fn epoch_decreases(at: ReplicaKey, kafka: &KafkaState) -> Option<String> {
 fn epoch_cache_mismatch(
     at: ReplicaKey,
     opened: &OpenedReplica,
-    kafka: &KafkaState,
+    cx: &mut CheckContext<'_>,
 ) -> Option<String> {
+    let kafka = &cx.state.kafka;
     let cache = &opened.recovered.epochs;
     let ascends = cache.is_sorted_by(|one, next| one.0 < next.0 && one.1 < next.1);
     // After a crash, the log may start earlier again. The cache has forgotten those epochs.
@@ -194,7 +208,8 @@ fn epoch_cache_mismatch(
     let mut batches = kafka.replica(at)?.log.from_index(0).iter();
     let corrupt = opened.disk_damage > DiskDamage::PowerLoss
         || batches.any(|batch| kafka.may_have_corrupt_epoch(at.partition, batch));
-    (!corrupt).then_some(message)
+    let name = &kafka.partition(at.partition).name;
+    (!cx.skips(name, &[(corrupt, SkipReason::CorruptEpoch)])).then_some(message)
 }
 
 declare_check! {
@@ -237,8 +252,12 @@ impl Check for LogRecovery {
         if end < point {
             self.outdated.push((*at, point, end));
         }
-        cx.mark_evaluated_if(opened.was_known && opened.disk_damage <= DiskDamage::PowerLoss);
-        if let Some(what) = recovery_error(opened, flushed) {
+        let is_damaged = opened.disk_damage > DiskDamage::PowerLoss;
+        cx.mark_evaluated_if(opened.was_known && !is_damaged);
+        let name = &cx.state.kafka.partition(at.partition).name;
+        if let Some(what) = recovery_error(opened, flushed)
+            && !cx.skips(name, &[(is_damaged, SkipReason::LostData)])
+        {
             let who = cx.state.kafka.describe_replica(*at);
             cx.fail(format!("{who} {what}"));
         }
@@ -249,7 +268,7 @@ fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<String> {
     let was = opened.previous_log_end;
     let now = opened.recovered.end;
     let most = opened.max_log_end;
-    if !opened.was_known || opened.disk_damage > DiskDamage::PowerLoss {
+    if !opened.was_known {
         return None;
     }
     if opened.disk_damage == DiskDamage::Undamaged || opened.clean_shutdown {
@@ -438,26 +457,22 @@ impl Check for FlushBeforeAck {
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
         let Some(leader) = partition.replica(at.broker) else { return };
-        if !kafka.limits.flushes_every_batch || leader.epoch > LeaderEpoch(0) {
+        if !kafka.limits.flushes_every_batch || !kafka.flushes_every_batch(&partition.name.topic) {
             return;
         }
         let name = &partition.name;
         let topic = kafka.topics.get(&name.topic);
-        if !kafka.flushes_every_batch(&name.topic)
-            || topic.is_none_or(|topic| topic.config_changed_at.is_some())
-        {
-            return;
-        }
+        let has_changed = leader.epoch > LeaderEpoch(0)
+            || topic.is_none_or(|topic| topic.config_changed_at.is_some());
         for member in leader.isr_keys.iter().filter(|member| is_all || **member == at.broker) {
             let Some(replica) = partition.replica(*member) else { continue };
-            if kafka.broker(*member).incarnation > 1 {
-                continue;
-            }
-            cx.mark_evaluated();
+            let need_not_wait = has_changed || kafka.broker(*member).incarnation > 1;
+            cx.mark_evaluated_if(!need_not_wait);
             let base = replica.segments.last().copied().unwrap_or_default();
             if base <= last
                 && replica.log.end() == Offset(last.0 + 1)
                 && is_unsynced(*member, name, base, cx)
+                && !cx.skips(name, &[(need_not_wait, SkipReason::SyncInProgress)])
             {
                 let who = kafka.describe_replica(at);
                 let name = &kafka.broker(*member).name;
@@ -574,10 +589,13 @@ impl Check for LogDeletion {
         let who = &broker.name;
         let name = &partition.name;
         cx.mark_evaluated();
+        let reasons = [
+            (partition.deletions > 0, SkipReason::DeletedTopic),
+            (self.reassigned.contains(&at.partition), SkipReason::BeingRemoved),
+        ];
         if partition.assigned_replicas.contains(&broker.id)
-            && partition.deletions == 0
             && !kafka.topics_to_be_deleted.contains(&name.topic)
-            && !self.reassigned.contains(&at.partition)
+            && !cx.skips(name, &reasons)
         {
             cx.fail(format!("{who} deletes its log of {name}, which is still assigned to it"));
         }

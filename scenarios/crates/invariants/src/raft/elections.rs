@@ -6,6 +6,7 @@ use kraft::raft::{OffsetAndEpoch, RaftEvent, RaftRole, ReplicaKey};
 use machine::{SortedMap, SortedSet};
 
 use crate::check::{CheckContext, RaftCheck, RaftReplicaEvent, declare_check};
+use crate::skip::SkipReason;
 
 /// Each with its epoch, its candidate and its voter.
 type GrantedVotes = SortedSet<(LeaderEpoch, BrokerId, BrokerId)>;
@@ -31,7 +32,11 @@ pub struct SingleQuorumLeader {
 }
 
 impl RaftCheck for SingleQuorumLeader {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+    fn violation(
+        &mut self,
+        event: RaftReplicaEvent<'_>,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String> {
         let RaftEvent::Transitioned { .. } = event.kind else { return None };
         let replica = event.replica;
         let id = event.replica.id;
@@ -67,7 +72,11 @@ declare_check! {
 pub struct DurableElectionState;
 
 impl RaftCheck for DurableElectionState {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+    fn violation(
+        &mut self,
+        event: RaftReplicaEvent<'_>,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String> {
         let RaftReplicaEvent { before, replica, kind } = event;
         if let RaftEvent::VoteGranted { candidate, epoch } = *kind {
             return ((replica.epoch, replica.voted) != (epoch, Some(candidate)))
@@ -79,18 +88,20 @@ impl RaftCheck for DurableElectionState {
         let has_found_leader = replica.voted.is_none() && replica.leader != before.leader;
         let stands = matches!(role, RaftRole::Prospective | RaftRole::Candidate);
         if stands && !replica.is_one_of(&replica.voters) {
-            Some("stands for election although it is not a voter".to_owned())
-        } else if replica.is_damaged && before.state.is_none() {
-            None
-        } else if replica.epoch < before.epoch {
-            Some(format!("went back from epoch {} to {}", before.epoch, replica.epoch))
-        } else if replica.epoch > before.epoch {
-            None
-        } else {
-            let voted = before.voted?;
-            (replica.voted != Some(voted) && !has_found_leader)
-                .then(|| format!("has forgotten its vote for {voted} in epoch {}", replica.epoch))
+            return Some("stands for election although it is not a voter".to_owned());
         }
+        let violation = if replica.epoch < before.epoch {
+            format!("went back from epoch {} to {}", before.epoch, replica.epoch)
+        } else {
+            let voted = before.voted.filter(|_| replica.epoch == before.epoch)?;
+            if replica.voted == Some(voted) || has_found_leader {
+                return None;
+            }
+            format!("has forgotten its vote for {voted} in epoch {}", replica.epoch)
+        };
+        let has_lost_state = replica.is_damaged && before.state.is_none();
+        let node = format_args!("node {}", replica.id);
+        (!cx.skips(&node, &[(has_lost_state, SkipReason::LostData)])).then_some(violation)
     }
 }
 
@@ -117,7 +128,11 @@ pub struct SingleVoterChanges {
 }
 
 impl RaftCheck for SingleVoterChanges {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+    fn violation(
+        &mut self,
+        event: RaftReplicaEvent<'_>,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String> {
         let replica = event.replica;
         match event.kind {
             RaftEvent::VotersChanged { voters, appended_at: Some(offset) } => {
@@ -184,7 +199,11 @@ pub struct PreVoteMajority {
 }
 
 impl RaftCheck for PreVoteMajority {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+    fn violation(
+        &mut self,
+        event: RaftReplicaEvent<'_>,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String> {
         let RaftReplicaEvent { before, replica, kind } = event;
         if let RaftEvent::PreVoteGranted { candidate, epoch } = kind {
             self.pre_votes.insert((*epoch, *candidate, replica.id));
@@ -217,7 +236,11 @@ declare_check! {
 pub struct StableLeadership;
 
 impl RaftCheck for StableLeadership {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+    fn violation(
+        &mut self,
+        event: RaftReplicaEvent<'_>,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String> {
         let before = event.before;
         let stands = stands_after_pre_vote(event, cx);
         cx.mark_evaluated_if(stands && before.epoch > LeaderEpoch(0));

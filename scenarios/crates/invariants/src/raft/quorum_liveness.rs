@@ -74,7 +74,10 @@ declare_check! {
 }
 
 #[derive(Default)]
-pub struct QuorumProgress;
+pub struct QuorumProgress {
+    /// How often controllers had started at the last tick.
+    starts: u64,
+}
 
 impl Check for QuorumProgress {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
@@ -83,19 +86,27 @@ impl Check for QuorumProgress {
         let running = || raft.controllers().filter(|(node, _)| world.is_up(*node));
         let Some(round) = running().map(|(_, it)| election_round(it)).max() else { return };
         let leader = raft.leader(world).and_then(|node| raft.replica(node));
-        let is_stuck = leader.is_none_or(|it| it.log_end > raft.high_watermark())
-            && running().all(|(a, replica)| {
-                world.is_healthy(a)
-                    && !is_too_slow_to_vote(a, cx.state)
-                    && replica.state.is_some()
-                    && replica.log_end.0 > 0
-                    && running().all(|(b, _)| a == b || world.has_healthy_link(a, b))
-            })
-            && raft.election_obstacle(&|node| world.is_up(node)).is_none();
         cx.mark_evaluated_if(raft.high_watermark().0 > 0);
         let progress = (0, raft.high_watermark().0 as usize);
+        let starts = cx.state.kafka.controllers.iter().map(|it| it.incarnation).sum();
+        if std::mem::replace(&mut self.starts, starts) != starts {
+            let now = cx.state.now;
+            cx.timers().process_restarted(progress, now);
+        }
+        if leader.is_some_and(|it| it.log_end <= raft.high_watermark()) {
+            return;
+        }
+        let can_progress = running().all(|(a, replica)| {
+            world.is_healthy(a)
+                && !is_too_slow_to_vote(a, cx.state)
+                && replica.state.is_some()
+                && replica.log_end.0 > 0
+                && running().all(|(b, _)| a == b || world.has_healthy_link(a, b))
+        }) && raft.election_obstacle(&|node| world.is_up(node)).is_none();
         let limit = round.saturating_mul(5);
-        if is_stuck && cx.has_exceeded(progress, &"the quorum", limit, true) {
+        if !can_progress {
+            cx.pause(progress, &"the quorum");
+        } else if cx.has_exceeded(progress, &"the quorum", limit, true) {
             cx.fail(format!("a healthy majority of the voters has committed nothing for {limit}"));
         }
     }
@@ -126,35 +137,33 @@ impl Check for VoterCatchUp {
         let is_fast = |node, cx: &CheckContext<'_>| {
             world.is_healthy(node) && !is_too_slow_to_vote(node, cx.state)
         };
-        if let Some(leader) = raft.leader(world)
-            && is_fast(leader, cx)
-        {
-            let leading = raft.replica(leader).expect("it leads");
-            for (node, voter) in raft.controllers() {
-                if voter.state == Some(RaftRole::Follower)
-                    && voter.config.quorum.voters.is_empty()
-                    && voter.end() == leading.end()
-                    && voter.voters != leading.voters
-                {
-                    cx.fail(format!("node {} has the leader's log, but other voters", voter.id));
-                    return;
-                }
-                let lags = (1..raft.high_watermark().0).contains(&voter.log_end.0)
-                    && voter.state.is_some()
-                    && !voter.is_timer_stalled
-                    && is_fast(node, cx)
-                    && world.has_healthy_connection(node, leader)
-                    && raft.voters().contains(&node);
-                let progress = (node.0 as usize, voter.log_end.0 as usize);
-                let limit = election_round(voter).saturating_mul(2);
-                if lags
-                    && cx.has_exceeded(progress, &format_args!("node {}", voter.id), limit, true)
-                {
-                    let id = voter.id;
-                    cx.fail(format!(
-                        "node {id} reaches the leader, but copied nothing for {limit}"
-                    ));
-                }
+        let leader = raft.leader(world).filter(|leader| is_fast(*leader, cx));
+        for (node, voter) in raft.controllers() {
+            if let Some(leading) = leader.and_then(|leader| raft.replica(leader))
+                && voter.state == Some(RaftRole::Follower)
+                && voter.config.quorum.voters.is_empty()
+                && voter.end() == leading.end()
+                && voter.voters != leading.voters
+            {
+                cx.fail(format!("node {} has the leader's log, but other voters", voter.id));
+                return;
+            }
+            let lags = (1..raft.high_watermark().0).contains(&voter.log_end.0)
+                && voter.state.is_some()
+                && raft.voters().contains(&node);
+            if !lags {
+                continue;
+            }
+            let can_copy = !voter.is_timer_stalled
+                && is_fast(node, cx)
+                && leader.is_some_and(|leader| world.has_healthy_connection(node, leader));
+            let progress = (node.0 as usize, voter.log_end.0 as usize);
+            let limit = election_round(voter).saturating_mul(2);
+            let who = format_args!("node {}", voter.id);
+            if !can_copy {
+                cx.pause(progress, &who);
+            } else if cx.has_exceeded(progress, &who, limit, true) {
+                cx.fail(format!("{who} reaches the leader, but copied nothing for {limit}"));
             }
         }
     }

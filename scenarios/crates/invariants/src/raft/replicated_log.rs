@@ -1,6 +1,7 @@
 //! Checks of the metadata log: what is committed, and that it stays.
 
 use history::kafka::StateChange;
+use history::raft::RaftReplica;
 use kafka_wire::id::{BrokerId, Offset};
 use kraft::controller::ControllerEvent;
 use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
@@ -9,6 +10,7 @@ use machine::{SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
 use crate::check::{Check, CheckContext, RaftCheck, RaftReplicaEvent, declare_check};
+use crate::skip::SkipReason;
 
 declare_check! {
     /// A new leader has all committed records (LeaderCompleteness, Durability).
@@ -77,7 +79,11 @@ declare_check! {
 pub struct MajorityReachedHighWatermark;
 
 impl RaftCheck for MajorityReachedHighWatermark {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+    fn violation(
+        &mut self,
+        event: RaftReplicaEvent<'_>,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String> {
         let raft = &cx.state.raft;
         let leader = event.replica;
         let (RaftEvent::HighWatermarkMoved(offset), true) = (event.kind, leader.leads()) else {
@@ -85,12 +91,17 @@ impl RaftCheck for MajorityReachedHighWatermark {
         };
         cx.mark_evaluated();
         let committed = raft.prefix(leader.end(), *offset);
-        let is_durable = raft.is_majority(&leader.voters, &|_, voter| {
-            voter.is_damaged
-                || raft.contains(voter.flushed, committed)
+        let has_flushed = |voter: &RaftReplica| {
+            raft.contains(voter.flushed, committed)
                 || (voter.id == leader.id && leader.voters.len() == 1)
-        });
-        (!is_durable).then(|| format!("commits {committed}, which no majority has flushed"))
+        };
+        if raft.is_majority(&leader.voters, &|_, voter| has_flushed(voter)) {
+            return None;
+        }
+        let may_have_been_durable =
+            raft.is_majority(&leader.voters, &|_, voter| voter.is_damaged || has_flushed(voter));
+        (!cx.skips(&"the quorum", &[(may_have_been_durable, SkipReason::LostData)]))
+            .then(|| format!("commits {committed}, which no majority has flushed"))
     }
 }
 
@@ -111,7 +122,11 @@ declare_check! {
 pub struct MonotonicHighWatermark;
 
 impl RaftCheck for MonotonicHighWatermark {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+    fn violation(
+        &mut self,
+        event: RaftReplicaEvent<'_>,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String> {
         let RaftEvent::HighWatermarkMoved(offset) = *event.kind else { return None };
         let replica = event.replica;
         cx.mark_evaluated();
@@ -143,7 +158,11 @@ declare_check! {
 pub struct MetadataLogMatching;
 
 impl RaftCheck for MetadataLogMatching {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+    fn violation(
+        &mut self,
+        event: RaftReplicaEvent<'_>,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String> {
         let raft = &cx.state.raft;
         let before = event.before.end();
         cx.mark_evaluated_if(matches!(event.kind, RaftEvent::AppendedAsFollower { .. }));
@@ -177,18 +196,23 @@ declare_check! {
 pub struct CommittedMetadataStays;
 
 impl RaftCheck for CommittedMetadataStays {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+    fn violation(
+        &mut self,
+        event: RaftReplicaEvent<'_>,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String> {
         let before = event.before;
         let end = event.replica.log_end;
         let kept = match event.kind {
             RaftEvent::Truncated { .. } | RaftEvent::SnapshotFetched(_) => before.high_watermark?,
-            RaftEvent::Recovered(_) if !before.is_damaged => {
-                before.high_watermark?.min(before.flushed.offset)
-            }
+            RaftEvent::Recovered(_) => before.high_watermark?.min(before.flushed.offset),
             _ => return None,
         };
-        cx.mark_evaluated();
-        (end < kept).then(|| format!("has lost the committed offsets from {end} to {kept}"))
+        let has_lost_data = before.is_damaged && matches!(event.kind, RaftEvent::Recovered(_));
+        cx.mark_evaluated_if(!has_lost_data);
+        let node = format_args!("node {}", before.id);
+        (end < kept && !cx.skips(&node, &[(has_lost_data, SkipReason::LostData)]))
+            .then(|| format!("has lost the committed offsets from {end} to {kept}"))
     }
 }
 
@@ -213,7 +237,11 @@ pub struct SnapshotAtLogStart {
 }
 
 impl RaftCheck for SnapshotAtLogStart {
-    fn violation(&mut self, event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> Option<String> {
+    fn violation(
+        &mut self,
+        event: RaftReplicaEvent<'_>,
+        cx: &mut CheckContext<'_>,
+    ) -> Option<String> {
         let before = event.before;
         let node = event.replica.id;
         match event.kind {

@@ -10,6 +10,7 @@ use scenario::expect::LossCause;
 
 use super::{CheckHarness, KAFKA_CLIENT, broker, orders};
 use crate::check_set::CheckSet;
+use crate::exemption::Exemption;
 use crate::registry::ALL_CHECKS;
 
 #[test]
@@ -108,6 +109,32 @@ fn a_replica_that_rejoined_the_isr_must_have_what_it_lost() {
     kafka.kill_broker(1);
     kafka.elect(2, 1, &[2, 3]);
     kafka.expect(&["committed-record-lost"]);
+}
+
+#[test]
+fn revived_records_exempt_only_themselves() {
+    // Broker 1 leads without the last record, broker 3 follows it, and broker 2 hears nothing.
+    let revive = |kept_by_follower| {
+        let mut kafka = CheckHarness::kafka_with_records(3);
+        kafka.state.disk_damaged(broker(1), DiskDamage::PowerLoss, "");
+        kafka.kill_broker(1);
+        kafka.restart_broker(1, 2);
+        kafka.elect(1, 1, &[1, 2, 3]);
+        kafka.truncate(3, 3, kept_by_follower);
+        kafka.failures.clear();
+        kafka.kill_broker(1);
+        kafka.elect(2, 2, &[2, 3]);
+        kafka
+    };
+    let both = ["isr-has-committed-records", "leader-isr-has-committed-records"];
+    let mut kafka = revive(2);
+    kafka.expect(&[]);
+    assert_eq!(kafka.checks.used_exemptions()[0].exemption, Exemption::RevivedRecords);
+    kafka.append(2, 2, 10, true);
+    kafka.set_high_watermark(2, 4, true);
+    kafka.expect(&both);
+
+    revive(1).expect(&both);
 }
 
 #[test]
