@@ -117,6 +117,80 @@ fn brief_faults_of_a_needed_node_only_pause_a_time_limit() {
 }
 
 #[test]
+fn brief_faults_only_pause_the_time_limits_of_the_quorum_and_of_dual_write() {
+    let all = FailingScenario::all();
+    for (name, seconds, every, starting, nodes) in [
+        ("quorum-makes-progress--one-split-vote-is-the-end", 90, 10, 20, "any 1 of controllers"),
+        ("voter-catches-up--stuck-in-prospective", 70, 8, 16, "controller.leader"),
+        ("dual-write-keeps-up--fails-without-a-fault", 140, 20, 60, "any 1 of zk.followers"),
+    ] {
+        let source = &all.iter().find(|it| it.name == name).expect("it exists").source;
+        let duration = source.lines().find(|line| line.starts_with("duration"));
+        let source =
+            source.replace(duration.expect("it has one"), &format!("duration = '{seconds}s'"));
+        let faults = format!(
+            "steps = [{{ every = '{every}s', starting = '{starting}s', do = 'isolate', \
+             nodes = '{nodes}', for = '1s', best-effort = true }},"
+        );
+        let run = run_source(&source.replace("steps = [", &faults), name, 1);
+        assert!(run.violations.iter().any(|it| it.check == check_named(name)), "{name}");
+    }
+}
+
+/// The log is under its minimum ISR from 20 s to 60 s, and the leader of `t` forgets every request.
+#[test]
+fn a_transaction_log_under_min_isr_hides_only_transactional_requests_of_that_time() {
+    let result_of = |start: u32, producer: &str| {
+        let source = format!(
+            "name = 'x'\nduration = '75s'\n[cluster]\ncontrollers = 1\nbrokers = 3\n\
+             kafka-mechanisms = {{ injected-defects = ['forgets-delayed-produce'] }}\n\
+             kafka-config = {{ 'transaction.state.log.num.partitions' = 1 }}\n\
+             topics = [{{ name = 't', replicas = [[1, 2]] }}, \
+             {{ name = '__transaction_state', replicas = [[1, 3]], min-insync-replicas = 1 }}]\n\
+             [[clients]]\nid = 'p'\nstart = '{start}s'\n\
+             produce = {{ topic = 't', request-timeout = '120s', {producer} }}\n\
+             [timeline]\nsteps = [{{ at = '6s', do = 'stop', nodes = 'kafka-3' }}, \
+             {{ at = '20s', do = 'alter-config', topic = '__transaction_state', \
+             config = {{ 'min.insync.replicas' = 2 }} }}, \
+             {{ at = '60s', do = 'alter-config', topic = '__transaction_state', \
+             config = {{ 'min.insync.replicas' = 1 }} }}]"
+        );
+        let run = run_source(&source, "x", 1);
+        let found = run.violations.iter().find(|it| it.check == "leader-answers-producer");
+        let skips = run.suspensions.iter().any(|it| it.exemption == "unavailable-coordinator");
+        (found.map(|violation| violation.at.as_secs() < 60), skips)
+    };
+    assert_eq!(result_of(15, "transactional = true"), (None, true));
+    assert_eq!(result_of(15, "acks = 'all'"), (Some(true), false));
+    assert_eq!(result_of(62, "transactional = true"), (Some(false), false));
+}
+
+/// The former coordinator of `shop` still lists it, although its partition is offline.
+#[test]
+fn a_group_that_cannot_be_read_back_is_reported_and_hides_no_other() {
+    let source = "name = 'x'\nduration = '80s'\n[cluster]\nzookeeper = 1\nbrokers = 5\n\
+        kafka-version = '2.5'\n\
+        kafka-mechanisms = { injected-defects = ['deletes-offsets-only-in-memory'] }\n\
+        topics = [{ name = 't', replicas = [[1, 2]] }, { name = '__consumer_offsets', \
+        replicas = [[4, 5], [1, 2]], config = { 'cleanup.policy' = 'compact' } }]\n\
+        [cluster.kafka-config]\n\
+        'offsets.topic.num.partitions' = 2\n'zookeeper.session.timeout.ms' = 6000\n\
+        [[clients]]\nid = 'p'\nproduce = { topic = 't', rate = '2/s' }\n\
+        [[clients]]\nid = 'a'\nconsume = { topic = 't', group = 'billing' }\n\
+        [[clients]]\nid = 'b'\nconsume = { topic = 't', group = 'shop' }\n[timeline]\nsteps = [\
+        { at = '18s', do = 'stop', nodes = 'a' }, \
+        { at = '20s', do = 'delete-group', group = 'billing' }, \
+        { at = '25s', do = 'stop', nodes = 'kafka-1', for = '2s' }, \
+        { at = '30s', do = 'cut', from = 'kafka-4', to = 'zk-1', for = '25s' }, \
+        { at = '42s', do = 'kill', nodes = 'kafka-5' }]";
+    let run = run_source(source, "x", 1);
+    let [violation] = &run.violations[..] else { panic!("{}", problems(&run)) };
+    assert!(violation.message.starts_with("group billing"), "{violation:?}");
+    let unread = run.suspensions.iter().filter(|it| it.exemption == "not-read-back");
+    assert_eq!(unread.map(|it| it.subject.as_deref()).collect::<Vec<_>>(), [Some("shop")]);
+}
+
+#[test]
 fn a_zookeeper_follower_is_a_bystander() {
     let rest = "zookeeper = 5\nbrokers = 2\ntopics = [{ name = 't', replicas = [[1, 2]] }]\n\
         kafka-mechanisms = { injected-defects = ['elects-no-leader'] }\n[timeline]\nsteps = [\

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use explore::chaos::ChaosSource;
 use report::run::Run;
+use report::style::Style;
 use runner::check_list;
 use scenario::platform::Platform;
 use tests::{run_scenario, run_source, scenarios};
@@ -95,4 +96,22 @@ fn a_skipped_subject_is_reported_with_its_interval_and_reason() {
     let skip = skip.expect("kafka-1 does not lead t-0, while another partition is moved");
     assert_eq!(skip.checks, ["preferred-leader-returns"]);
     assert_eq!((skip.subject.as_deref(), skip.from.as_secs()), (Some("kafka-1"), 26));
+}
+
+#[test]
+fn an_invariant_that_skips_a_subject_has_not_held() {
+    // After a wipe, a node cannot know the epoch of the quorum that it had stored.
+    let run_with = |fault: &str| {
+        let steps = format!(
+            "[timeline]\nsteps = [{{ at = '8s', do = '{fault}', nodes = 'kafka-2' }}, \
+             {{ at = '20s', do = 'restart', nodes = 'kafka-2' }}]"
+        );
+        run(30, &steps)
+    };
+    let check = "one-vote-per-epoch";
+    assert!(run_with("kill").invariants.held.contains(&check));
+    let skipped = run_with("wipe");
+    assert!(skipped.invariants.partly_evaluated.contains(&check), "{:?}", skipped.invariants);
+    let report = render::text::answer(&skipped, &Style { colour: false, width: 400 });
+    assert!(report.contains("partly evaluated") && report.contains(check), "{report}");
 }

@@ -34,6 +34,8 @@ pub struct SweptRun {
     pub marks: Vec<String>,
     /// The invariants whose premise the run never met.
     pub not_evaluated: Vec<String>,
+    /// The invariants that it did not evaluate for some of their subjects.
+    pub partly_evaluated: Vec<String>,
     /// The exemptions that it has used, each once.
     pub exemptions: Vec<String>,
     pub impact: ImpactDigest,
@@ -59,6 +61,7 @@ impl From<&Run> for SweptRun {
             (None, None) => (None, String::new()),
         };
         let known_failure = first.and_then(|one| one.kind.known()).map(|known| known.name.clone());
+        let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
         let exemptions: BTreeSet<_> = run.exemptions.iter().map(|it| it.exemption).collect();
         Self {
             scenario: run.title(),
@@ -71,7 +74,8 @@ impl From<&Run> for SweptRun {
             report_command: run.report_command().map(str::to_owned),
             known: run.known_behaviours().into_iter().cloned().collect(),
             marks: run.marks.clone(),
-            not_evaluated: run.invariants.not_evaluated.iter().map(|it| (*it).to_owned()).collect(),
+            not_evaluated: owned(&run.invariants.not_evaluated),
+            partly_evaluated: owned(&run.invariants.partly_evaluated),
             exemptions: exemptions.into_iter().map(str::to_owned).collect(),
             impact: ImpactDigest::from(&run.impact),
             events: run.statistics.events,
@@ -94,6 +98,8 @@ pub struct SweepSummary {
     incomplete: Option<String>,
     /// By invariant: the number of runs that did not evaluate it.
     not_evaluated: BTreeMap<String, u64>,
+    /// By invariant: the number of runs that evaluated it only for some subjects.
+    partly_evaluated: BTreeMap<String, u64>,
     /// By exemption: the number of runs that used it.
     exemptions: BTreeMap<String, u64>,
     simulated_seconds: f64,
@@ -147,11 +153,12 @@ impl SweepSummary {
         self.runs += 1;
         self.simulated_seconds += run.simulated_seconds;
         self.cpu_seconds += run.cpu_seconds;
-        for name in &run.not_evaluated {
-            *self.not_evaluated.entry(name.clone()).or_default() += 1;
-        }
-        for name in &run.exemptions {
-            *self.exemptions.entry(name.clone()).or_default() += 1;
+        for (names, counts) in [
+            (&run.not_evaluated, &mut self.not_evaluated),
+            (&run.partly_evaluated, &mut self.partly_evaluated),
+            (&run.exemptions, &mut self.exemptions),
+        ] {
+            names.iter().for_each(|name| *counts.entry(name.clone()).or_default() += 1);
         }
         self.known.add(run);
         self.impact.add(run.seed, &run.impact);
@@ -199,6 +206,7 @@ impl SweepSummary {
             known: Vec::new(),
             marks: Vec::new(),
             not_evaluated: Vec::new(),
+            partly_evaluated: Vec::new(),
             exemptions: Vec::new(),
             impact: ImpactDigest::default(),
             events: 0,
@@ -292,6 +300,11 @@ impl SweepSummary {
             let invariants = pluralize(never, "invariant", "invariants");
             lines.push(format!("no run met the premise of {invariants}; `--json` lists them"));
         }
+        if let Some((name, runs)) = self.partly_evaluated.iter().max_by_key(|(_, runs)| **runs) {
+            let count = pluralize(self.partly_evaluated.len() as u64, "invariant", "invariants");
+            let runs = pluralize(*runs, "run", "runs");
+            lines.push(format!("{count} skipped some subjects, most often {name} ({runs})"));
+        }
         for (name, runs) in &self.exemptions {
             lines.push(format!("{} used the exemption {name}", pluralize(*runs, "run", "runs")));
         }
@@ -365,6 +378,7 @@ impl SweepSummary {
             "failed_runs": self.failed_runs(),
             "impact": self.impact.to_json(),
             "runs_not_evaluating_invariant": self.not_evaluated,
+            "runs_partly_evaluating_invariant": self.partly_evaluated,
             "runs_using_exemption": self.exemptions,
             "failures": self.groups().iter().map(failure).collect::<Vec<_>>(),
             "known_behaviours": self.known.sorted().iter().map(known).collect::<Vec<_>>(),

@@ -112,7 +112,7 @@ pub fn one_line(run: &Run, style: &Style) -> String {
 }
 
 pub(crate) const EXEMPTED: &str = "Exemptions that were used";
-pub(crate) const SUSPENDED: &str = "Checks that were suspended";
+pub(crate) const SUSPENDED: &str = "Not evaluated";
 
 pub(crate) const NOT_EXPECTED: &str = "not expected by the scenario";
 
@@ -523,6 +523,7 @@ fn invariant_lines(results: &InvariantResults) -> Vec<String> {
     let groups = [
         ("violated", &results.violated),
         ("held", &results.held),
+        ("partly evaluated", &results.partly_evaluated),
         ("not evaluated, because the run never met their premise", &results.not_evaluated),
     ];
     let groups = groups.into_iter().filter(|(_, names)| !names.is_empty());
@@ -531,21 +532,26 @@ fn invariant_lines(results: &InvariantResults) -> Vec<String> {
         .collect()
 }
 
-/// One sentence for each suspension. Unless `is_complete`, those with the same reason and checks
-/// share one, and routine ones are left out.
+/// One sentence for each suspension. Unless `is_complete`, those with the same reason share one,
+/// and routine ones are left out.
 pub(crate) fn suspensions(all: &[Suspension], is_complete: bool) -> Vec<String> {
     let mut groups: Vec<Vec<&Suspension>> = Vec::new();
     for one in all.iter().filter(|one| is_complete || !one.is_routine) {
-        let is_alike = |group: &&mut Vec<&Suspension>| {
-            !is_complete && group[0].exemption == one.exemption && group[0].checks == one.checks
-        };
+        let is_alike =
+            |group: &&mut Vec<&Suspension>| !is_complete && group[0].exemption == one.exemption;
         match groups.iter_mut().find(is_alike) {
             Some(group) => group.push(one),
             None => groups.push(vec![one]),
         }
     }
     let sentence = |group: &Vec<&Suspension>| {
-        let Suspension { reason, from, checks, .. } = group[0];
+        let reason = group[0].reason;
+        let mut checks: Vec<&str> = Vec::new();
+        for check in group.iter().flat_map(|one| &one.checks) {
+            if !checks.contains(check) {
+                checks.push(check);
+            }
+        }
         let mut subjects: Vec<_> = group.iter().filter_map(|one| one.subject.as_ref()).collect();
         subjects.sort();
         subjects.dedup();
@@ -557,8 +563,8 @@ pub(crate) fn suspensions(all: &[Suspension], is_complete: bool) -> Vec<String> 
             .max()
             .unwrap_or(u64::MAX);
         let to = if to == u64::MAX { "the end".to_owned() } else { format_seconds(to) };
-        let from = format_seconds(*from);
-        let checks = first_names(checks, 3);
+        let from = format_seconds(group.iter().map(|one| one.from).min().unwrap_or_default());
+        let checks = first_names(&checks, 3);
         format!("for {subjects}, between {from} and {to}: {reason} ({checks})")
     };
     groups.iter().map(sentence).collect()
@@ -676,7 +682,11 @@ fn explain_verdict(run: &Run) -> String {
                 0 => String::new(),
                 count => format!("{}, ", pluralize(count, "known behaviour", "known behaviours")),
             };
-            format!("OK: {held}{outages}, {known}{invariants} held in {events}.")
+            let partly = match run.invariants.partly_evaluated.len() {
+                0 => String::new(),
+                count => format!(" and {count} partly evaluated"),
+            };
+            format!("OK: {held}{outages}, {known}{invariants} held{partly} in {events}.")
         }
         Verdict::Fail => {
             let mut checks: Vec<&str> = Vec::new();

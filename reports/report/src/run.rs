@@ -146,13 +146,15 @@ pub struct Violation {
     pub preceding_steps: Vec<String>,
 }
 
-/// The names of all invariants, by their result. [`Run::suspensions`] has the subjects and
-/// intervals for which an invariant was not evaluated although it was elsewhere.
+/// The names of all invariants, by their result.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct InvariantResults {
-    /// The run met their premise, and did not violate them.
+    /// The run met their premise, and they held for every subject.
     pub held: Vec<&'static str>,
+    /// They held where they were evaluated. [`Run::suspensions`] and [`Run::exemptions`] have the
+    /// other subjects, with intervals and reasons.
+    pub partly_evaluated: Vec<&'static str>,
     /// They have a violation in [`Run::violations`] or [`Run::accepted`], or an allowed loss.
     pub violated: Vec<&'static str>,
     /// The run never met their premise: it had no transaction, no election, no ZooKeeper.
@@ -238,7 +240,8 @@ pub struct Suspension {
     pub to: Option<Duration>,
     /// The names of the invariants that did not apply.
     pub checks: Vec<&'static str>,
-    /// Whether it only means that nothing is demanded of a node that is broken.
+    /// Whether it limits no result: it only means that nothing is demanded of a broken node, or its
+    /// invariant was not evaluated at all.
     #[serde(skip)]
     pub is_routine: bool,
 }

@@ -362,23 +362,24 @@ impl Evaluator {
         log: &mut RunLog,
         undecided: &mut Vec<InconclusiveReason>,
     ) -> Vec<Suspension> {
-        // After a violation it would only show the consequences. Guests need their test to go on.
-        if deployment.brokers.is_empty()
-            || !log.violations.is_empty()
-            || self.is_cut_short
-            || !deployment.guests.is_empty()
-        {
+        // After a violation it would only show the consequences.
+        if deployment.brokers.is_empty() || !log.violations.is_empty() || self.is_cut_short {
             return Vec::new();
         }
         let end = deployment.world.now();
+        // Guests need their test to go on, so nothing can be read.
+        if !deployment.guests.is_empty() {
+            return read_back::suspensions(log, deployment, end);
+        }
         let history_at_end = deployment.history.clone();
         let Self { checks, known, .. } = self;
         let client = deployment.add_final_read_back();
         let failures = ReadBack { plan, deployment, checks, known, log }.run(client);
         self.add_failures(failures, end, false, deployment, log);
         undecided.extend(read_back::unexplained_gap(client, deployment, &self.known, log));
+        let suspensions = read_back::suspensions(log, deployment, end);
         deployment.history = history_at_end;
-        read_back::suspensions(log, end)
+        suspensions
     }
 }
 

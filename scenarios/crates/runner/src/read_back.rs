@@ -8,7 +8,6 @@ use history::{NodeEvent, WorldQuery};
 use invariants::{Anomaly, CheckFailure, CheckSet, KnownCauses, OutdatedAnswer};
 use kafka_client::cluster_contents::Visibility;
 use kafka_client::event::KafkaClientEvent;
-use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant};
 use report::run::{InconclusiveKind, InconclusiveReason, Suspension};
 use report::time::duration;
@@ -17,7 +16,7 @@ use world::{Fault, NodeId, Output};
 
 use crate::cluster_view::SimWorldQuery;
 use crate::deploy::Deployment;
-use crate::run_log::{RunLog, panic_failure};
+use crate::run_log::{Attribution, RunLog, panic_failure};
 
 /// The pause before everything is read again, if a broker seems to be behind or has not answered.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -37,22 +36,19 @@ impl ReadBack<'_> {
     /// Advances the world and the history until everything is read, and returns the failures.
     pub fn run(mut self, client: NodeId) -> Vec<CheckFailure> {
         let end = self.now();
-        let mut failures = self.read_once(client);
+        let mut failures = Vec::new();
+        let mut found = self.read_once(client);
         let limits = &self.deployment.history.kafka.limits;
         let failover_time = limits.max_failover_time();
         let limit = failover_time + limits.socket_timeout;
-        while failures.is_empty() && self.may_read_more() && self.now() <= end + failover_time {
-            self.checks.take_outdated_answers();
-            failures = self.read_again(client);
-        }
-        while failures.is_empty()
-            && self.has_open_results()
-            && self.now() <= end + TRANSACTION_TIME_MAX
+        while self.goes_on(&mut found, &mut failures)
+            && (self.may_read_more() && self.now() <= end + failover_time
+                || self.has_open_results() && self.now() <= end + TRANSACTION_TIME_MAX)
         {
-            failures = self.read_again(client);
+            found = self.read_again(client);
         }
         let mut outdated = self.checks.take_outdated_answers();
-        while failures.is_empty() && !outdated.is_empty() {
+        while self.goes_on(&mut found, &mut failures) && !outdated.is_empty() {
             let history = &self.deployment.history;
             let world = SimWorldQuery(&self.deployment.world);
             let stable = self.checks.read_brokers_stable_for(history, &world);
@@ -65,11 +61,21 @@ impl ReadBack<'_> {
                 }
                 break;
             }
-            failures = self.read_again(client);
+            found = self.read_again(client);
             let earlier = std::mem::replace(&mut outdated, self.checks.take_outdated_answers());
             outdated.retain(|answer: &OutdatedAnswer| earlier.iter().any(|it| it.is_like(answer)));
         }
         failures
+    }
+
+    /// Moves the new ones of `found` to `failures`. Returns whether the run can still pass: a
+    /// scenario may accept a known issue, which must not hide what a later attempt would show.
+    fn goes_on(&self, found: &mut Vec<CheckFailure>, failures: &mut Vec<CheckFailure>) -> bool {
+        found.retain(|failure| !failures.contains(failure));
+        failures.append(found);
+        failures.iter().all(|CheckFailure { anomaly, subjects, .. }| {
+            Attribution::find(anomaly.as_ref(), subjects, self.known, self.deployment).is_some()
+        })
     }
 
     fn now(&self) -> Instant {
@@ -199,26 +205,35 @@ pub(crate) fn unexplained_gap(
     Some(InconclusiveKind::ReadBackFailed.with(message))
 }
 
-/// What the read-back could not evaluate.
-pub(crate) fn suspensions(log: &RunLog, end: Instant) -> Vec<Suspension> {
-    let mut all = match &log.unread {
-        Some(partitions) => partitions.iter().map(|name| not_read(Some(name), end)).collect(),
-        None => vec![not_read(None, end)],
+/// What the read-back could not evaluate. `deployment` is as the read-back has left it.
+pub(crate) fn suspensions(log: &RunLog, deployment: &Deployment, end: Instant) -> Vec<Suspension> {
+    const OF_LOGS: [&str; 3] =
+        ["log-has-what-was-written", "compaction-keeps-latest", "exactly-once"];
+    const OF_GROUPS: [&str; 1] = ["group-offsets-as-committed"];
+    let not_read = |subject: Option<String>, checks: &[&'static str]| {
+        let reason = "it could not be read back after the run";
+        let mut suspension =
+            Suspension::new("not-read-back", reason, duration(end.as_micros()), checks.to_vec());
+        suspension.subject = subject;
+        suspension
     };
+    let Some(partitions) = &log.unread else {
+        return vec![not_read(None, &[&OF_LOGS[..], &OF_GROUPS].concat())];
+    };
+    let mut all: Vec<_> =
+        partitions.iter().map(|name| not_read(Some(name.to_string()), &OF_LOGS)).collect();
+    let kafka = &deployment.history.kafka;
+    let is_up = |leader| deployment.world.is_up(kafka.broker(leader).node);
+    for group in kafka.readers.iter().filter(|reader| reader.is_group) {
+        let stored_in = kafka.offsets_partition(&group.name);
+        if stored_in.is_some_and(|partition| !partition.confirmed_leader.is_some_and(is_up)) {
+            all.push(not_read(Some(group.name.to_string()), &OF_GROUPS));
+        }
+    }
     if !log.undecided_checks.is_empty() {
         let reason = "a broker with a fault took part in the read-back, and may only be behind";
         let checks = log.undecided_checks.iter().copied().collect();
         all.push(Suspension::new("outdated-response", reason, duration(end.as_micros()), checks));
     }
     all
-}
-
-/// Says that the log of a partition, or of all partitions, was not judged from outside.
-fn not_read(partition: Option<&TopicPartition>, end: Instant) -> Suspension {
-    let reason = "it could not be read back after the run";
-    let checks = vec!["log-has-what-was-written", "compaction-keeps-latest", "exactly-once"];
-    let mut suspension =
-        Suspension::new("not-read-back", reason, duration(end.as_micros()), checks);
-    suspension.subject = partition.map(ToString::to_string);
-    suspension
 }

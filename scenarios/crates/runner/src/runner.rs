@@ -698,10 +698,6 @@ impl<'w> Runner<'w> {
         let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed);
         run.is_complete = is_complete;
         run.fingerprint = fingerprint;
-        run.invariants = summary::invariants(&self.evaluator.checks, |name| {
-            let mut violations = self.log.violations.iter().chain(&self.log.accepted);
-            violations.any(|it| it.check == name) || self.log.allowed_violations.contains(name)
-        });
         run.violations = self.log.violations;
         run.accepted = self.log.accepted;
         run.inconclusive_reasons = undecided;
@@ -714,6 +710,8 @@ impl<'w> Runner<'w> {
             [summary::exemptions(&self.evaluator.checks, &self.deployment), exemptions].concat();
         run.suspensions =
             [summary::suspensions(&self.evaluator.checks, &self.deployment), unread].concat();
+        run.invariants =
+            summary::invariants(&self.evaluator.checks, &run, &self.log.allowed_violations);
         run.inconclusive_reasons.extend(summary::undecidable_limits(&self.evaluator.checks));
         run.steps = self.log.steps;
         run.expectations = expectations;

@@ -5,9 +5,9 @@ use history::kafka::{KafkaState, PartitionSummary, Reader, ReaderCounts};
 use invariants::{CheckSet, OpenCondition, Scope, SuspensionCause, UsedExemption};
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::BrokerId;
-use machine::{Instant, Machine};
+use machine::{Instant, Machine, SortedSet};
 use report::run::{
-    ClientSummary, InconclusiveKind, InconclusiveReason, InvariantResults, ReaderSummary,
+    ClientSummary, InconclusiveKind, InconclusiveReason, InvariantResults, ReaderSummary, Run,
     Statistics, Suspension, Table,
 };
 use report::time::duration;
@@ -255,7 +255,7 @@ pub fn suspensions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension
         let from = duration(open.since.as_micros());
         let mut summary = Suspension::new(name, reason, from, vec![check]);
         summary.subject = Some(open.subject);
-        summary.is_routine = true;
+        summary.is_routine = checks.evaluated().all(|evaluated| evaluated != check);
         summary
     };
     let skipped = |(check, skip): (_, &invariants::Skip)| {
@@ -264,7 +264,6 @@ pub fn suspensions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension
         let mut summary = Suspension::new(name, reason, from, vec![check]);
         summary.subject = Some(skip.subject.clone());
         summary.to = Some(duration(skip.last_at.as_micros()));
-        summary.is_routine = true;
         summary
     };
     let intervals =
@@ -285,17 +284,22 @@ pub(crate) fn undecidable_limits(checks: &CheckSet) -> impl Iterator<Item = Inco
     })
 }
 
-/// The result of each invariant. `is_violated` is asked with its name.
-pub fn invariants(checks: &CheckSet, is_violated: impl Fn(&str) -> bool) -> InvariantResults {
+/// The result of each invariant. `run` must have its violations, exemptions and suspensions.
+/// `allowed` are the invariants that an allowed loss has violated.
+pub fn invariants(checks: &CheckSet, run: &Run, allowed: &SortedSet<&str>) -> InvariantResults {
     let evaluated: Vec<_> = checks.evaluated().collect();
+    let violations = || run.violations.iter().chain(&run.accepted);
+    let gaps = || run.exemptions.iter().chain(&run.suspensions).filter(|gap| !gap.is_routine);
     let mut results = InvariantResults::default();
     for name in check_list::invariants().map(|check| check.name) {
-        if is_violated(name) {
+        if violations().any(|violation| violation.check == name) || allowed.contains(name) {
             results.violated.push(name);
-        } else if evaluated.contains(&name) {
-            results.held.push(name);
-        } else {
+        } else if !evaluated.contains(&name) {
             results.not_evaluated.push(name);
+        } else if gaps().any(|gap| gap.checks.contains(&name)) {
+            results.partly_evaluated.push(name);
+        } else {
+            results.held.push(name);
         }
     }
     results

@@ -30,6 +30,7 @@ const SCHEMA: &str = "
         known TEXT NOT NULL,
         impact TEXT NOT NULL,
         not_evaluated TEXT NOT NULL,
+        partly_evaluated TEXT NOT NULL,
         exemptions TEXT NOT NULL,
         PRIMARY KEY (scenario, seed)
     ) WITHOUT ROWID;
@@ -107,7 +108,8 @@ impl SweepStore {
     pub fn add(&mut self, runs: &[SweptRun]) -> Result<()> {
         let transaction = self.0.transaction()?;
         {
-            let insert = "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)";
+            let insert =
+                "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)";
             let mut insert = transaction.prepare(insert)?;
             for run in runs {
                 let verdict = VERDICTS.iter().find(|(_, verdict)| *verdict == run.verdict);
@@ -130,6 +132,7 @@ impl SweepStore {
                     serde_json::to_string(&run.known).expect("text is always JSON"),
                     serde_json::to_string(&run.impact).expect("numbers are always JSON"),
                     run.not_evaluated.join(" "),
+                    run.partly_evaluated.join(" "),
                     run.exemptions.join(" "),
                 ])?;
             }
@@ -169,6 +172,7 @@ fn read(row: &Row<'_>) -> Result<SweptRun> {
         story: row.get("story")?,
         marks: words("marks")?,
         not_evaluated: words("not_evaluated")?,
+        partly_evaluated: words("partly_evaluated")?,
         exemptions: words("exemptions")?,
         events: row.get::<_, i64>("events")?.cast_unsigned(),
         simulated_seconds: row.get("simulated_seconds")?,
