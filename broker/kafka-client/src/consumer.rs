@@ -57,7 +57,8 @@ const EMPTY_FETCH_INTERVAL: Duration = Duration::from_millis(100);
 enum ConsumerRequest {
     Fetch,
     ListOffsets(Vec<i32>),
-    OffsetForLeaderEpoch(Vec<i32>),
+    /// With the position that is being validated.
+    OffsetForLeaderEpoch(Vec<(i32, FetchPosition)>),
     Group(GroupRequest),
 }
 
@@ -607,8 +608,12 @@ impl Consumer {
         let awaiting_validation = self.awaiting_validation.clone();
         for (leader, partitions) in self.group_by_ready_leader(&awaiting_validation, cx) {
             self.awaiting_validation.retain(|partition| !partitions.contains(partition));
-            let request = self.offset_for_leader_epoch(&partitions);
-            let tag = ConsumerRequest::OffsetForLeaderEpoch(partitions);
+            let with_position = |partition| {
+                Some((partition, *self.assigned.get(&partition)?.fetch_state.position()?))
+            };
+            let positions: Vec<_> = partitions.into_iter().filter_map(with_position).collect();
+            let request = self.offset_for_leader_epoch(&positions);
+            let tag = ConsumerRequest::OffsetForLeaderEpoch(positions);
             self.client.send(leader, &request, Some(tag), cx);
         }
     }
@@ -671,13 +676,12 @@ impl Consumer {
         request.with_topics(vec![topic]).into()
     }
 
-    fn offset_for_leader_epoch(&self, partitions: &[i32]) -> Request {
-        let partitions = partitions.iter().filter_map(|partition| {
-            let position = self.assigned.get(partition)?.fetch_state.position()?;
+    fn offset_for_leader_epoch(&self, positions: &[(i32, FetchPosition)]) -> Request {
+        let partitions = positions.iter().map(|(partition, position)| {
             let current = self.client.metadata.leader_epoch(*partition);
             let partition = OffsetForLeaderPartition::default().with_partition(*partition);
             let partition = partition.with_current_leader_epoch(current.0);
-            Some(partition.with_leader_epoch(position.offset_epoch.0))
+            partition.with_leader_epoch(position.offset_epoch.0)
         });
         let topic = OffsetForLeaderTopic::default()
             .with_topic(self.topic.clone())
@@ -706,19 +710,17 @@ impl Consumer {
                 self.back_off_all(partitions, cx);
             }
             (
-                ConsumerRequest::OffsetForLeaderEpoch(mut partitions),
+                ConsumerRequest::OffsetForLeaderEpoch(mut positions),
                 Response::OffsetForLeaderEpoch(response),
             ) => {
                 for answer in response.topics.iter().flat_map(|topic| &topic.partitions) {
                     let partition = answer.partition;
-                    if let Some(at) = partitions.iter().position(|asked| *asked == partition) {
-                        partitions.swap_remove(at);
-                        let epoch = answer.leader_epoch;
-                        let end = answer.end_offset;
-                        self.handle_epoch_end(partition, answer.error_code, epoch, end, cx);
+                    if let Some(at) = positions.iter().position(|(asked, _)| *asked == partition) {
+                        let (_, requested) = positions.swap_remove(at);
+                        self.handle_epoch_end(answer, requested, cx);
                     }
                 }
-                self.back_off_all(partitions, cx);
+                positions.into_iter().for_each(|(partition, _)| self.back_off(partition, cx));
             }
             _ => {}
         }
@@ -747,14 +749,19 @@ impl Consumer {
                     session.handle_error();
                 }
             }
-            ConsumerRequest::ListOffsets(partitions)
-            | ConsumerRequest::OffsetForLeaderEpoch(partitions) => {
-                for partition in &partitions {
-                    self.partition_failed(*partition, reason, cx);
-                }
-                self.back_off_all(partitions, cx);
+            ConsumerRequest::ListOffsets(partitions) => self.fail_all(partitions, reason, cx),
+            ConsumerRequest::OffsetForLeaderEpoch(positions) => {
+                let partitions = positions.into_iter().map(|(partition, _)| partition);
+                self.fail_all(partitions.collect(), reason, cx);
             }
         }
+    }
+
+    fn fail_all(&mut self, partitions: Vec<i32>, reason: RequestFailure, cx: &mut Cx<'_>) {
+        for partition in &partitions {
+            self.partition_failed(*partition, reason, cx);
+        }
+        self.back_off_all(partitions, cx);
     }
 
     /// A fetch request to this broker has failed, and with it all partitions of the session.
@@ -1029,21 +1036,24 @@ impl Consumer {
 
     /// Handles the end offset of the position's epoch. If it is before the position, the log was
     /// truncated, and the consumer continues at the first offset that may differ from what it has
-    /// read. If the epoch is unknown, the position is reset.
+    /// read. If the epoch is unknown, the position is reset. The response is ignored if the
+    /// position has changed since the request (`SubscriptionState.maybeCompleteValidation`).
     fn handle_epoch_end(
         &mut self,
-        partition: i32,
-        code: i16,
-        epoch: i32,
-        end: i64,
+        response: &m::offset_for_leader_epoch_response::EpochEndOffset,
+        requested: FetchPosition,
         cx: &mut Cx<'_>,
     ) {
-        if code != error::NONE {
-            return self.handle_partition_error(partition, code, cx);
+        let (partition, epoch, end) =
+            (response.partition, response.leader_epoch, response.end_offset);
+        if response.error_code != error::NONE {
+            return self.handle_partition_error(partition, response.error_code, cx);
         }
         let Some(assigned) = self.assigned.get(&partition) else { return };
         let FetchState::AwaitValidation(position) = assigned.fetch_state else { return };
-        if end < 0 || epoch < 0 {
+        if position != requested {
+            self.update_partition(partition, cx);
+        } else if end < 0 || epoch < 0 {
             self.reset_position(partition, cx);
         } else if end < position.offset.0 {
             self.set_position(partition, Offset(end), LeaderEpoch(epoch), Some(true), cx);
