@@ -70,7 +70,9 @@ fn mentions(folder: &str, words: &[&str]) -> Vec<String> {
 
 /// The crates of this workspace from bottom to top, each with its folder and the workspace crates
 /// on which it may depend. Those may be given as a group: see [`is_in_group`].
-const CRATES: [(&str, &str, &[&str]); 36] = [
+const CRATES: [(&str, &str, &[&str]); 38] = [
+    ("locales-macro", "reports/locales-macro", &[]),
+    ("locales", "reports/locales", &["locales-macro"]),
     ("machine", "sim/machine", &[]),
     ("world", "sim/world", &["machine"]),
     ("live", "sim/live", &["machine"]),
@@ -144,6 +146,8 @@ fn crates_depend_only_on_those_below() {
         for line in dependencies.lines() {
             let package = line.split(['.', ' ']).next().unwrap_or_default();
             let is_ours = package != name && CRATES.iter().any(|(other, ..)| *other == package);
+            // Any crate above the machines may create messages.
+            let is_ours = is_ours && (package != "locales" || folder.starts_with("sim/"));
             if is_ours && !allowed.iter().any(|group| is_in_group(package, group)) {
                 wrong.push(format!("{folder} depends on {package}"));
             }

@@ -9,6 +9,7 @@ use kafka_wire::id::{
     TopicPartition, TransactionResult, Uuid,
 };
 use kraft::controller::{BrokerIds as Ids, ControllerEvent};
+use locales::{Message, Phrase, message, phrase, verbatim};
 use machine::{Context, DiskError, Level};
 use serde::Serialize;
 use zookeeper::event::ClientCnxnEvent;
@@ -93,7 +94,7 @@ pub enum BrokerEvent {
     },
     ControllerResigned {
         epoch: ControllerEpoch,
-        reason: &'static str,
+        reason: Phrase,
     },
     /// The controller has detected changes of the registered brokers. Bounced brokers have
     /// restarted since its last check.
@@ -449,7 +450,7 @@ pub enum GroupEvent {
     /// So is that of any member, because the group is not loaded yet.
     HeartbeatAcceptedWhileLoading,
     /// `generation` is the last one.
-    RebalanceStarted { generation: i32, reason: &'static str },
+    RebalanceStarted { generation: i32, reason: Phrase },
     /// A rebalance has ended with these members. They do not have their assignments yet.
     GenerationStarted { generation: i32, members: u32 },
     /// The assignments are stored, and are sent to the members.
@@ -461,7 +462,7 @@ pub enum GroupEvent {
     /// A member of a consumer group has left, or is removed. Its partitions are free.
     MemberRemoved(Arc<str>),
     /// A consumer group needs a new assignment. Its members go on reading.
-    EpochBumped { epoch: i32, members: u32, reason: &'static str },
+    EpochBumped { epoch: i32, members: u32, reason: Phrase },
     /// All members of a consumer group have been told their partitions for this epoch.
     Reconciled { epoch: i32 },
     /// The offsets will be appended. `generation` is that of the request, -1 if it has none.
@@ -479,54 +480,79 @@ pub enum GroupEvent {
 }
 
 impl GroupEvent {
-    fn describe(&self, group: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    fn message(&self, group: &str) -> Message {
         match self {
             Self::JoinReceived { request, .. } => {
-                write!(f, "receives request {request} to join group {group}")
+                verbatim!("receives request {request} to join group {group}")
             }
             Self::HeartbeatAccepted(member) => {
-                write!(f, "accepts a heartbeat of {member} in group {group}")
+                verbatim!("accepts a heartbeat of {member} in group {group}")
             }
             Self::HeartbeatAcceptedWhileLoading => {
-                write!(f, "accepts a heartbeat for group {group}, which it is still loading")
+                verbatim!("accepts a heartbeat for group {group}, which it is still loading")
             }
             Self::RebalanceStarted { generation, reason } => {
-                write!(f, "rebalances group {group} after generation {generation}: {reason}")
+                message!(
+                    "group-rebalance",
+                    "rebalances group {group} after generation {generation}: {@reason}"
+                )
             }
             Self::GenerationStarted { generation, members } => {
-                write!(f, "starts generation {generation} of group {group} with {members} members")
+                message!(
+                    "group-generation",
+                    "starts generation {generation} of group {group} with {members} members"
+                )
             }
             Self::Stable { generation } => {
-                write!(f, "has stored generation {generation} of group {group}")
+                verbatim!("has stored generation {generation} of group {group}")
             }
             Self::MemberExpired(member) => {
-                write!(f, "removes the silent member {member} from group {group}")
+                message!(
+                    "group-member-expired",
+                    "removes {member} from group {group}: its session has expired"
+                )
             }
-            Self::MemberJoined { member, .. } => write!(f, "adds {member} to group {group}"),
-            Self::MemberRemoved(member) => write!(f, "removes {member} from group {group}"),
+            Self::MemberJoined { member, .. } => verbatim!("adds {member} to group {group}"),
+            Self::MemberRemoved(member) => verbatim!("removes {member} from group {group}"),
             Self::EpochBumped { epoch, members, reason } => {
-                write!(f, "starts epoch {epoch} of group {group} with {members} members: {reason}")
+                message!(
+                    "group-epoch",
+                    "starts epoch {epoch} of group {group} with {members} members: {@reason}"
+                )
             }
             Self::Reconciled { epoch } => {
-                write!(f, "has assigned all partitions of group {group} in epoch {epoch}")
+                message!(
+                    "group-reconciled",
+                    "has assigned all partitions of group {group} in epoch {epoch}"
+                )
             }
             Self::CommitAccepted { generation, .. } => {
-                write!(f, "accepts a commit from generation {generation} of group {group}")
+                verbatim!("accepts a commit from generation {generation} of group {group}")
             }
             Self::OffsetCommitted(partition, offset) => {
-                write!(f, "has stored {partition}:{offset} for group {group}")
+                verbatim!("has stored {partition}:{offset} for group {group}")
             }
             Self::CommitAcknowledged(partition, offset) => {
-                write!(f, "acknowledges {partition}:{offset} to group {group}")
+                verbatim!("acknowledges {partition}:{offset} to group {group}")
             }
             Self::OffsetFetched(partition, offset) => {
-                write!(f, "tells group {group} that it has committed {partition}:{offset}")
+                verbatim!("tells group {group} that it has committed {partition}:{offset}")
             }
-            Self::OffsetsRemoved { partitions, have_expired } => {
-                let expired = if *have_expired { "expired " } else { "" };
-                write!(f, "removes {} {expired}offsets of group {group}", partitions.len())
+            Self::OffsetsRemoved { partitions, have_expired: true } => {
+                message!(
+                    "group-offsets-expired",
+                    "removes {count} expired offsets of group {group}",
+                    count = partitions.len()
+                )
             }
-            Self::Removed => write!(f, "removes group {group}"),
+            Self::OffsetsRemoved { partitions, .. } => {
+                message!(
+                    "group-offsets-removed",
+                    "removes {count} offsets of group {group}",
+                    count = partitions.len()
+                )
+            }
+            Self::Removed => message!("group-removed", "removes group {group}"),
         }
     }
 }
@@ -714,235 +740,318 @@ impl machine::Event for BrokerEvent {
     }
 }
 
-/// Formatted as a predicate whose subject is the broker.
-impl fmt::Display for BrokerEvent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl BrokerEvent {
+    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    pub fn message(&self) -> Message {
         match self {
-            Self::Session(event) => event.fmt(f),
-            Self::Raft(event) => event.fmt(f),
-            Self::LogsLoaded { clean_shutdown, replicas } => {
-                let shutdown = if *clean_shutdown { "a clean" } else { "an unclean" };
-                write!(f, "loaded {} logs after {shutdown} shutdown", replicas.len())
+            Self::Session(event) => event.message(),
+            Self::Raft(event) => event.message(),
+            Self::LogsLoaded { clean_shutdown: true, replicas } => {
+                message!(
+                    "logs-loaded-clean",
+                    "loads {count} logs after a clean shutdown",
+                    count = replicas.len()
+                )
             }
-            Self::StartupFailed(reason) => write!(f, "fails to start: {reason}"),
+            Self::LogsLoaded { replicas, .. } => {
+                message!(
+                    "logs-loaded-unclean",
+                    "loads {count} logs after an unclean shutdown",
+                    count = replicas.len()
+                )
+            }
+            Self::StartupFailed(reason) => {
+                message!("broker-startup-failed", "fails to start: {reason}")
+            }
             Self::Registered { epoch } => {
-                write!(f, "registers (broker epoch {epoch})")
+                message!("broker-registered", "registers (broker epoch {epoch})")
             }
-            Self::RegistrationFailed { error, .. } => write!(
-                f,
-                "cannot register with the controller: {}",
-                kafka_wire::error::name(*error)
+            Self::RegistrationFailed { error, .. } => message!(
+                "broker-registration-failed",
+                "cannot register with the controller: {error}",
+                error = kafka_wire::error::name(*error)
             ),
             Self::HeartbeatFailed { error, .. } => {
-                write!(f, "cannot renew its session: {}", kafka_wire::error::name(*error))
+                message!(
+                    "broker-heartbeat-failed",
+                    "cannot renew its session: {error}",
+                    error = kafka_wire::error::name(*error)
+                )
             }
-            Self::Serving => f.write_str("serves requests"),
-            Self::ShuttingDown { controlled: true } => f.write_str("starts a controlled shutdown"),
-            Self::ShuttingDown { controlled: false } => f.write_str("shuts down"),
+            Self::Serving => message!("broker-serving", "serves requests"),
+            Self::ShuttingDown { controlled: true } => {
+                message!("broker-controlled-shutdown", "starts a controlled shutdown")
+            }
+            Self::ShuttingDown { controlled: false } => message!("broker-shutdown", "shuts down"),
             Self::ControlledShutdownDone { remaining } => {
-                write!(f, "has moved its leaders away, {remaining} partitions remain")
+                message!(
+                    "broker-leadership-moved",
+                    "has handed over its leadership ({remaining} partitions remain)"
+                )
             }
-            Self::LogDirFailed(error) => write!(f, "loses its log directory: {error:?}"),
+            Self::LogDirFailed(error) => message!(
+                "broker-log-dir-failed",
+                "loses its log directory: {error}",
+                error = format!("{error:?}")
+            ),
             Self::HandlersExhausted { handlers } => {
-                write!(f, "answers nothing: all {handlers} request handlers are busy")
+                message!(
+                    "broker-handlers-exhausted",
+                    "stops responding: all {handlers} request handlers are busy"
+                )
             }
-            Self::HandlersAvailable => f.write_str("has a free request handler again"),
+            Self::HandlersAvailable => {
+                message!("broker-handlers-available", "has a free request handler again")
+            }
             Self::ConfigsIgnored { topic, keys } => {
                 let keys = keys.join(", ");
-                write!(f, "ignores configs of topic {topic} that have no effect here: {keys}")
+                message!(
+                    "broker-configs-ignored",
+                    "ignores configs of topic {topic} that are not simulated: {keys}"
+                )
             }
             Self::ClientDisconnected { host, reason } => {
-                write!(f, "disconnects a client at {host}: {reason}")
+                message!("broker-disconnects-client", "disconnects a client at {host}: {reason}")
             }
-            Self::Controller(event) => event.fmt(f),
-            Self::Migration(event) => event.fmt(f),
+            Self::Controller(event) => event.message(),
+            Self::Migration(event) => event.message(),
             Self::ControllerElected { epoch } => {
-                write!(f, "becomes the controller (epoch {epoch})")
+                message!("controller-elected", "becomes the controller (epoch {epoch})")
             }
             Self::ControllerResigned { epoch, reason } => {
-                write!(f, "is no longer the controller (epoch {epoch}): {reason}")
+                message!(
+                    "controller-resigned",
+                    "is no longer the controller (epoch {epoch}): {@reason}"
+                )
             }
             Self::BrokersChanged { new, dead, bounced } => {
-                let changes = [(new, "new"), (bounced, "back after a restart"), (dead, "gone")];
-                let mut text = Vec::new();
-                for (brokers, what) in changes.iter().filter(|(brokers, _)| !brokers.is_empty()) {
-                    let ids: Vec<_> = brokers.iter().map(BrokerId::to_string).collect();
-                    let ids = ids.join(", ");
-                    text.push(match brokers.len() {
-                        1 => format!("broker {ids} is {what}"),
-                        _ => format!("brokers {ids} are {what}"),
+                let changes = [
+                    (new, phrase!("brokers-new", "new brokers")),
+                    (bounced, phrase!("brokers-restarted", "restarted brokers")),
+                    (dead, phrase!("brokers-dead", "dead brokers")),
+                ];
+                let changes =
+                    changes.iter().filter(|(ids, _)| !ids.is_empty()).map(|(ids, change)| {
+                        Message::join([change.message(), Message::verbatim(Ids(ids))], " ")
                     });
-                }
-                write!(f, "notices that {}", text.join(" and "))
+                let changes = Message::join(changes, ", ");
+                message!("brokers-changed", "detects {@changes}")
             }
             Self::LeaderAndIsrWritten { partition, leader, epoch, isr, reason, .. } => {
-                let isr = Ids(isr);
+                let is_isr_change = *reason == StateChangeReason::ReplicaOffline;
+                let (isr, reason) = (Ids(isr), reason.phrase());
                 if !leader.is_some() {
-                    write!(f, "leaves {partition} without a leader (epoch {epoch}, ISR {isr})")?;
-                } else if *reason == StateChangeReason::ReplicaOffline {
-                    write!(f, "sets the ISR of {partition} to {isr} (leader {leader})")?;
+                    message!(
+                        "partition-leaderless",
+                        "leaves {partition} without a leader (epoch {epoch}, ISR {isr}): \
+                             {@reason}"
+                    )
+                } else if is_isr_change {
+                    message!(
+                        "controller-sets-isr",
+                        "sets the ISR of {partition} to {isr} (leader {leader}): {@reason}"
+                    )
                 } else {
-                    write!(f, "makes broker {leader} the leader of {partition}")?;
-                    write!(f, " (epoch {epoch}, ISR {isr})")?;
+                    message!(
+                        "leader-elected",
+                        "elects broker {leader} as leader of {partition} (epoch {epoch}, ISR \
+                             {isr}): {@reason}"
+                    )
                 }
-                write!(f, ": {reason}")
             }
             Self::ReassignmentStarted { partition, target, .. } => {
-                write!(f, "begins to reassign {partition} to {}", Ids(target))
+                message!(
+                    "reassignment-started",
+                    "starts reassigning {partition} to {brokers}",
+                    brokers = Ids(target)
+                )
             }
             Self::ReassignmentCompleted { partition } => {
-                write!(f, "completes the reassignment of {partition}")
+                message!("reassignment-completed", "completes the reassignment of {partition}")
             }
             Self::NewPartitionAbandoned { partition } => {
-                write!(f, "gives up the new partition {partition}: its state znode exists")
+                message!(
+                    "new-partition-abandoned",
+                    "abandons the new partition {partition}: its state znode already exists"
+                )
             }
             Self::IsrWriteConflicted { partition, isr } => {
-                write!(f, "refuses the ISR {} of {partition}: its znode has changed", Ids(isr))
+                message!(
+                    "isr-write-conflict",
+                    "rejects the ISR {isr} for {partition}: its znode has changed",
+                    isr = Ids(isr)
+                )
             }
             Self::AddsPartitionsUnconditionally { topic, read, total } => {
-                write!(f, "will replace the {} partitions of {topic} by {total}", read.len())
+                verbatim!("will replace the {} partitions of {topic} by {total}", read.len())
             }
             Self::ConfigRead { topic, read } => {
-                write!(f, "reads {} configs of {topic}", read.len())
+                verbatim!("reads {} configs of {topic}", read.len())
             }
             Self::FollowerOutsideIsrAwaited { partition, follower, offset } => {
-                write!(f, "commits {partition} only up to {offset}, where broker {follower} is")
+                verbatim!("commits {partition} only up to {offset}, where broker {follower} is")
             }
             Self::OutdatedFetchAccepted { partition, follower } => {
-                write!(f, "lets broker {follower} fetch {partition} in an earlier epoch")
+                verbatim!("lets broker {follower} fetch {partition} in an earlier epoch")
             }
             Self::OldBytesRecovered { partition, remaining: 0 } => {
-                write!(f, "has recovered the old data of {partition}")
+                message!(
+                    "existing-data-recovered",
+                    "has recovered the existing data of {partition}"
+                )
             }
             Self::OldBytesCopied { partition, remaining: 0 } => {
-                write!(f, "has copied the old data of {partition}")
+                message!(
+                    "existing-data-replicated",
+                    "has replicated the existing data of {partition}"
+                )
             }
             Self::OldBytesRecovered { partition, remaining }
             | Self::OldBytesCopied { partition, remaining } => {
-                write!(f, "has {remaining} old bytes of {partition} to go")
+                verbatim!("has {remaining} old bytes of {partition} to go")
             }
             Self::ReadReplicaSelected { partition, follower } => {
-                write!(f, "sends a consumer of {partition} to broker {follower}")
+                verbatim!("sends a consumer of {partition} to broker {follower}")
             }
             Self::ReplicationThrottled { partition, follower } => {
-                write!(f, "throttles the replication of {partition} to broker {follower}")
+                verbatim!("throttles the replication of {partition} to broker {follower}")
             }
             Self::EmptyEpochKept { partition } => {
-                write!(f, "keeps an epoch without records in {partition}")
+                verbatim!("keeps an epoch without records in {partition}")
             }
             Self::ProducerStateLoaded { partition, snapshot: Some(offset), .. } => {
-                write!(f, "loads the producers of {partition} from the snapshot at {offset}")
+                verbatim!("loads the producers of {partition} from the snapshot at {offset}")
             }
             Self::ProducerStateLoaded { partition, snapshot: None, log_start } => {
-                write!(f, "loads the producers of {partition} from the records since {log_start}")
+                verbatim!("loads the producers of {partition} from the records since {log_start}")
             }
             Self::ProducersForgotten { partition, log_start } => {
-                write!(f, "forgets the producers of {partition} without records since {log_start}")
+                verbatim!("forgets the producers of {partition} without records since {log_start}")
             }
             Self::UnknownProducerAccepted { partition, .. } => {
-                write!(f, "lets an unknown producer continue its sequence in {partition}")
+                verbatim!("lets an unknown producer continue its sequence in {partition}")
             }
-            Self::ControlRequestSent { to, api, .. } => write!(f, "sends {api} to broker {to}"),
+            Self::ControlRequestSent { to, api, .. } => verbatim!("sends {api} to broker {to}"),
             Self::ControlRequestApplied { controller, controller_epoch, api, .. } => {
-                write!(f, "applies {api} from controller {controller} (epoch {controller_epoch})")
+                verbatim!("applies {api} from controller {controller} (epoch {controller_epoch})")
             }
-            Self::TopicUnlisted(topic) => write!(f, "removes {topic} from its metadata"),
-            Self::LogConfigured { partition, .. } => write!(f, "applies the config of {partition}"),
-            Self::MetadataUpdated(all) => write!(f, "has new metadata of {} partitions", all.len()),
-            Self::ControlRequestRejected { controller, controller_epoch, reason, api } => write!(
-                f,
-                "rejects {api} from controller {controller} (epoch {controller_epoch}): {reason}"
-            ),
+            Self::TopicUnlisted(topic) => verbatim!("removes {topic} from its metadata"),
+            Self::LogConfigured { partition, .. } => verbatim!("applies the config of {partition}"),
+            Self::MetadataUpdated(all) => verbatim!("has new metadata of {} partitions", all.len()),
+            Self::ControlRequestRejected { controller, controller_epoch, reason, api } => {
+                verbatim!(
+                    "rejects {api} from controller {controller} (epoch {controller_epoch}): {reason}"
+                )
+            }
             Self::BecameLeader { partition, epoch, log_end, isr, .. } => {
                 let isr = Ids(isr);
-                write!(f, "leads {partition} from offset {log_end} (epoch {epoch}, ISR {isr})")
+                message!(
+                    "became-leader",
+                    "becomes the leader of {partition} at offset {log_end} (epoch {epoch}, \
+                         ISR {isr})"
+                )
             }
             Self::BecameFollower { partition, epoch, leader, .. } if leader.is_some() => {
-                write!(f, "follows broker {leader} for {partition} (epoch {epoch})")
+                verbatim!("follows broker {leader} for {partition} (epoch {epoch})")
             }
             Self::BecameFollower { partition, epoch, .. } => {
-                write!(f, "has no leader to follow for {partition} (epoch {epoch})")
+                verbatim!("has no leader to follow for {partition} (epoch {epoch})")
             }
             Self::ReplicaStopped { partition, deleted: false } => {
-                write!(f, "stops its replica of {partition}")
+                verbatim!("stops its replica of {partition}")
             }
             Self::ReplicaStopped { partition, deleted: true } => {
-                write!(f, "deletes its replica of {partition}")
+                verbatim!("deletes its replica of {partition}")
             }
             Self::Appended { partition, base, last, epoch, .. } => {
-                write!(f, "appends offsets {base}..{last} to {partition} (epoch {epoch})")
+                verbatim!("appends offsets {base}..{last} to {partition} (epoch {epoch})")
             }
             Self::HighWatermarkUpdated { partition, offset, .. } => {
-                write!(f, "sets the high watermark of {partition} to {offset}")
+                verbatim!("sets the high watermark of {partition} to {offset}")
             }
             Self::Truncated { partition, to, from, .. } => {
-                write!(f, "truncates {partition} from offset {from} to {to}")
+                message!("log-truncated", "truncates {partition} from offset {from} to {to}")
             }
             Self::LogStartOffsetUpdated { partition, offset } => {
-                write!(f, "sets the log start offset of {partition} to {offset}")
+                verbatim!("sets the log start offset of {partition} to {offset}")
             }
             Self::IsrUpdateRequested { partition, isr, .. } => {
-                write!(f, "asks to set the ISR of {partition} to {}", Ids(isr))
+                verbatim!("asks to set the ISR of {partition} to {}", Ids(isr))
             }
             Self::IsrUpdated { partition, isr, .. } => {
-                write!(f, "sets the ISR of {partition} to {}", Ids(isr))
+                message!("isr-updated", "sets the ISR of {partition} to {isr}", isr = Ids(isr))
             }
-            Self::IsrUpdateRejected { partition, partition_epoch } => write!(
-                f,
-                "cannot change the ISR of {partition}: its state has another version than \
-                 {partition_epoch}"
+            Self::IsrUpdateRejected { partition, partition_epoch } => message!(
+                "isr-update-rejected",
+                "cannot change the ISR of {partition}: partition epoch {partition_epoch} is \
+                     stale"
             ),
             Self::IsrUpdatePending { partition } => {
-                write!(f, "blocks {partition} until ZooKeeper has its new ISR")
+                message!(
+                    "isr-update-pending",
+                    "blocks {partition} until ZooKeeper has stored the new ISR"
+                )
             }
-            Self::IsrUpdateDone { partition } => write!(f, "unblocks {partition}"),
+            Self::IsrUpdateDone { partition } => {
+                message!("isr-update-done", "unblocks {partition}")
+            }
             Self::RequestRejected { partition, error } => {
-                write!(f, "rejects a request for {partition}: {error}")
+                verbatim!("rejects a request for {partition}: {error}")
             }
             Self::ProduceAcknowledged { partition, base, last, acks, .. } => {
-                write!(f, "acknowledges offsets {base}..{last} of {partition} (acks={acks})")
+                verbatim!("acknowledges offsets {base}..{last} of {partition} (acks={acks})")
             }
-            Self::TooFewBrokersForOffsetsTopic { alive, required } => write!(
-                f,
+            Self::TooFewBrokersForOffsetsTopic { alive, required } => message!(
+                "offsets-topic-not-created",
                 "cannot create __consumer_offsets: {alive} brokers are alive, and \
-                 offsets.topic.replication.factor is {required}"
+                     offsets.topic.replication.factor is {required}"
             ),
             Self::GroupsLoaded { partition, groups } => {
-                write!(f, "loads {} groups from {partition}", groups.len())
+                message!(
+                    "groups-loaded",
+                    "loads {count} groups from {partition}",
+                    count = groups.len()
+                )
             }
-            Self::Group(group, event) => event.describe(group, f),
-            Self::JoinAnswered { request } => write!(f, "answers the JoinGroup request {request}"),
-            Self::ProducerIdGenerated(id) => write!(f, "hands out the producer id {id}"),
-            Self::TooFewBrokersForTransactionTopic { alive, required } => write!(
-                f,
+            Self::Group(group, event) => event.message(group),
+            Self::JoinAnswered { request } => verbatim!("answers the JoinGroup request {request}"),
+            Self::ProducerIdGenerated(id) => verbatim!("hands out the producer id {id}"),
+            Self::TooFewBrokersForTransactionTopic { alive, required } => message!(
+                "transaction-topic-not-created",
                 "cannot create __transaction_state: {alive} brokers are alive, and \
-                 transaction.state.log.replication.factor is {required}"
+                     transaction.state.log.replication.factor is {required}"
             ),
             Self::TransactionStateChanged { transactional_id, producer, state, .. } => {
-                write!(f, "has the state {state:?} for {transactional_id} ({producer})")
+                verbatim!("has the state {state:?} for {transactional_id} ({producer})")
             }
             Self::TransactionalIdExpired { transactional_id } => {
-                write!(f, "forgets the unused transactional id {transactional_id}")
+                message!(
+                    "transactional-id-expired",
+                    "expires the unused transactional id {transactional_id}"
+                )
             }
-            Self::ProducerFenced { transactional_id, has_timed_out, .. } => {
-                let reason = if *has_timed_out {
-                    "transaction.timeout.ms has passed"
-                } else {
-                    "another producer has this transactional.id"
-                };
-                write!(f, "aborts the transaction of {transactional_id}: {reason}")
-            }
+            Self::ProducerFenced { transactional_id: id, has_timed_out: true, .. } => message!(
+                "transaction-timed-out",
+                "aborts the transaction of {id}: transaction.timeout.ms has expired"
+            ),
+            Self::ProducerFenced { transactional_id: id, .. } => message!(
+                "producer-fenced",
+                "aborts the transaction of {id}: another producer has the same \
+                     transactional.id"
+            ),
             Self::TransactionalAppend { partition, base, producer, marker: None, .. } => {
-                write!(f, "adds {partition}:{base} to the transaction of {producer}")
+                verbatim!("adds {partition}:{base} to the transaction of {producer}")
             }
             Self::TransactionalAppend {
                 partition, base, producer, marker: Some(result), ..
-            } => write!(f, "writes the marker {result:?} of {producer} at {partition}:{base}"),
+            } => verbatim!("writes the marker {result:?} of {producer} at {partition}:{base}"),
             Self::RecordsDeleted { partition, before } => {
-                write!(f, "deletes the records of {partition} before offset {before}")
+                message!(
+                    "records-deleted",
+                    "deletes the records of {partition} before offset {before}"
+                )
             }
-            Self::LogCleaned { partition, end, bytes_before, bytes_after, .. } => write!(
-                f,
+            Self::LogCleaned { partition, end, bytes_before, bytes_after, .. } => verbatim!(
                 "compacts {partition} before offset {end}: {bytes_before} to {bytes_after} bytes"
             ),
             Self::Checkpointed { kind, offsets } => {
@@ -951,14 +1060,23 @@ impl fmt::Display for BrokerEvent {
                     CheckpointKind::RecoveryPoint => "recovery points",
                     CheckpointKind::LogStart => "log start offsets",
                 };
-                write!(f, "checkpoints the {kind} of {} partitions", offsets.len())
+                verbatim!("checkpoints the {kind} of {} partitions", offsets.len())
             }
             Self::SegmentRolled { partition, base } => {
-                write!(f, "starts a new segment of {partition} at offset {base}")
+                verbatim!("starts a new segment of {partition} at offset {base}")
             }
             Self::CorruptRecords { partition, offset } => {
-                write!(f, "finds corrupt records in {partition} at offset {offset}")
+                message!(
+                    "corrupt-records",
+                    "finds corrupt records in {partition} at offset {offset}"
+                )
             }
         }
+    }
+}
+
+impl fmt::Display for BrokerEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.message().fmt(f)
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, TopicPartition};
 use kraft::controller::BrokerIds;
+use locales::{Message, message};
 use machine::Level;
 use serde::Serialize;
 
@@ -106,26 +107,55 @@ impl machine::Event for MigrationEvent {
     }
 }
 
-/// Formatted as a predicate whose subject is the node.
+impl MigrationEvent {
+    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    pub fn message(&self) -> Message {
+        match self {
+            Self::Transitioned(state) => {
+                message!("migration-state", "migration driver: {state}", state = state.name())
+            }
+            Self::AwaitsBrokers(ids) => {
+                message!(
+                    "migration-awaits-brokers",
+                    "waits for brokers {ids} to register before migrating",
+                    ids = BrokerIds(ids)
+                )
+            }
+            Self::Claimed(epoch) => {
+                message!("migration-claimed", "claims /controller in ZooKeeper (epoch {epoch})")
+            }
+            Self::CopyEnding => {
+                message!("migration-copy-ending", "appends the last records of the metadata copy")
+            }
+            Self::CopyUnrecorded => {
+                message!(
+                    "migration-copy-unrecorded",
+                    "abandons the migration: /migration has no record of the metadata copy"
+                )
+            }
+            Self::CopySkipped => message!(
+                "migration-copy-skipped",
+                "skips the metadata copy: /migration records it as done"
+            ),
+            Self::Reconnected => {
+                message!("migration-reconnected", "migration driver reconnects to ZooKeeper")
+            }
+            Self::Failed(error) => message!("migration-failed", "migration driver fails: {error}"),
+            Self::Registered(epoch) => {
+                message!(
+                    "migration-registered",
+                    "also registers with the KRaft quorum (broker epoch {epoch})"
+                )
+            }
+            Self::StrayLog(partition) => {
+                message!("migration-stray-log", "discards its stray log of {partition}")
+            }
+        }
+    }
+}
+
 impl fmt::Display for MigrationEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Transitioned(state) => write!(f, "migration driver: {}", state.name()),
-            Self::AwaitsBrokers(ids) => {
-                write!(f, "waits with the migration for brokers {}", BrokerIds(ids))
-            }
-            Self::Claimed(epoch) => write!(f, "takes /controller in ZooKeeper (epoch {epoch})"),
-            Self::CopyEnding => f.write_str("appends the end of the copy from ZooKeeper"),
-            Self::CopyUnrecorded => {
-                f.write_str("gives up the migration: /migration does not know of the copy")
-            }
-            Self::CopySkipped => f.write_str("skips the copy: /migration says that it is done"),
-            Self::Reconnected => f.write_str("migration driver reconnects to ZooKeeper"),
-            Self::Failed(error) => write!(f, "fails in the migration: {error}"),
-            Self::Registered(epoch) => {
-                write!(f, "registers with the KRaft quorum, too (broker epoch {epoch})")
-            }
-            Self::StrayLog(partition) => write!(f, "gives up its stray log of {partition}"),
-        }
+        self.message().fmt(f)
     }
 }

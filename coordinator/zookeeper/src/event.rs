@@ -6,6 +6,7 @@ mod client;
 use std::fmt;
 use std::sync::Arc;
 
+use locales::{Message, Phrase, message, verbatim};
 use machine::{Context, Event, Level};
 use serde::Serialize;
 
@@ -77,9 +78,9 @@ pub enum QuorumPeerEvent {
     /// UPTODATE has arrived: this follower serves clients.
     FollowerServing { leader: ServerId, epoch: Epoch },
     /// The server no longer leads or follows, and why.
-    RoleLost(&'static str),
+    RoleLost(Phrase),
     /// The leader no longer counts this follower, and why.
-    FollowerLost { follower: ServerId, reason: &'static str },
+    FollowerLost { follower: ServerId, reason: Phrase },
     /// The leader proposed a transaction.
     Proposed(Arc<TxnLogEntry>),
     /// A transaction is in the log file (page cache), which now ends at this offset.
@@ -99,7 +100,7 @@ pub enum QuorumPeerEvent {
     /// The snapshot begun at this zxid is complete.
     SnapshotTaken { zxid: Zxid, file: Arc<str> },
     /// A disk operation failed.
-    DiskFailed(&'static str),
+    DiskFailed(Phrase),
 
     /// The leader opened a session.
     SessionCreated { session: SessionId, timeout_ms: u64 },
@@ -159,82 +160,111 @@ impl Event for QuorumPeerEvent {
     }
 }
 
-impl fmt::Display for QuorumPeerEvent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl QuorumPeerEvent {
+    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    pub fn message(&self) -> Message {
         use QuorumPeerEvent::*;
         match self {
             Recovered { snapshot, replayed, last_zxid, .. } => {
                 let count = replayed.len();
-                write!(
-                    f,
+                verbatim!(
                     "recovers up to {last_zxid}: snapshot {snapshot}, {count} logged after it"
                 )
             }
-            EmptyLogRefused { file } => write!(f, "finds no header in {file}"),
-            StartupFailed(why) => write!(f, "cannot start: {why}"),
-            StandaloneStarted => write!(f, "serves clients as a standalone server"),
-            LookingForLeader { round } => write!(f, "looks for a leader (round {round})"),
+            EmptyLogRefused { file } => verbatim!("finds no header in {file}"),
+            StartupFailed(why) => message!("zk-startup-failed", "fails to start: {why}"),
+            StandaloneStarted => message!("zk-standalone", "serves clients as a standalone server"),
+            LookingForLeader { round } => {
+                message!("zk-looking", "starts a leader election (round {round})")
+            }
             VoteChanged { leader, zxid, epoch, round } => {
-                write!(f, "votes for server {leader} (epoch {epoch}, zxid {zxid}, round {round})")
+                verbatim!("votes for server {leader} (epoch {epoch}, zxid {zxid}, round {round})")
             }
-            Elected { leader, round } => write!(f, "elects server {leader} (round {round})"),
-            AcceptedEpochPersisted { epoch } => write!(f, "accepts epoch {epoch}"),
-            CurrentEpochPersisted { epoch } => write!(f, "enters epoch {epoch}"),
+            Elected { leader, round } => {
+                message!("zk-elected", "elects server {leader} (round {round})")
+            }
+            AcceptedEpochPersisted { epoch } => verbatim!("accepts epoch {epoch}"),
+            CurrentEpochPersisted { epoch } => verbatim!("enters epoch {epoch}"),
             EpochRenameLeftUnsynced { epoch } => {
-                write!(f, "does not sync the directory of its file with epoch {epoch}")
+                verbatim!("does not sync the directory of its file with epoch {epoch}")
             }
-            EpochEnteredEarly { epoch } => write!(f, "enters epoch {epoch} before its history"),
-            SnapshotLeftUnsynced { zxid } => write!(f, "does not sync its snapshot at {zxid}"),
-            EpochPromised { epoch } => write!(f, "promises to follow no epoch before {epoch}"),
+            EpochEnteredEarly { epoch } => verbatim!("enters epoch {epoch} before its history"),
+            SnapshotLeftUnsynced { zxid } => verbatim!("does not sync its snapshot at {zxid}"),
+            EpochPromised { epoch } => verbatim!("promises to follow no epoch before {epoch}"),
             DiscoveryCompleted { epoch, last_zxid } => {
-                write!(f, "synchronises followers for epoch {epoch}, from {last_zxid}")
+                verbatim!("synchronises followers for epoch {epoch}, from {last_zxid}")
             }
             FollowerSyncStarted { follower, mode, follower_last_zxid, leader_last_zxid } => {
-                write!(f, "sends server {follower} a {mode} ")?;
-                write!(f, "from {follower_last_zxid} to {leader_last_zxid}")
+                message!(
+                    "zk-follower-sync",
+                    "sends server {follower} a {mode} from {follower_last_zxid} to \
+                         {leader_last_zxid}"
+                )
             }
             NewLeaderAcked { leader, epoch } => {
-                write!(f, "acknowledges server {leader} as leader of epoch {epoch}")
+                verbatim!("acknowledges server {leader} as leader of epoch {epoch}")
             }
             LeaderEstablished { epoch, last_zxid } => {
-                write!(f, "leads epoch {epoch} with a quorum and serves clients, from {last_zxid}")
+                message!(
+                    "zk-leader-established",
+                    "becomes the leader of epoch {epoch} and serves clients (zxid {last_zxid})"
+                )
             }
             FollowerServing { leader, epoch } => {
-                write!(f, "follows server {leader} in epoch {epoch} and serves clients")
+                message!(
+                    "zk-follower-serving",
+                    "follows server {leader} in epoch {epoch} and serves clients"
+                )
             }
-            RoleLost(why) => write!(f, "gives up its role: {why}"),
-            FollowerLost { follower, reason } => write!(f, "loses server {follower}: {reason}"),
-            Proposed(entry) => write!(f, "proposes {}", entry.header.zxid),
-            Logged { zxid, file, .. } => write!(f, "writes {zxid} to {file}"),
-            Synced { last_zxid } => write!(f, "has synced its log up to {last_zxid}"),
-            Acknowledged { zxid } => write!(f, "acknowledges {zxid}"),
-            Committed { zxid } => write!(f, "commits {zxid}"),
-            Applied { record, .. } => write!(f, "applies {}", record.header.zxid),
-            Truncated { last_kept } => write!(f, "truncates its log to {last_kept}"),
+            RoleLost(why) => message!("zk-role-lost", "gives up its role: {@why}"),
+            FollowerLost { follower, reason } => {
+                message!("zk-follower-lost", "drops follower {follower}: {@reason}")
+            }
+            Proposed(entry) => verbatim!("proposes {}", entry.header.zxid),
+            Logged { zxid, file, .. } => verbatim!("writes {zxid} to {file}"),
+            Synced { last_zxid } => verbatim!("has synced its log up to {last_zxid}"),
+            Acknowledged { zxid } => verbatim!("acknowledges {zxid}"),
+            Committed { zxid } => verbatim!("commits {zxid}"),
+            Applied { record, .. } => verbatim!("applies {}", record.header.zxid),
+            Truncated { last_kept } => message!("zk-truncated", "truncates its log to {last_kept}"),
             SnapshotInstalled { leader, zxid, .. } => {
-                write!(f, "installs the snapshot of server {leader}, as of {zxid}")
+                message!(
+                    "zk-snapshot-installed",
+                    "installs a snapshot from server {leader} (zxid {zxid})"
+                )
             }
-            SnapshotTaken { zxid, .. } => write!(f, "completes snapshot {zxid}"),
-            DiskFailed(operation) => write!(f, "has a disk error while {operation}"),
+            SnapshotTaken { zxid, .. } => verbatim!("completes snapshot {zxid}"),
+            DiskFailed(operation) => {
+                message!("zk-disk-failed", "has a disk error while {@operation}")
+            }
             SessionCreated { session, timeout_ms } => {
-                write!(f, "opens session {session} with a timeout of {timeout_ms} ms")
+                verbatim!("opens session {session} with a timeout of {timeout_ms} ms")
             }
-            SessionTouched { session } => write!(f, "hears from session {session}"),
+            SessionTouched { session } => verbatim!("hears from session {session}"),
             SessionRevalidated { session, server } => {
-                write!(f, "lets session {session} continue on server {server}")
+                verbatim!("lets session {session} continue on server {server}")
             }
             MovedSessionRejected { session, server } => {
-                write!(f, "refuses a write of session {session}, which has left server {server}")
+                verbatim!("refuses a write of session {session}, which has left server {server}")
             }
             SessionExpired { session, idle_ms, timeout_ms } => {
-                write!(f, "expires session {session}: silent for {idle_ms} ms, ")?;
-                write!(f, "timeout {timeout_ms} ms")
+                message!(
+                    "zk-session-expired",
+                    "expires session {session} after {idle_ms} ms without a heartbeat \
+                         (timeout {timeout_ms} ms)"
+                )
             }
             ExpiredSessionRejected { session } => {
-                write!(f, "tells a client that session {session} has expired")
+                verbatim!("tells a client that session {session} has expired")
             }
-            ClientRefused(why) => write!(f, "refuses a client: {why}"),
-            MalformedMessage(what) => write!(f, "closes a connection: cannot read {what}"),
+            ClientRefused(why) => verbatim!("refuses a client: {why}"),
+            MalformedMessage(what) => verbatim!("closes a connection: cannot read {what}"),
         }
+    }
+}
+
+impl fmt::Display for QuorumPeerEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.message().fmt(f)
     }
 }

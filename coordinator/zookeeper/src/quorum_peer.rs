@@ -10,6 +10,7 @@
 //!     `------------------------------------- gives up its role
 //! ```
 
+use locales::Phrase;
 use machine::{
     Conn, Context, Countdowns, Duration, Input, Instant, Machine, Peer, Timeout, defect,
 };
@@ -322,7 +323,7 @@ impl RunningPeer {
             (StorageEvent::Recovered(_), Role::Recovering) => return self.finish_recovery(cx),
             (StorageEvent::Unreadable(why), _) => return self.fail_startup(why, cx),
             (StorageEvent::Failed { operation, .. }, _) => {
-                return self.handle_disk_failure(operation, cx);
+                return self.handle_disk_failure(*operation, cx);
             }
             (_, Role::Following(follower)) => follower.handle_storage_event(&event, server, cx),
             (_, Role::Leading(leader)) => {
@@ -482,7 +483,7 @@ impl RunningPeer {
         }
     }
 
-    fn handle_disk_failure(&mut self, operation: &'static str, cx: &mut Cx) {
+    fn handle_disk_failure(&mut self, operation: Phrase, cx: &mut Cx) {
         defect!(cx, Zookeeper2247 => {
             if let Role::Leading(leader) = &mut self.role {
                 leader.processor = None;
@@ -491,7 +492,7 @@ impl RunningPeer {
         });
         let in_role = matches!(self.role, Role::Following(_) | Role::Leading(_));
         if !in_role || self.server.config.mechanisms.disk_failure == DiskFailure::Exits {
-            return self.exit_process(11, operation, cx);
+            return self.exit_process(11, operation.english(), cx);
         }
         // The tree may contain transactions that the log does not, so it is reloaded in every
         // version.

@@ -4,6 +4,7 @@
 //! cluster from ZooKeeper (`onControllerFailover`).
 
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch};
+use locales::phrase;
 use machine::{Duration, defect};
 use zookeeper::error_code;
 use zookeeper::wire::client::Request;
@@ -41,10 +42,11 @@ pub fn check_controller(controller: &mut ControllerState, elect: bool) {
             Some(id) if id == controller.config.id => {}
             Some(_) => {
                 defect!(cx, StaysControllerAfterExpiry => return);
-                controller.resign("another broker is the controller", cx);
+                controller
+                    .resign(phrase!("resign-replaced", "another broker is the controller"), cx);
             }
             None => {
-                controller.resign("its znode is gone", cx);
+                controller.resign(phrase!("resign-znode-deleted", "/controller was deleted"), cx);
                 if elect {
                     read_controller_epoch(controller);
                 }

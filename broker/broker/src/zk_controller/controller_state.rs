@@ -3,6 +3,7 @@
 //! request batch and ZooKeeper client.
 
 use kafka_wire::id::{ControllerEpoch, TopicPartition};
+use locales::Phrase;
 use machine::Instant;
 use zookeeper::error_code;
 use zookeeper::wire::client::{MultiOp, MultiResult, Request, Response};
@@ -75,7 +76,7 @@ impl ControllerState {
     }
 
     /// Resigns if this broker is the controller. Unsent control requests are dropped.
-    pub fn resign(&mut self, reason: &'static str, cx: &mut BrokerContext<'_>) {
+    pub fn resign(&mut self, reason: Phrase, cx: &mut BrokerContext<'_>) {
         if self.is_active {
             self.channel_manager.close_all(cx);
             cx.emit(BrokerEvent::ControllerResigned { epoch: self.context.epoch, reason });

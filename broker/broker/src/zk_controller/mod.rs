@@ -27,6 +27,7 @@ use std::collections::VecDeque;
 
 use kafka_wire::id::BrokerId;
 use kafka_wire::{Request, Response, error};
+use locales::phrase;
 use machine::{Conn, Input, Instant, defect};
 use zookeeper::wire::client::Response as ZkResponse;
 
@@ -124,7 +125,7 @@ impl Controller {
         } else {
             self.cancel_event();
             defect!(cx, StaysControllerAfterExpiry => return);
-            self.state.resign("its session has expired", cx);
+            self.state.resign(phrase!("resign-session-expired", "its session has expired"), cx);
         }
     }
 
@@ -133,7 +134,7 @@ impl Controller {
         self.registration = RegistrationState::ShuttingDown;
         self.reject_queued_events();
         self.cancel_event();
-        self.state.resign("the broker shuts down", cx);
+        self.state.resign(phrase!("resign-shutdown", "the broker is shutting down"), cx);
     }
 
     /// Handles inputs of the controller's connections, and timeouts.
@@ -258,7 +259,9 @@ impl Controller {
         match event {
             Reelect => controller_election::check_controller(state, true),
             ControllerChange => controller_election::check_controller(state, false),
-            Expire => state.resign("its session has expired", cx),
+            Expire => {
+                state.resign(phrase!("resign-session-expired", "its session has expired"), cx)
+            }
             _ if !state.is_active => {}
             BrokerChange => {
                 broker_change::read_brokers(state, broker_change::process_broker_change);

@@ -28,7 +28,7 @@ fn state(cluster: &Cluster, topic: &str) -> String {
 /// The events of the controller, without the requests it has sent.
 fn decisions(cluster: &mut Cluster) -> String {
     let events = cluster.take_events();
-    let words = ["notices", "the leader of", "without a leader", "kafka-1 sets the ISR"];
+    let words = ["detects", "as leader of", "without a leader", "kafka-1 sets the ISR"];
     let decisions = events.lines().filter(|line| words.iter().any(|word| line.contains(word)));
     decisions.collect::<Vec<_>>().join("\n")
 }
@@ -39,8 +39,8 @@ fn the_first_live_in_sync_replica_replaces_a_dead_leader() {
     cluster.apply(&Fault::Kill { node: cluster.node(3) });
     cluster.run(30);
     insta::assert_snapshot!(decisions(&mut cluster), @r"
-    kafka-1 notices that broker 3 is gone
-    kafka-1 makes broker 1 the leader of t-0 (epoch 1, ISR [1,2]): the old leader is offline
+    kafka-1 detects dead brokers [3]
+    kafka-1 elects broker 1 as leader of t-0 (epoch 1, ISR [1,2]): the old leader is offline
     ");
     assert!(
         state(&cluster, "t").contains(r#""leader":1,"version":1,"leader_epoch":1,"isr":[1,2]"#)
@@ -49,9 +49,9 @@ fn the_first_live_in_sync_replica_replaces_a_dead_leader() {
     cluster.apply(&Fault::Boot { node: cluster.node(3) });
     cluster.run(400);
     insta::assert_snapshot!(decisions(&mut cluster), @r"
-    kafka-1 notices that broker 3 is new
+    kafka-1 detects new brokers [3]
     kafka-1 sets the ISR of t-0 to [1,2,3]
-    kafka-1 makes broker 3 the leader of t-0 (epoch 2, ISR [1,2,3]): preferred leader
+    kafka-1 elects broker 3 as leader of t-0 (epoch 2, ISR [1,2,3]): preferred leader
     ");
 }
 
@@ -79,7 +79,7 @@ fn the_last_in_sync_replica_stays_in_the_isr_unless_the_topic_allows_unclean_ele
     cluster.apply(&Fault::Boot { node: cluster.node(2) });
     cluster.run(30);
     let decisions = decisions(&mut cluster);
-    assert!(decisions.contains("makes broker 2 the leader of t-0"), "{decisions}");
+    assert!(decisions.contains("elects broker 2 as leader of t-0"), "{decisions}");
     assert!(decisions.contains("unclean election"), "{decisions}");
 }
 
@@ -100,7 +100,7 @@ fn a_restart_is_noticed_although_the_controller_was_not_looking() {
         cluster.apply(&Fault::Resume { node: cluster.node(1) });
         cluster.run(5);
         let events = cluster.take_events();
-        let expected = "kafka-1 notices that broker 2 is back after a restart";
+        let expected = "kafka-1 detects restarted brokers [2]";
         assert_eq!(events.contains(expected), is_noticed, "{events}");
     }
 }
@@ -113,9 +113,9 @@ fn a_broker_that_shuts_down_hands_over_its_partitions() {
     cluster.apply(&Fault::Stop { node: cluster.node(3) });
     cluster.run(5);
     insta::assert_snapshot!(decisions(&mut cluster), @r"
-    kafka-1 makes broker 1 the leader of t-0 (epoch 1, ISR [1,2]): controlled shutdown
+    kafka-1 elects broker 1 as leader of t-0 (epoch 1, ISR [1,2]): controlled shutdown
     kafka-1 sets the ISR of u-0 to [2] (leader 2): a replica is offline
-    kafka-1 notices that broker 3 is gone
+    kafka-1 detects dead brokers [3]
     ");
     assert_eq!(cluster.exit_reason(3), Some("stopped"));
     assert!(state(&cluster, "u").contains(r#""leader":2,"version":1,"leader_epoch":1,"isr":[2]"#));

@@ -55,7 +55,7 @@ fn the_first_broker_creates_the_znodes_in_the_order_of_kafka() {
     let registration = cluster.znode("/kafka01/brokers/ids/1").expect("the broker is registered");
     assert!(registration.contains(r#""endpoints":["PLAINTEXT://kafka-1:9092"]"#), "{registration}");
     insta::assert_snapshot!(cluster.take_events(), @r"
-    kafka-1 loaded 0 logs after an unclean shutdown
+    kafka-1 loads 0 logs after an unclean shutdown
     kafka-1 registers (broker epoch 28)
     kafka-1 becomes the controller (epoch 1)
     kafka-1 sends UpdateMetadata to broker 1

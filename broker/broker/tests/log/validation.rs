@@ -186,5 +186,5 @@ fn configs_of_a_topic_that_have_no_effect_are_reported_once() {
     let is_warning = |event: &&BrokerEvent| matches!(event, BrokerEvent::ConfigsIgnored { .. });
     let warnings: Vec<_> =
         harness.events.iter().filter(is_warning).map(ToString::to_string).collect();
-    assert_eq!(warnings, ["ignores configs of topic t that have no effect here: preallocate"]);
+    assert_eq!(warnings, ["ignores configs of topic t that are not simulated: preallocate"]);
 }

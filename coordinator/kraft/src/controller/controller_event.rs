@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicPartition};
+use locales::{Message, Phrase, message, phrase, verbatim};
 use machine::Level;
 use serde::Serialize;
 
@@ -83,46 +84,75 @@ impl machine::Event for ControllerEvent {
     }
 }
 
-/// Formatted as a predicate whose subject is the controller.
-impl fmt::Display for ControllerEvent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl ControllerEvent {
+    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    pub fn message(&self) -> Message {
         match self {
             Self::Activated { epoch } => {
-                write!(f, "becomes the active controller (epoch {epoch})")
+                message!("controller-activated", "becomes the active controller (epoch {epoch})")
             }
             Self::Renounced { epoch } => {
-                write!(f, "is no longer the active controller (epoch {epoch})")
+                message!(
+                    "controller-renounced",
+                    "is no longer the active controller (epoch {epoch})"
+                )
             }
             Self::BrokerRegistered { broker, epoch } => {
-                write!(f, "registers broker {broker} (broker epoch {epoch})")
+                message!(
+                    "controller-registers-broker",
+                    "registers broker {broker} (broker epoch {epoch})"
+                )
             }
-            Self::SessionRenewed { broker, .. } => write!(f, "has a heartbeat of broker {broker}"),
-            Self::SessionExpired(broker) => write!(f, "ends the session of broker {broker}"),
+            Self::SessionRenewed { broker, .. } => verbatim!("has a heartbeat of broker {broker}"),
+            Self::SessionExpired(broker) => verbatim!("ends the session of broker {broker}"),
             Self::BrokerFenced { broker, is_expired: true } => {
-                write!(f, "fences broker {broker}: its session has timed out")
+                message!(
+                    "controller-fences-expired",
+                    "fences broker {broker}: its session has expired"
+                )
             }
-            Self::BrokerFenced { broker, .. } => write!(f, "fences broker {broker} at its request"),
+            Self::BrokerFenced { broker, .. } => {
+                message!("controller-fences-on-request", "fences broker {broker} at its request")
+            }
             Self::MigrationFinalized => {
-                f.write_str("finalizes the migration: there is no way back to ZooKeeper")
+                message!(
+                    "migration-finalized",
+                    "finalizes the migration: a rollback to ZooKeeper is no longer possible"
+                )
             }
-            Self::BrokerUnfenced(broker) => write!(f, "unfences broker {broker}"),
+            Self::BrokerUnfenced(broker) => {
+                message!("controller-unfences", "unfences broker {broker}")
+            }
             Self::ControlledShutdownGranted(broker) => {
-                write!(f, "begins the controlled shutdown of broker {broker}")
+                message!(
+                    "controller-grants-shutdown",
+                    "starts the controlled shutdown of broker {broker}"
+                )
             }
             Self::ElrChanged { partition, elr } => {
-                write!(f, "sets the eligible leader replicas of {partition} to {}", BrokerIds(elr))
+                message!(
+                    "controller-sets-elr",
+                    "sets the eligible leader replicas of {partition} to {elr}",
+                    elr = BrokerIds(elr)
+                )
             }
             Self::IsrAccepted { partition, partition_epoch } => {
-                write!(f, "accepts an ISR for {partition} in partition epoch {partition_epoch}")
+                verbatim!("accepts an ISR for {partition} in partition epoch {partition_epoch}")
             }
             Self::ReassignmentAccepted { partition, is_contradicted } => {
                 let rest = if *is_contradicted { ", and keeps a list of the last one" } else { "" };
-                write!(f, "accepts a reassignment of {partition}{rest}")
+                verbatim!("accepts a reassignment of {partition}{rest}")
             }
             Self::WriteAnswered { api, offset } => {
-                write!(f, "answers {api}, whose records end at offset {offset}")
+                verbatim!("answers {api}, whose records end at offset {offset}")
             }
         }
+    }
+}
+
+impl fmt::Display for ControllerEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.message().fmt(f)
     }
 }
 
@@ -158,18 +188,23 @@ impl fmt::Display for BrokerIds<'_> {
     }
 }
 
-impl fmt::Display for StateChangeReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Created => "new partition",
-            Self::Offline => "the old leader is offline",
-            Self::Unclean => "unclean election",
-            Self::EligibleReplica => "eligible leader replica",
-            Self::LastKnownLeader => "unclean election of the last leader",
-            Self::Preferred => "preferred leader",
-            Self::ControlledShutdown => "controlled shutdown",
-            Self::ReplicaOffline => "a replica is offline",
-            Self::Reassignment => "reassignment",
-        })
+impl StateChangeReason {
+    /// A few words for the timeline.
+    pub fn phrase(self) -> Phrase {
+        match self {
+            Self::Created => phrase!("reason-new-partition", "new partition"),
+            Self::Offline => phrase!("reason-leader-offline", "the old leader is offline"),
+            Self::Unclean => phrase!("reason-unclean", "unclean election"),
+            Self::EligibleReplica => phrase!("reason-eligible-replica", "eligible leader replica"),
+            Self::LastKnownLeader => {
+                phrase!("reason-last-known-leader", "unclean election of the last known leader")
+            }
+            Self::Preferred => phrase!("reason-preferred", "preferred leader"),
+            Self::ControlledShutdown => {
+                phrase!("reason-controlled-shutdown", "controlled shutdown")
+            }
+            Self::ReplicaOffline => phrase!("reason-replica-offline", "a replica is offline"),
+            Self::Reassignment => phrase!("reason-reassignment", "reassignment"),
+        }
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
+use locales::{Message, message, verbatim};
 use machine::{Context, Duration, Event, Level};
 use serde::Serialize;
 
@@ -157,57 +158,99 @@ impl Event for RaftEvent {
     }
 }
 
-impl fmt::Display for RaftEvent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl RaftEvent {
+    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    pub fn message(&self) -> Message {
         match self {
-            Self::Recovered(replica) => write!(f, "has the metadata up to {}", replica.log_end),
+            Self::Recovered(replica) => verbatim!("has the metadata up to {}", replica.log_end),
             Self::Transitioned { role, election, .. } => {
+                let epoch = election.epoch;
                 match (role, election.leader, election.voted) {
-                    (RaftRole::Leader, ..) => write!(f, "leads the metadata quorum"),
-                    (RaftRole::Resigned, ..) => write!(f, "resigns as the leader of the quorum"),
-                    (RaftRole::Candidate, ..) => write!(f, "is a candidate"),
-                    (RaftRole::Prospective, ..) => write!(f, "asks for pre-votes"),
-                    (RaftRole::Follower, Some(id), _) => write!(f, "follows controller {id}"),
-                    (_, _, Some(voted)) => write!(f, "has voted for controller {}", voted.id),
-                    _ => write!(f, "knows no leader of the quorum"),
-                }?;
-                write!(f, " in epoch {}", election.epoch)
-            }
-            Self::PreVoteGranted { candidate, epoch } => {
-                write!(f, "grants controller {candidate} a pre-vote in epoch {epoch}")
-            }
-            Self::VoteGranted { candidate, epoch } => {
-                write!(f, "grants controller {candidate} its vote in epoch {epoch}")
-            }
-            Self::CheckQuorumFailed => write!(f, "gets no fetches from a majority of the voters"),
-            Self::TimerStalled(Some(time)) => {
-                write!(f, "would miss the quorum only after {time}: its clock was set back")
-            }
-            Self::TimerStalled(None) => write!(f, "has its usual quorum timeouts again"),
-            Self::AppendedAsLeader { batch, .. } => {
-                write!(f, "appends metadata up to {}", batch.end())
-            }
-            Self::AppendedAsFollower { end, .. } => write!(f, "copies metadata up to {end}"),
-            Self::Flushed => write!(f, "has flushed its metadata log"),
-            Self::Truncated { end } => write!(f, "truncates its metadata log to {end}"),
-            Self::HighWatermarkMoved(offset) => write!(f, "commits metadata up to offset {offset}"),
-            Self::VotersChanged { voters, appended_at } => {
-                let ids: Vec<_> = voters.iter().map(|voter| voter.id.0).collect();
-                match appended_at {
-                    Some(_) => write!(f, "changes the voters to {ids:?}"),
-                    None => write!(f, "knows the voters {ids:?}"),
+                    (RaftRole::Leader, ..) => message!(
+                        "raft-leader",
+                        "becomes the leader of the metadata quorum in epoch {epoch}"
+                    ),
+                    (RaftRole::Resigned, ..) => {
+                        message!("raft-resigned", "resigns as quorum leader in epoch {epoch}")
+                    }
+                    (RaftRole::Candidate, ..) => {
+                        message!("raft-candidate", "becomes a candidate in epoch {epoch}")
+                    }
+                    (RaftRole::Prospective, ..) => {
+                        message!("raft-prospective", "requests pre-votes in epoch {epoch}")
+                    }
+                    (RaftRole::Follower, Some(id), _) => {
+                        message!("raft-follower", "follows controller {id} in epoch {epoch}")
+                    }
+                    (_, _, Some(voted)) => message!(
+                        "raft-voted",
+                        "votes for controller {id} in epoch {epoch}",
+                        id = voted.id
+                    ),
+                    _ => message!("raft-unattached", "has no quorum leader in epoch {epoch}"),
                 }
             }
-            Self::VoterChangeAcknowledged => write!(f, "acknowledges the change of the voters"),
-            Self::ForcedStandalone => write!(f, "is made the only voter by force"),
-            Self::SnapshotCreated(id) => write!(f, "writes a metadata snapshot at {id}"),
-            Self::SnapshotFetched(id) => write!(f, "has fetched the metadata snapshot at {id}"),
-            Self::SnapshotLoaded(id) => write!(f, "loads the metadata snapshot at {id}"),
-            Self::ImageUsed { end, .. } => write!(f, "uses its metadata as of offset {end}"),
-            Self::LogStartMoved(offset) => write!(f, "deletes metadata below offset {offset}"),
+            Self::PreVoteGranted { candidate, epoch } => {
+                verbatim!("grants controller {candidate} a pre-vote in epoch {epoch}")
+            }
+            Self::VoteGranted { candidate, epoch } => {
+                verbatim!("grants controller {candidate} its vote in epoch {epoch}")
+            }
+            Self::CheckQuorumFailed => message!(
+                "raft-check-quorum-failed",
+                "receives no fetches from a majority of the voters"
+            ),
+            Self::TimerStalled(Some(time)) => {
+                message!(
+                    "raft-timer-stalled",
+                    "cannot detect a lost quorum for {time}: its clock was set back"
+                )
+            }
+            Self::TimerStalled(None) => {
+                message!("raft-timer-resumed", "has normal quorum timeouts again")
+            }
+            Self::AppendedAsLeader { batch, .. } => {
+                verbatim!("appends metadata up to {}", batch.end())
+            }
+            Self::AppendedAsFollower { end, .. } => verbatim!("copies metadata up to {end}"),
+            Self::Flushed => verbatim!("has flushed its metadata log"),
+            Self::Truncated { end: OffsetAndEpoch { offset, epoch } } => message!(
+                "raft-truncated",
+                "truncates its metadata log to offset {offset} (epoch {epoch})"
+            ),
+            Self::HighWatermarkMoved(offset) => verbatim!("commits metadata up to offset {offset}"),
+            Self::VotersChanged { voters, appended_at } => {
+                let ids: Vec<_> = voters.iter().map(|voter| voter.id.0).collect();
+                let ids = format!("{ids:?}");
+                match appended_at {
+                    Some(_) => message!("raft-voters-changed", "changes the voters to {ids}"),
+                    None => verbatim!("knows the voters {ids}"),
+                }
+            }
+            Self::VoterChangeAcknowledged => verbatim!("acknowledges the change of the voters"),
+            Self::ForcedStandalone => {
+                message!("raft-forced-standalone", "is forced to be the only voter")
+            }
+            Self::SnapshotCreated(id) => verbatim!("writes a metadata snapshot at {id}"),
+            Self::SnapshotFetched(OffsetAndEpoch { offset, epoch }) => message!(
+                "raft-snapshot-fetched",
+                "fetches the metadata snapshot at offset {offset} (epoch {epoch})"
+            ),
+            Self::SnapshotLoaded(id) => verbatim!("loads the metadata snapshot at {id}"),
+            Self::ImageUsed { end, .. } => verbatim!("uses its metadata as of offset {end}"),
+            Self::LogStartMoved(offset) => verbatim!("deletes metadata below offset {offset}"),
             Self::InconsistentClusterId(address) => {
-                write!(f, "is refused by {address}: INCONSISTENT_CLUSTER_ID")
+                message!(
+                    "raft-inconsistent-cluster-id",
+                    "is rejected by {address}: INCONSISTENT_CLUSTER_ID"
+                )
             }
         }
+    }
+}
+
+impl fmt::Display for RaftEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.message().fmt(f)
     }
 }

@@ -17,6 +17,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use locales::{Phrase, phrase};
 use machine::{CloseReason, Conn, Duration, FrameDecoder, Input, Instant};
 
 use super::connect_string::StaticHostProvider;
@@ -268,11 +269,11 @@ impl ClientCnxn {
             Input::Closed { conn, reason } if self.owns(*conn) => {
                 self.conn = None;
                 let why = match reason {
-                    CloseReason::Refused => "refused",
-                    CloseReason::UnknownHost => "no such host",
-                    CloseReason::TimedOut => "the network gave up",
-                    CloseReason::Reset => "reset by the server",
-                    CloseReason::EndOfStream => "closed by the server",
+                    CloseReason::Refused => phrase!("zk-client-refused", "connection refused"),
+                    CloseReason::UnknownHost => phrase!("zk-client-unknown-host", "unknown host"),
+                    CloseReason::TimedOut => phrase!("zk-client-tcp-timeout", "TCP timeout"),
+                    CloseReason::Reset => phrase!("zk-client-reset", "reset by the server"),
+                    CloseReason::EndOfStream => phrase!("zk-client-closed", "closed by the server"),
                 };
                 self.connection_failed(why, cx);
             }
@@ -304,10 +305,10 @@ impl ClientCnxn {
             Connecting { since, .. } | Handshaking { since, .. }
                 if *since + connect_timeout <= now =>
             {
-                self.connection_failed("no answer within the connect timeout", cx);
+                self.connection_failed(phrase!("zk-client-connect-timeout", "connect timeout"), cx);
             }
             Connected(live) if live.last_heard + read_timeout <= now => {
-                self.connection_failed("nothing heard within the read timeout", cx);
+                self.connection_failed(phrase!("zk-client-read-timeout", "read timeout"), cx);
             }
             Connected(live) if live.ping_at(read_timeout) <= now => {
                 if let Some(conn) = self.conn {
@@ -361,7 +362,7 @@ impl ClientCnxn {
 
     /// The connection or the attempt has failed: fails all pending requests and tries the next
     /// server.
-    fn connection_failed(&mut self, why: &'static str, cx: &mut Cx) {
+    fn connection_failed(&mut self, why: Phrase, cx: &mut Cx) {
         if self.is_connected() {
             cx.emit(ClientCnxnEvent::Disconnected(why));
             self.events.push(SessionEvent::Disconnected);
@@ -442,7 +443,9 @@ impl ClientCnxn {
                 Ok(None) => return,
                 Ok(Some(body)) if self.is_connected() => self.read_response(body, cx),
                 Ok(Some(body)) => self.read_connect_result(body, cx),
-                Err(_) => Err("a reply is longer than jute.maxbuffer"),
+                Err(_) => {
+                    Err(phrase!("zk-client-reply-too-long", "a reply exceeds jute.maxbuffer"))
+                }
             };
             if let Err(why) = result {
                 return self.connection_failed(why, cx);
@@ -450,8 +453,8 @@ impl ClientCnxn {
         }
     }
 
-    fn read_connect_result(&mut self, body: Bytes, cx: &mut Cx) -> Result<(), &'static str> {
-        let malformed = "the ConnectResponse cannot be read";
+    fn read_connect_result(&mut self, body: Bytes, cx: &mut Cx) -> Result<(), Phrase> {
+        let malformed = phrase!("zk-client-malformed-connect", "malformed ConnectResponse");
         let ConnectResponse { timeout_ms, session, password, .. } =
             ConnectResponse::decode(body).map_err(|_| malformed)?;
         let Ok(timeout_ms @ 1..) = u64::try_from(timeout_ms) else {
@@ -495,20 +498,23 @@ impl ClientCnxn {
         self.disconnect(ClientError::SessionExpired, cx);
     }
 
-    fn read_response(&mut self, body: Bytes, cx: &mut Cx) -> Result<(), &'static str> {
+    fn read_response(&mut self, body: Bytes, cx: &mut Cx) -> Result<(), Phrase> {
         let Connected(live) = &mut self.state else { return Ok(()) };
         live.last_heard = cx.now();
-        let (header, body) =
-            ReplyHeader::split(body).map_err(|_| "a reply header cannot be read")?;
+        let (header, body) = ReplyHeader::split(body)
+            .map_err(|_| phrase!("zk-client-malformed-header", "malformed reply header"))?;
         match header.xid {
             xid::PING => {
-                let sent = live.pings_sent.pop_front().ok_or("an answer to no ping")?;
+                let sent = live
+                    .pings_sent
+                    .pop_front()
+                    .ok_or(phrase!("zk-client-unexpected-ping", "unexpected ping reply"))?;
                 self.last_confirmed = self.last_confirmed.max(Some(sent));
             }
             xid::AUTH => {}
             xid::NOTIFICATION => {
-                let WatcherEvent { event_type, path, .. } =
-                    WatcherEvent::decode(body).map_err(|_| "an event cannot be read")?;
+                let WatcherEvent { event_type, path, .. } = WatcherEvent::decode(body)
+                    .map_err(|_| phrase!("zk-client-malformed-event", "malformed watch event"))?;
                 cx.emit(ClientCnxnEvent::WatchFired { event_type, path: path.clone() });
                 if self.watch_manager.remove_fired(event_type, &path) {
                     let path = self.connect_string.strip_chroot(&path);
@@ -516,9 +522,12 @@ impl ClientCnxn {
                 }
             }
             xid => {
-                let packet = live.pending_queue.front().ok_or("an answer to no request")?;
+                let packet = live
+                    .pending_queue
+                    .front()
+                    .ok_or(phrase!("zk-client-unexpected-reply", "reply without a request"))?;
                 if packet.xid != xid {
-                    return Err("an answer out of order");
+                    return Err(phrase!("zk-client-out-of-order", "reply out of order"));
                 }
                 let result = parse_response(packet.request.opcode(), header, body)?;
                 if let Some(packet) = live.pending_queue.pop_front() {
@@ -578,11 +587,12 @@ fn parse_response(
     opcode: i32,
     header: ReplyHeader,
     body: Bytes,
-) -> Result<Result<Response, ClientError>, &'static str> {
+) -> Result<Result<Response, ClientError>, Phrase> {
     if header.err != error_code::OK {
         return Ok(Err(ClientError::ServerError(header.err)));
     }
-    let response = Response::decode(opcode, body).map_err(|_| "a reply cannot be read")?;
+    let response = Response::decode(opcode, body)
+        .map_err(|_| phrase!("zk-client-malformed-reply", "malformed reply"))?;
     Ok(match operation::multi_error(&response) {
         Some(code) => Err(ClientError::ServerError(code)),
         None => Ok(response),

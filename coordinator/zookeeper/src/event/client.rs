@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use locales::{Message, Phrase, message, verbatim};
 use machine::{Event, Level};
 use serde::Serialize;
 
@@ -145,7 +146,7 @@ pub enum ClientCnxnEvent {
     /// The client has a session on this server, with the negotiated timeout.
     Connected { session: SessionId, timeout_ms: u64, new_session: bool, server: Arc<str> },
     /// The connection is lost, and why. The session may still be open.
-    Disconnected(&'static str),
+    Disconnected(Phrase),
     /// A server said that the session has expired.
     SessionExpired { session: SessionId },
     /// An operation was sent or queued. Its number is unique and increases within this client; the
@@ -186,24 +187,32 @@ impl Event for ClientCnxnEvent {
     }
 }
 
-impl fmt::Display for ClientCnxnEvent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl ClientCnxnEvent {
+    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    pub fn message(&self) -> Message {
         match self {
-            Self::Connecting { server } => write!(f, "connects to {server}"),
+            Self::Connecting { server } => verbatim!("connects to {server}"),
             Self::Connected { session, timeout_ms, new_session: true, server } => {
-                write!(f, "opens session {session} on {server}, timeout {timeout_ms} ms")
+                message!(
+                    "zk-session-opened",
+                    "opens session {session} on {server}, timeout {timeout_ms} ms"
+                )
             }
             Self::Connected { session, server, .. } => {
-                write!(f, "resumes session {session} on {server}")
+                message!("zk-session-resumed", "resumes session {session} on {server}")
             }
-            Self::Disconnected(why) => write!(f, "loses its connection: {why}"),
-            Self::SessionExpired { session } => write!(f, "learns that session {session} expired"),
-            Self::Invoked { op_id, operation, .. } => write!(f, "requests #{op_id} {operation}"),
+            Self::Disconnected(why) => {
+                message!("zk-disconnected", "loses its ZooKeeper connection: {@why}")
+            }
+            Self::SessionExpired { session } => {
+                message!("zk-session-expiry-noticed", "learns that session {session} expired")
+            }
+            Self::Invoked { op_id, operation, .. } => verbatim!("requests #{op_id} {operation}"),
             Self::Completed { op_id, zxid: Zxid::ZERO, outcome } => {
-                write!(f, "ends #{op_id}: {outcome}")
+                verbatim!("ends #{op_id}: {outcome}")
             }
             Self::Completed { op_id, zxid, outcome } => {
-                write!(f, "ends #{op_id} at {zxid}: {outcome}")
+                verbatim!("ends #{op_id} at {zxid}: {outcome}")
             }
             Self::WatchFired { event_type, path } => {
                 let change = match event_type {
@@ -213,10 +222,16 @@ impl fmt::Display for ClientCnxnEvent {
                     4 => "has other children",
                     _ => "changed",
                 };
-                write!(f, "is notified that {path} {change}")
+                verbatim!("is notified that {path} {change}")
             }
-            Self::LockAcquired { path } => write!(f, "acquires the lock {path}"),
-            Self::LockReleased { path } => write!(f, "gives up the lock {path}"),
+            Self::LockAcquired { path } => message!("zk-lock-acquired", "acquires the lock {path}"),
+            Self::LockReleased { path } => message!("zk-lock-released", "releases the lock {path}"),
         }
+    }
+}
+
+impl fmt::Display for ClientCnxnEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.message().fmt(f)
     }
 }

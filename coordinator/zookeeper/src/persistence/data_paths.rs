@@ -1,6 +1,8 @@
 //! The paths of a server's files: `version-2/log.<hex>`, `version-2/snapshot.<hex>` and the epoch
 //! files.
 
+use locales::phrase;
+
 use super::disk_task::{OrPause, Pause};
 use crate::event::Cx;
 use crate::id::Zxid;
@@ -43,13 +45,19 @@ impl DataPaths {
 
     /// The zxids in the names of the logs, ascending.
     pub fn list_logs(&self, cx: &mut Cx) -> Result<Vec<Zxid>, Pause> {
-        let names = cx.disk().list(&self.log_dir).or_pause("looking for transaction logs")?;
+        let names = cx
+            .disk()
+            .list(&self.log_dir)
+            .or_pause(phrase!("disk-list-logs", "listing the transaction logs"))?;
         Ok(zxids_of_files(&names, "log."))
     }
 
     /// The zxids in the names of the snapshots, ascending.
     pub fn list_snapshots(&self, cx: &mut Cx) -> Result<Vec<Zxid>, Pause> {
-        let names = cx.disk().list(&self.snap_dir).or_pause("looking for snapshots")?;
+        let names = cx
+            .disk()
+            .list(&self.snap_dir)
+            .or_pause(phrase!("disk-list-snapshots", "listing the snapshots"))?;
         Ok(zxids_of_files(&names, "snapshot."))
     }
 }

@@ -4,6 +4,7 @@
 //! A task is a value with a stage. It changes its stage only after a call has succeeded, so a call
 //! that returned [`DiskError::WouldBlock`] can always be repeated.
 
+use locales::Phrase;
 use machine::{DiskError, Input, Ticket};
 
 use crate::event::Cx;
@@ -12,7 +13,7 @@ use crate::event::Cx;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum StorageError {
     /// This disk operation failed.
-    Failed(&'static str, DiskError),
+    Failed(Phrase, DiskError),
     /// The files are not valid, and why.
     Unreadable(String),
 }
@@ -25,7 +26,7 @@ pub(super) enum Pause {
     /// The disk is stalled. The call is repeated when this ticket is ready.
     Blocked(Ticket),
     /// A sync is in progress, with its purpose.
-    Syncing(Ticket, &'static str),
+    Syncing(Ticket, Phrase),
     Failed(StorageError),
 }
 
@@ -34,11 +35,11 @@ impl Pause {
         Self::Failed(StorageError::Unreadable(why.into()))
     }
 
-    pub fn sync_file(path: &str, what: &'static str, cx: &mut Cx) -> Self {
+    pub fn sync_file(path: &str, what: Phrase, cx: &mut Cx) -> Self {
         Self::Syncing(cx.disk().sync(path), what)
     }
 
-    pub fn sync_directory(path: &str, what: &'static str, cx: &mut Cx) -> Self {
+    pub fn sync_directory(path: &str, what: Phrase, cx: &mut Cx) -> Self {
         Self::Syncing(cx.disk().sync_dir(path), what)
     }
 }
@@ -46,11 +47,11 @@ impl Pause {
 /// Converts the error of a disk call into a pause.
 pub(super) trait OrPause<T> {
     /// `what` describes the operation.
-    fn or_pause(self, what: &'static str) -> Result<T, Pause>;
+    fn or_pause(self, what: Phrase) -> Result<T, Pause>;
 }
 
 impl<T> OrPause<T> for Result<T, DiskError> {
-    fn or_pause(self, what: &'static str) -> Result<T, Pause> {
+    fn or_pause(self, what: Phrase) -> Result<T, Pause> {
         self.map_err(|error| match error {
             DiskError::WouldBlock(ticket) => Pause::Blocked(ticket),
             error => Pause::Failed(StorageError::Failed(what, error)),
@@ -59,7 +60,7 @@ impl<T> OrPause<T> for Result<T, DiskError> {
 }
 
 /// Removes a file if it exists.
-pub(super) fn remove_file(path: &str, what: &'static str, cx: &mut Cx) -> Result<(), Pause> {
+pub(super) fn remove_file(path: &str, what: Phrase, cx: &mut Cx) -> Result<(), Pause> {
     match cx.disk().remove(path) {
         Err(DiskError::NotFound) => Ok(()),
         answer => answer.or_pause(what),
@@ -98,7 +99,7 @@ impl<W> DiskTask<W> {
             (Pause::Syncing(waited, what), Input::Synced { ticket, result })
                 if waited == ticket =>
             {
-                result.or_pause(what)
+                result.or_pause(*what)
             }
             _ => return None,
         };

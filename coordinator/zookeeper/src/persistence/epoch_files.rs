@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 
+use locales::phrase;
 use machine::{AtomicFileWrite, AtomicWriteState, DiskError, Input};
 
 use super::data_paths::DataPaths;
@@ -88,7 +89,7 @@ impl EpochFileWriter {
 pub(super) fn read(path: &str, cx: &mut Cx) -> Result<Option<Epoch>, Pause> {
     let bytes = match cx.disk().read(path, 0, MAX_FILE_LEN) {
         Err(DiskError::NotFound) => return Ok(None),
-        answer => answer.or_pause("reading an epoch file")?,
+        answer => answer.or_pause(phrase!("disk-read-epoch", "reading an epoch file"))?,
     };
     let number = std::str::from_utf8(&bytes).ok().and_then(|text| text.trim().parse().ok());
     let epoch = number.ok_or_else(|| Pause::unreadable(format!("{path} is not a number")))?;

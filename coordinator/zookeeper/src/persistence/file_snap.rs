@@ -3,6 +3,7 @@
 
 use adler2::Adler32;
 use bytes::Bytes;
+use locales::phrase;
 
 use super::disk_task::{OrPause, Pause};
 use crate::data_tree::DataTree;
@@ -36,7 +37,7 @@ pub(super) fn tail(checksum: u32) -> Bytes {
 /// The length of a snapshot file; `None` if the end mark is missing, because the server crashed
 /// while writing it.
 pub(super) fn length_if_complete(path: &str, cx: &mut Cx) -> Result<Option<u64>, Pause> {
-    let what = "checking a snapshot";
+    let what = phrase!("disk-check-snapshot", "checking a snapshot");
     let length = cx.disk().len(path).or_pause(what)?;
     if length < HEADER_LEN + TAIL_LEN {
         return Ok(None);

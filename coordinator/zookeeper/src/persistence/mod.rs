@@ -29,6 +29,7 @@ mod txn_log_format;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use locales::{Phrase, phrase};
 use machine::{DiskError, Duration, Input, Instant};
 
 use crate::data_tree::DataTree;
@@ -99,7 +100,7 @@ pub enum StorageEvent {
     /// The snapshot begun at this zxid is complete, and on disk if that was requested.
     SnapshotTaken { zxid: Zxid },
     /// A disk operation other than purging failed.
-    Failed { operation: &'static str, error: DiskError },
+    Failed { operation: Phrase, error: DiskError },
 }
 
 /// A queued change of the log.
@@ -414,7 +415,13 @@ impl Storage {
                     self.events.push_back(StorageEvent::CurrentEpochPersisted { epoch });
                 }
                 Err(error) => {
-                    self.report_error(StorageError::Failed("writing an epoch file", error), cx);
+                    self.report_error(
+                        StorageError::Failed(
+                            phrase!("disk-write-epoch", "writing an epoch file"),
+                            error,
+                        ),
+                        cx,
+                    );
                 }
             }
         }

@@ -6,6 +6,8 @@
 
 use std::collections::VecDeque;
 
+use locales::phrase;
+
 use super::data_paths::DataPaths;
 use super::disk_task::{Pause, remove_file};
 use super::file_snap;
@@ -53,7 +55,11 @@ impl PurgeTxnLog {
                 PurgePhase::SyncOldestRetained(oldest) => {
                     let path = self.paths.snapshot_path(*oldest);
                     self.stage = PurgePhase::ListPurgeable(*oldest);
-                    return Err(Pause::sync_file(&path, "purging", cx));
+                    return Err(Pause::sync_file(
+                        &path,
+                        phrase!("disk-purge", "purging old files"),
+                        cx,
+                    ));
                 }
                 PurgePhase::ListPurgeable(oldest) => {
                     let oldest = *oldest;
@@ -61,7 +67,7 @@ impl PurgeTxnLog {
                 }
                 PurgePhase::Removing(paths) => {
                     let Some(path) = paths.front() else { return Ok(()) };
-                    remove_file(path, "purging", cx)?;
+                    remove_file(path, phrase!("disk-purge", "purging old files"), cx)?;
                     paths.pop_front();
                     return Err(Pause::Yielded);
                 }

@@ -15,6 +15,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use locales::phrase;
 use machine::defect;
 
 use super::data_paths::{CHUNK_LEN, DataPaths};
@@ -86,14 +87,20 @@ impl Recovery {
     }
 
     pub fn advance(&mut self, cx: &mut Cx) -> Result<Recovered, Pause> {
-        let syncing = "syncing what was recovered";
+        let syncing = phrase!("disk-sync-recovered", "syncing the recovered data");
         loop {
             self.stage = match &mut self.stage {
                 RecoveryPhase::Directories => {
                     let snap_dir = &self.paths.snap_dir;
                     let log_dir = &self.paths.log_dir;
-                    cx.disk().create_dir(snap_dir).or_pause("creating the data directory")?;
-                    cx.disk().create_dir(log_dir).or_pause("creating the log directory")?;
+                    cx.disk().create_dir(snap_dir).or_pause(phrase!(
+                        "disk-create-data-directory",
+                        "creating the data directory"
+                    ))?;
+                    cx.disk().create_dir(log_dir).or_pause(phrase!(
+                        "disk-create-log-directory",
+                        "creating the log directory"
+                    ))?;
                     RecoveryPhase::Snapshots
                 }
                 RecoveryPhase::Snapshots => {
@@ -139,11 +146,15 @@ impl Recovery {
                     let first = *first;
                     let path = self.paths.log_path(first);
                     let piece = cx.disk().read(&path, reader.offset(), CHUNK_LEN);
-                    reader.push(&piece.or_pause("reading a log")?);
+                    reader.push(&piece.or_pause(phrase!("disk-read-log", "reading a log"))?);
                     self.replay_entries(first, &path, cx)?
                 }
                 RecoveryPhase::RemoveEmpty(first) => {
-                    remove_file(&self.paths.log_path(*first), "removing an empty log", cx)?;
+                    remove_file(
+                        &self.paths.log_path(*first),
+                        phrase!("disk-remove-empty-log", "removing an empty log"),
+                        cx,
+                    )?;
                     RecoveryPhase::NextLog
                 }
                 RecoveryPhase::SyncSnapshot => {
@@ -329,7 +340,10 @@ fn read_snapshot(
     reader: &mut SnapshotReader,
     cx: &mut Cx,
 ) -> Result<Option<DataTree>, Pause> {
-    let piece = cx.disk().read(path, reader.offset(), CHUNK_LEN).or_pause("reading a snapshot")?;
+    let piece = cx
+        .disk()
+        .read(path, reader.offset(), CHUNK_LEN)
+        .or_pause(phrase!("disk-read-snapshot", "reading a snapshot"))?;
     match reader.push(&piece) {
         Ok(ReadProgress::NeedsMoreBytes) if piece.is_empty() => {
             Err(Pause::unreadable("it is too short"))

@@ -9,6 +9,7 @@
 
 use adler2::Adler32;
 use bytes::Bytes;
+use locales::phrase;
 
 use super::data_paths::{CHUNK_LEN, DataPaths};
 use super::disk_task::{OrPause, Pause, remove_file};
@@ -61,8 +62,8 @@ impl SnapshotWriter {
     /// Continues with the current state of the tree. Returns the zxid in the snapshot's name when
     /// it is complete.
     pub fn advance(&mut self, tree: &DataTree, cx: &mut Cx) -> Result<Zxid, Pause> {
-        let what = "writing a snapshot";
-        let syncing = "syncing a snapshot";
+        let what = phrase!("disk-write-snapshot", "writing a snapshot");
+        let syncing = phrase!("disk-sync-snapshot", "syncing a snapshot");
         loop {
             self.stage = match &self.stage {
                 SnapshotPhase::RemoveOld => {

@@ -9,6 +9,8 @@
 //! are removed at all depends on [`Truncation`]: all released versions keep them, and thereby the
 //! truncated transactions (ZOOKEEPER-4837).
 
+use locales::phrase;
+
 use super::data_paths::{CHUNK_LEN, DataPaths};
 use super::disk_task::{OrPause, Pause, remove_file};
 use super::txn_log_format::{LogCorruption, NextEntry, TxnLogReader};
@@ -54,7 +56,11 @@ impl TruncateLog {
                         let snapshots = self.paths.list_snapshots(cx)?;
                         for zxid in snapshots.into_iter().rev().take_while(|zxid| *zxid > self.to) {
                             let path = self.paths.snapshot_path(zxid);
-                            remove_file(&path, "removing a newer snapshot", cx)?;
+                            remove_file(
+                                &path,
+                                phrase!("disk-remove-snapshot", "removing a newer snapshot"),
+                                cx,
+                            )?;
                             self.files_removed = true;
                         }
                     }
@@ -68,7 +74,11 @@ impl TruncateLog {
                 TruncationPhase::RemoveLogs => {
                     let logs = self.paths.list_logs(cx)?;
                     for first in logs.into_iter().rev().take_while(|first| *first > self.to) {
-                        remove_file(&self.paths.log_path(first), "removing a later log", cx)?;
+                        remove_file(
+                            &self.paths.log_path(first),
+                            phrase!("disk-remove-later-log", "removing a later log"),
+                            cx,
+                        )?;
                         self.files_removed = true;
                     }
                     TruncationPhase::SyncLogs
@@ -85,7 +95,7 @@ impl TruncateLog {
                 TruncationPhase::FindLaterEntry(log, reader) => {
                     let path = self.paths.log_path(*log);
                     let piece = cx.disk().read(&path, reader.offset(), CHUNK_LEN);
-                    reader.push(&piece.or_pause("reading a log")?);
+                    reader.push(&piece.or_pause(phrase!("disk-read-log", "reading a log"))?);
                     match find_entry_after(self.to, &path, reader)? {
                         Some(offset) => TruncationPhase::TruncateFile(*log, offset),
                         None => TruncationPhase::Done,
@@ -94,13 +104,17 @@ impl TruncateLog {
                 TruncationPhase::TruncateFile(log, end) => {
                     cx.disk()
                         .truncate(&self.paths.log_path(*log), *end)
-                        .or_pause("cutting a log")?;
+                        .or_pause(phrase!("disk-truncate-log", "truncating a log"))?;
                     TruncationPhase::SyncFile(*log)
                 }
                 TruncationPhase::SyncFile(log) => {
                     let path = self.paths.log_path(*log);
                     self.stage = TruncationPhase::Done;
-                    return Err(Pause::sync_file(&path, "syncing a cut log", cx));
+                    return Err(Pause::sync_file(
+                        &path,
+                        phrase!("disk-sync-truncated-log", "syncing a truncated log"),
+                        cx,
+                    ));
                 }
                 TruncationPhase::Done => return Ok(()),
             };
@@ -112,7 +126,11 @@ impl TruncateLog {
         if !std::mem::take(&mut self.files_removed) {
             return Ok(());
         }
-        Err(Pause::sync_directory(directory, "syncing a directory", cx))
+        Err(Pause::sync_directory(
+            directory,
+            phrase!("disk-sync-directory", "syncing a directory"),
+            cx,
+        ))
     }
 }
 

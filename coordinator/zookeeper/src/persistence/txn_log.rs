@@ -13,6 +13,7 @@
 
 use std::sync::Arc;
 
+use locales::phrase;
 use machine::{Input, Ticket, defect};
 
 use super::data_paths::DataPaths;
@@ -153,7 +154,9 @@ impl FileTxnLog {
         });
         file.open(cx)?;
         let bytes = txn_log_format::encode_entry(&entry.bytes);
-        cx.disk().append(&file.path, &bytes).or_pause("writing the transaction log")?;
+        cx.disk()
+            .append(&file.path, &bytes)
+            .or_pause(phrase!("disk-write-log", "writing the transaction log"))?;
         file.length += bytes.len() as u64;
         let end_offset = file.length;
         let file = file.path.clone();
@@ -213,7 +216,7 @@ impl FileTxnLog {
             (Input::Synced { ticket, result }, Some((waited, last_zxid))) if waited == *ticket => {
                 self.sync = None;
                 if let Err(error) = *result {
-                    let what = "syncing the transaction log";
+                    let what = phrase!("disk-sync-log", "syncing the transaction log");
                     return Err(self.fail(StorageError::Failed(what, error)));
                 }
                 cx.emit(QuorumPeerEvent::Synced { last_zxid });
@@ -241,7 +244,7 @@ impl LogFile {
     /// Creates the file as ZooKeeper does: first empty, then the header. If the disk is full in
     /// between, an empty file remains, with which old versions cannot start (ZOOKEEPER-1621).
     fn open(&mut self, cx: &mut Cx) -> Result<(), Pause> {
-        let what = "creating a transaction log";
+        let what = phrase!("disk-create-log", "creating a transaction log");
         if self.stage == LogFileStage::RemoveOld {
             // An older file of this name contains only an incomplete first entry: recovery found no
             // transaction in it.

@@ -17,6 +17,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use locales::phrase;
 use machine::{Conn, Duration, Input, Instant, defect, invariant};
 
 use super::{RoleLost, RoleResult};
@@ -198,7 +199,10 @@ impl Follower {
                 if self.schedule_reconnect(server, cx) {
                     Ok(())
                 } else {
-                    Err(RoleLost("the connection to the leader was closed"))
+                    Err(RoleLost(phrase!(
+                        "zab-leader-closed",
+                        "the connection to the leader was closed"
+                    )))
                 }
             }
             Input::Woke => self.woke(server, cx),
@@ -225,7 +229,10 @@ impl Follower {
                 // The leader's next transactions follow the point of truncation, so the log would
                 // have a gap.
                 if server.db.last_zxid() < self.truncate_to {
-                    return Err(RoleLost("its log ends before the point of truncation"));
+                    return Err(RoleLost(phrase!(
+                        "zab-truncation-failed",
+                        "its log ends before the truncation point"
+                    )));
                 }
                 self.stage = Synchronising;
             }
@@ -308,10 +315,16 @@ impl Follower {
                 cx.abort(conn);
             }
             if !self.schedule_reconnect(server, cx) {
-                return Err(RoleLost("the leader cannot be reached"));
+                return Err(RoleLost(phrase!(
+                    "zab-leader-unreachable",
+                    "the leader is unreachable"
+                )));
             }
         } else if self.stage.reads_packets() {
-            return Err(RoleLost("nothing heard from the leader"));
+            return Err(RoleLost(phrase!(
+                "zab-leader-timeout",
+                "the connection to the leader timed out"
+            )));
         } else {
             // The real follower's thread waits for the disk here, without a read timeout.
             self.extend_deadline(server, cx);
@@ -342,7 +355,10 @@ impl Follower {
                 Ok(None) => break,
                 Err(_) => {
                     cx.emit(QuorumPeerEvent::MalformedMessage("a packet of the leader"));
-                    return Err(RoleLost("the leader's packet cannot be read"));
+                    return Err(RoleLost(phrase!(
+                        "zab-leader-malformed",
+                        "the leader sent a malformed packet"
+                    )));
                 }
             }
         }
@@ -369,7 +385,10 @@ impl Follower {
             (_, QuorumPacket::Commit { zxid }) => {
                 defect!(cx, Zookeeper4394 if self.stage == AwaitingUpToDate => {
                     if self.pending_txns.back().is_some_and(|(_, logged)| *logged) {
-                        return Err(RoleLost("NullPointerException in Learner.syncWithLeader"));
+                        return Err(RoleLost(phrase!(
+                            "zab-null-pointer",
+                            "NullPointerException in Learner.syncWithLeader"
+                        )));
                     }
                 });
                 self.process_commit(zxid, server, cx);
@@ -402,7 +421,12 @@ impl Follower {
                     server.cnxn_factory.finish_sync(session, cxid, &mut server.db, cx);
                 }
             }
-            _ => return Err(RoleLost("the leader sent an unexpected packet")),
+            _ => {
+                return Err(RoleLost(phrase!(
+                    "zab-leader-unexpected",
+                    "the leader sent an unexpected packet"
+                )));
+            }
         }
         Ok(())
     }
@@ -417,7 +441,10 @@ impl Follower {
     ) -> RoleResult {
         self.epoch = epoch;
         if epoch < server.db.accepted_epoch() {
-            return Err(RoleLost("it has accepted a newer epoch of another leader"));
+            return Err(RoleLost(phrase!(
+                "zab-newer-epoch",
+                "it has accepted a newer epoch from another leader"
+            )));
         }
         if epoch > server.db.accepted_epoch() {
             self.stage = WritingAcceptedEpoch;
@@ -482,7 +509,7 @@ impl Follower {
                 self.stage = Synchronising;
             }
             QuorumPacket::Snap { .. } | QuorumPacket::Ping { .. } => {}
-            _ => return Err(RoleLost("the leader sent no history")),
+            _ => return Err(RoleLost(phrase!("zab-no-history", "the leader sent no history"))),
         }
         Ok(())
     }

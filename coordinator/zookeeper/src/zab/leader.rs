@@ -9,6 +9,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use locales::{Phrase, phrase};
 use machine::{Conn, Duration, Input, Instant, SortedMap, SortedSet, WorkTime, defect, invariant};
 
 use super::learner_handler::{LearnerHandler, LearnerStage};
@@ -61,7 +62,8 @@ impl Leader {
     pub fn new(server: &mut ZooKeeperServer, cx: &mut Cx) -> Result<Self, RoleLost> {
         let own = &server.config.servers[&server.config.id];
         let address = format!("{}:{}", own.host, own.quorum_port);
-        cx.listen("quorum", &address).map_err(|_| RoleLost("cannot open the quorum port"))?;
+        cx.listen("quorum", &address)
+            .map_err(|_| RoleLost(phrase!("zab-quorum-port", "cannot open the quorum port")))?;
         let startup = cx.work_time(WorkTime::SERVICE);
         let mut leader = Self {
             epoch: Epoch(0),
@@ -137,7 +139,11 @@ impl Leader {
             }
             Input::Received { conn, bytes } => self.received(*conn, bytes, server, cx)?,
             Input::Closed { conn, .. } => {
-                self.remove_learner_handler(*conn, "its connection was closed", cx);
+                self.remove_learner_handler(
+                    *conn,
+                    phrase!("zab-follower-closed", "the connection was closed"),
+                    cx,
+                );
             }
             Input::Woke => self.woke(server, cx)?,
             _ => {}
@@ -198,7 +204,10 @@ impl Leader {
     fn try_propose_epoch(&mut self, server: &mut ZooKeeperServer, cx: &mut Cx) -> RoleResult {
         if self.has_quorum(LeaderStage::AwaitingFollowerInfo, server) {
             let epoch = self.max_accepted_epoch.0.checked_add(1);
-            self.epoch = Epoch(epoch.ok_or(RoleLost("no epoch is left"))?);
+            self.epoch = Epoch(epoch.ok_or(RoleLost(phrase!(
+                "zab-epoch-overflow",
+                "the epoch counter has overflowed"
+            )))?);
             self.enter_stage(LeaderStage::WritingAcceptedEpoch, server, cx);
             server.db.storage.set_accepted_epoch(self.epoch, cx);
             defect!(cx, ProposesUnwrittenEpoch => self.propose_epoch(server, cx));
@@ -252,7 +261,11 @@ impl Leader {
                 Ok(None) => break,
                 Err(_) => {
                     cx.emit(QuorumPeerEvent::MalformedMessage("a packet of a follower"));
-                    self.disconnect_learner(conn, "its packet cannot be read", cx);
+                    self.disconnect_learner(
+                        conn,
+                        phrase!("zab-follower-malformed", "it sent a malformed packet"),
+                        cx,
+                    );
                 }
             }
         }
@@ -310,7 +323,11 @@ impl Leader {
             (_, QuorumPacket::LeaderRequest(request)) if learner.is_forwarding() => {
                 return self.process_request(request, sid, server, cx);
             }
-            _ => self.disconnect_learner(conn, "it sent an unexpected packet", cx),
+            _ => self.disconnect_learner(
+                conn,
+                phrase!("zab-follower-unexpected", "it sent an unexpected packet"),
+                cx,
+            ),
         }
         Ok(())
     }
@@ -327,7 +344,11 @@ impl Leader {
         // A server that connects again has lost its older connection, even if the leader has not
         // noticed yet.
         if let Some(older) = self.learner(sid).map(LearnerHandler::conn) {
-            self.disconnect_learner(older, "it connected again", cx);
+            self.disconnect_learner(
+                older,
+                phrase!("zab-follower-reconnected", "it reconnected"),
+                cx,
+            );
         }
         let learner = self.learner_handlers.get_mut(&conn).expect("it has sent the packet");
         learner.introduce(sid, is_observer, &server.config, cx.now());
@@ -358,7 +379,11 @@ impl Leader {
                 if (current_epoch, last_zxid) > own {
                     // Only this follower is refused (Leader.waitForEpochAck), because there may be
                     // a quorum without it.
-                    return self.disconnect_learner(conn, "it is ahead of the leader", cx);
+                    return self.disconnect_learner(
+                        conn,
+                        phrase!("zab-follower-ahead", "it is ahead of the leader"),
+                        cx,
+                    );
                 }
                 self.quorum_members.insert(sid);
             }
@@ -535,9 +560,16 @@ impl Leader {
             self.try_start_serving(server, cx);
         }
         if self.stage_deadline <= now {
-            return Err(RoleLost("no quorum of followers in time"));
+            return Err(RoleLost(phrase!(
+                "zab-init-limit",
+                "no quorum of followers within initLimit"
+            )));
         }
-        self.disconnect_if(|learner| learner.deadline() <= now, "nothing heard from it", cx);
+        self.disconnect_if(
+            |learner| learner.deadline() <= now,
+            phrase!("zab-follower-timeout", "read timeout"),
+            cx,
+        );
         if self.next_ping_at <= now {
             self.ping_followers(server, cx)?;
         }
@@ -558,7 +590,11 @@ impl Leader {
         self.half_ticks += 1;
         // A follower must acknowledge each proposal within syncLimit, even if it answers pings.
         let is_slow = |learner: &LearnerHandler| learner.is_slow(config.sync_timeout(), now);
-        self.disconnect_if(is_slow, "it did not acknowledge in time", cx);
+        self.disconnect_if(
+            is_slow,
+            phrase!("zab-follower-slow", "it did not acknowledge in time"),
+            cx,
+        );
         let zxid = self.processor.as_ref().map_or(Zxid::ZERO, |p| p.last_proposed());
         self.forward(&QuorumPacket::Ping { zxid, touch_table: None }, |_| true, cx);
         if self.half_ticks.is_multiple_of(2) {
@@ -566,7 +602,7 @@ impl Leader {
             let supporters = synced.filter_map(LearnerHandler::sid).chain([config.id]);
             if !server.voters.is_quorum(supporters) {
                 defect!(cx, LeadsWithoutQuorum => return Ok(()));
-                return Err(RoleLost("a quorum no longer follows"));
+                return Err(RoleLost(phrase!("zab-quorum-lost", "it has lost its quorum")));
             }
         }
         Ok(())
@@ -575,7 +611,7 @@ impl Leader {
     fn disconnect_if(
         &mut self,
         condition: impl Fn(&LearnerHandler) -> bool,
-        why: &'static str,
+        why: Phrase,
         cx: &mut Cx,
     ) {
         let learners = self.learner_handlers.values().filter(|learner| condition(learner));
@@ -584,12 +620,12 @@ impl Leader {
         }
     }
 
-    fn disconnect_learner(&mut self, conn: Conn, why: &'static str, cx: &mut Cx) {
+    fn disconnect_learner(&mut self, conn: Conn, why: Phrase, cx: &mut Cx) {
         self.remove_learner_handler(conn, why, cx);
         cx.close(conn);
     }
 
-    fn remove_learner_handler(&mut self, conn: Conn, reason: &'static str, cx: &mut Cx) {
+    fn remove_learner_handler(&mut self, conn: Conn, reason: Phrase, cx: &mut Cx) {
         let learner = self.learner_handlers.remove(&conn);
         if let Some(follower) = learner.and_then(|learner| learner.sid()) {
             cx.emit(QuorumPeerEvent::FollowerLost { follower, reason });

@@ -10,6 +10,8 @@
 //! [`leader`] and [`follower`] are the two roles. The leader is chosen in [`crate::election`], and
 //! transactions are stored in [`crate::persistence`].
 
+use locales::Phrase;
+
 pub mod follower;
 pub mod leader;
 mod learner_handler;
@@ -19,6 +21,6 @@ pub mod standalone_server;
 
 /// Why a server gives up its role and looks for a leader again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RoleLost(pub &'static str);
+pub struct RoleLost(pub Phrase);
 
 pub type RoleResult = Result<(), RoleLost>;

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use locales::phrase;
 use machine::{Countdowns, Duration, Instant, SortedMap, Timeout, WallTime, defect, invariant};
 
 use super::RoleLost;
@@ -156,7 +157,7 @@ impl ProposalRequestProcessor {
         cx: &mut Cx,
     ) -> Result<Arc<TxnLogEntry>, RoleLost> {
         let RequestAuthor { session, cxid, identities } = author;
-        let used_up = RoleLost("the zxids of this epoch are used up");
+        let used_up = RoleLost(phrase!("zab-zxid-rollover", "the zxid counter has rolled over"));
         let mut zxid = self.last_proposed.next().ok_or(used_up)?;
         defect!(cx, SkipsZxids => zxid = zxid.next().unwrap_or(zxid));
         let mut header = TxnHeader { session, cxid, zxid, time_ms: cx.wall_time().as_millis() };

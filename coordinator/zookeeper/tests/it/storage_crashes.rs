@@ -74,7 +74,10 @@ impl StorageWorld {
 fn a_log_that_cannot_be_created_stops_a_server_for_good() {
     for (empty_log, after) in [
         (EmptyLog::Removed, "recovers up to 0x0: snapshot 0x0, 0 logged after it"),
-        (EmptyLog::Refused, "cannot start: /d/version-2/log.100000001: the header is not complete"),
+        (
+            EmptyLog::Refused,
+            "fails to start: /d/version-2/log.100000001: the header is not complete",
+        ),
     ] {
         let mechanisms = Mechanisms { empty_log, ..Mechanisms::default() };
         let mut storage = StorageWorld::new(1, config(mechanisms));

@@ -38,7 +38,7 @@ fn start(files: &[(&str, &[u8])]) -> Option<u32> {
     }
     storage.boot().advance(Duration::ZERO);
     let last = storage.machine().recovered.as_ref().map(|found| found.last_zxid.counter());
-    assert_eq!(last.is_none(), storage.take_transcript().contains("cannot start"));
+    assert_eq!(last.is_none(), storage.take_transcript().contains("fails to start"));
     last
 }
 

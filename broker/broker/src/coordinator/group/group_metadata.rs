@@ -19,6 +19,7 @@ use kafka_wire::error;
 use kafka_wire::id::TopicPartition;
 use kafka_wire::messages as m;
 use kafka_wire::messages::StrBytes;
+use locales::{Phrase, phrase};
 use m::join_group_response::JoinGroupResponseMember;
 use machine::{Duration, Instant, SortedMap, defect, invariant};
 
@@ -348,7 +349,7 @@ impl GroupMetadata {
         if let Some(replaced) = member.awaiting_join.replace(join.request) {
             ctx.fail_join(replaced, &join.member_id, error::REBALANCE_IN_PROGRESS);
         }
-        self.maybe_prepare_rebalance("a member joins again", ctx);
+        self.maybe_prepare_rebalance(phrase!("rebalance-rejoin", "a member rejoins"), ctx);
     }
 
     /// Whether all members support one of the new member's protocols.
@@ -404,7 +405,7 @@ impl GroupMetadata {
         });
         member.expires_at().into_iter().for_each(|at| ctx.schedule(at));
         self.members.insert(member_id, member);
-        self.maybe_prepare_rebalance("a new member joins", ctx);
+        self.maybe_prepare_rebalance(phrase!("rebalance-new-member", "a new member joins"), ctx);
     }
 
     /// A static member has restarted: it gets a new id and keeps its assignment, without a
@@ -429,7 +430,10 @@ impl GroupMetadata {
         self.members.insert(old_id.to_owned(), member);
         self.change_member_id(old_id, id.clone());
         if self.state != GroupState::Stable || self.select_protocol() != self.protocol_name {
-            return self.maybe_prepare_rebalance("a static member has restarted", ctx);
+            return self.maybe_prepare_rebalance(
+                phrase!("rebalance-static-member", "a static member has restarted"),
+                ctx,
+            );
         }
         defect!(ctx.cx, StaticMemberLosesAssignment => {
             self.members.get_mut(&id).expect("it was inserted").assignment.clear();
@@ -514,7 +518,7 @@ impl GroupMetadata {
 
     // -- rebalances
 
-    fn maybe_prepare_rebalance(&mut self, reason: &'static str, ctx: &mut GroupContext<'_, '_>) {
+    fn maybe_prepare_rebalance(&mut self, reason: Phrase, ctx: &mut GroupContext<'_, '_>) {
         if self.state == GroupState::PreparingRebalance {
             return;
         }
@@ -704,7 +708,10 @@ impl GroupMetadata {
         }
         if let Err(code) = result {
             self.fail_syncs(code, ctx);
-            return self.maybe_prepare_rebalance("its assignment could not be stored", ctx);
+            return self.maybe_prepare_rebalance(
+                phrase!("rebalance-store-failed", "the assignment could not be stored"),
+                ctx,
+            );
         }
         self.transition_to(GroupState::Stable, ctx);
         ctx.emit(&self.id, GroupEvent::Stable { generation });
@@ -834,14 +841,18 @@ impl GroupMetadata {
             _ => member_id,
         };
         self.check_member(member_id, instance)?;
-        self.remove_member_and_rebalance(member_id, "a member leaves", ctx);
+        self.remove_member_and_rebalance(
+            member_id,
+            phrase!("rebalance-member-left", "a member leaves"),
+            ctx,
+        );
         Ok(())
     }
 
     fn remove_member_and_rebalance(
         &mut self,
         member_id: &str,
-        reason: &'static str,
+        reason: Phrase,
         ctx: &mut GroupContext<'_, '_>,
     ) {
         let Some(member) = self.remove_member(member_id) else { return };
@@ -894,7 +905,11 @@ impl GroupMetadata {
             defect!(ctx.cx, ExpiresMembersWithoutRebalance if self.members.len() > 1 => {
                 self.remove_member(&id);
             });
-            self.remove_member_and_rebalance(&id, "a member has failed", ctx);
+            self.remove_member_and_rebalance(
+                &id,
+                phrase!("rebalance-member-failed", "a member has failed"),
+                ctx,
+            );
         }
         if let Some(deadline) = self.join_deadline.filter(|deadline| deadline.at <= now) {
             self.handle_join_timeout(deadline, ctx);

@@ -131,7 +131,7 @@ fn notifications_have_a_time_limit_for_each_connection() {
 fn a_disconnected_client_may_miss_a_znode_that_was_deleted_again() {
     let mut zk = Clients::new();
     zk.call(1, 1, exists("/b"), z(0), NO_NODE);
-    zk.0.zk_client_event(1, ClientCnxnEvent::Disconnected("gone"));
+    zk.0.zk_client_event(1, ClientCnxnEvent::Disconnected(locales::phrase!("test", "gone")));
     zk.commit(2, z(1), create("/b", b""));
     zk.commit(2, z(2), Txn::Delete { path: "/b".into() });
     zk.connect(1, false);

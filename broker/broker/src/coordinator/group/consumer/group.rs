@@ -10,6 +10,7 @@ use kafka_wire::id::Uuid;
 use kafka_wire::messages as m;
 use kafka_wire::release::CoordinatorBehaviour;
 use kafka_wire::{ApiError, error};
+use locales::{Phrase, phrase};
 use m::consumer_group_describe_response as describe;
 use m::consumer_group_heartbeat_response as heartbeat;
 use machine::{Countdowns, Duration, Instant, SortedMap, SortedSet, Timeout, defect, invariant};
@@ -207,11 +208,16 @@ impl ConsumerGroup {
         let topics = self.subscribed_topics(metadata);
         let metadata_hash = hash_of(&topics);
         let reason = if has_new_subscription {
-            Some(if is_new { "a new member joins" } else { "a member changes its subscription" })
+            Some(if is_new {
+                phrase!("rebalance-new-member", "a new member joins")
+            } else {
+                phrase!("rebalance-subscription", "a member changes its subscription")
+            })
         } else if self.assignor() != assignor_before {
-            Some("the members prefer another assignor")
+            Some(phrase!("rebalance-assignor", "the members prefer another assignor"))
         } else {
-            (metadata_hash != self.metadata.metadata_hash).then_some("its topics have changed")
+            (metadata_hash != self.metadata.metadata_hash)
+                .then_some(phrase!("rebalance-topics", "the subscribed topics have changed"))
         };
         if let Some(reason) = reason {
             self.bump_epoch(metadata_hash, reason, ctx);
@@ -345,12 +351,7 @@ impl ConsumerGroup {
         ids.into_iter().filter_map(|id| Some((id, i32::try_from(count(id)?).ok()?))).collect()
     }
 
-    fn bump_epoch(
-        &mut self,
-        metadata_hash: i64,
-        reason: &'static str,
-        ctx: &mut GroupContext<'_, '_>,
-    ) {
+    fn bump_epoch(&mut self, metadata_hash: i64, reason: Phrase, ctx: &mut GroupContext<'_, '_>) {
         let epoch = self.epoch().saturating_add(1);
         self.write(Change::Group(Some(GroupMetadataValue { epoch, metadata_hash })));
         ctx.emit(&self.id, GroupEvent::EpochBumped { epoch, members: self.member_count(), reason });
@@ -476,7 +477,7 @@ impl ConsumerGroup {
     ) -> Result<(), ApiError> {
         let id = self.identify(id, instance)?;
         if epoch != STATIC_LEAVE_EPOCH {
-            self.fence(&id, "a member leaves", ctx);
+            self.fence(&id, phrase!("rebalance-member-left", "a member leaves"), ctx);
             return Ok(());
         }
         // It keeps its partitions until its session ends.
@@ -490,7 +491,7 @@ impl ConsumerGroup {
     }
 
     /// `consumerGroupFenceMember`
-    fn fence(&mut self, id: &str, reason: &'static str, ctx: &mut GroupContext<'_, '_>) {
+    fn fence(&mut self, id: &str, reason: Phrase, ctx: &mut GroupContext<'_, '_>) {
         self.remove_member(id, ctx);
         // If the group has fewer topics now, the next heartbeat notices that.
         let metadata_hash = if self.is_empty() { 0 } else { self.metadata.metadata_hash };
@@ -539,9 +540,16 @@ impl ConsumerGroup {
                 self.members[&id];
             if is_due(session_deadline) {
                 ctx.emit(&self.id, GroupEvent::MemberExpired(id.as_str().into()));
-                self.fence(&id, "a member has failed", ctx);
+                self.fence(&id, phrase!("rebalance-member-failed", "a member has failed"), ctx);
             } else if is_due(rebalance_deadline) {
-                self.fence(&id, "a member has not given up its partitions in time", ctx);
+                self.fence(
+                    &id,
+                    phrase!(
+                        "rebalance-revocation-timeout",
+                        "a member has not revoked its partitions in time"
+                    ),
+                    ctx,
+                );
             } else {
                 session_deadline
                     .into_iter()

@@ -1,0 +1,53 @@
+//! The part of `locales::message!` that a declarative macro cannot do: it turns the placeholders of
+//! a string literal into references to the caller's variables, as `format!` does.
+
+use proc_macro::{Delimiter, Group, Ident, TokenStream, TokenTree};
+
+/// Expands a string literal to a `Vec` with the name and the value of each placeholder.
+///
+/// `{name}` is formatted with `Display`. `{@name}` is a nested message, from `name.message()`.
+#[proc_macro]
+pub fn arguments(input: TokenStream) -> TokenStream {
+    let Some(TokenTree::Literal(literal)) = input.into_iter().next() else {
+        return code(r#"compile_error!("the English text must be a string literal")"#);
+    };
+    let text = literal.to_string();
+    let mut names = Vec::new();
+    let mut pairs = TokenStream::new();
+    for after_brace in text.split('{').skip(1) {
+        let placeholder = after_brace.split('}').next().unwrap_or_default();
+        let name = placeholder.trim_start_matches('@');
+        let is_variable = name.starts_with(|first: char| first.is_ascii_lowercase())
+            && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+        if !is_variable {
+            return code(
+                r#"compile_error!("a placeholder must be `{variable}` or `{@variable}`")"#,
+            );
+        }
+        if names.contains(&name) {
+            continue;
+        }
+        names.push(name);
+        // With the span of the literal, the name refers to a variable of the caller.
+        let variable = TokenTree::from(Ident::new(name, literal.span()));
+        let mut pair = code(&format!("{name:?},"));
+        if placeholder.starts_with('@') {
+            pair.extend([variable]);
+            pair.extend(code(".message()"));
+        } else {
+            let mut reference = code("&");
+            reference.extend([variable]);
+            pair.extend(code("::locales::Message::verbatim"));
+            pair.extend([TokenTree::from(Group::new(Delimiter::Parenthesis, reference))]);
+        }
+        pairs.extend([TokenTree::from(Group::new(Delimiter::Parenthesis, pair))]);
+        pairs.extend(code(","));
+    }
+    let mut list = code("::std::vec!");
+    list.extend([TokenTree::from(Group::new(Delimiter::Bracket, pairs))]);
+    list
+}
+
+fn code(source: &str) -> TokenStream {
+    source.parse().expect("it is valid Rust")
+}
