@@ -1,6 +1,12 @@
 // Builds the page into one file with its code and styles inside, which Rust embeds.
 
+import { readFileSync } from "node:fs";
 import { defineConfig, type Plugin } from "vite";
+
+/** It is not part of the code, so that a report can leave it out. */
+const KOREAN = ["page", "simulator"]
+  .map((name) => readFileSync(`../locales/ko/${name}.ftl`, "utf8"))
+  .join("");
 
 const oneFile: Plugin = {
   name: "one-file",
@@ -18,6 +24,7 @@ const oneFile: Plugin = {
       file.source = String(file.source)
         .replace(/\s*<script type="module"[^>]*><\/script>/, "")
         .replace(/\s*<link rel="stylesheet"[^>]*>/, "")
+        .replace("{korean}", () => KOREAN)
         .replace("</head>", () => `<style>${styles.trim()}</style>\n</head>`)
         .replace("</body>", () => `<script type="module">${code.trim()}</script>\n</body>`);
     }

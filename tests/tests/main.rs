@@ -15,6 +15,7 @@ mod harmless_changes;
 mod impact;
 mod invariant_results;
 mod known_behaviours;
+mod locales;
 mod lying_peers;
 mod measured;
 mod negation;

@@ -95,7 +95,7 @@ fn the_library_plays_on_the_other_kind_of_quorum() {
         assert!(keeps_guarantees(&run), "{}: {}", run.title(), problems(&run));
         if !own.is_kraft() {
             for line in recording::timeline(&run).iter() {
-                let text = format!("{} {}", line.message, line.rule.unwrap_or_default());
+                let text = format!("{} {:?}", line.message, line.rule);
                 assert!(!text.contains("ZooKeeper") && !text.contains("znode"), "{text}");
             }
         }

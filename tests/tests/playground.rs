@@ -46,7 +46,9 @@ fn a_fork_has_the_same_past_and_its_file_repeats_it() {
     assert_eq!(forked.clients[1].acknowledged, 1);
     assert!(forked.clients[2].read > 0);
     assert!(
-        recording::timeline(&forked).iter().any(|line| line.message.contains("expires session"))
+        recording::timeline(&forked)
+            .iter()
+            .any(|line| line.message.to_string().contains("expires session"))
     );
     let saved = Scenario::parse(&file).expect("it is valid").assert_holds();
     assert_eq!(saved[0].fingerprint, forked.fingerprint);

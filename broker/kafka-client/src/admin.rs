@@ -21,7 +21,6 @@ use crate::event::{AdminCommandResult, KafkaClientEvent};
 use crate::metadata::Metadata;
 use crate::network_client::{NetworkClient, NetworkClientConfig, NetworkEvent};
 use crate::{AdminConfig, ClientConfig, Cx, KafkaClientView};
-pub use command::summary;
 use command::{Call, CommandExecution, NextAction};
 use output::CommandError;
 
@@ -86,7 +85,6 @@ impl AdminTool {
         let metadata = Metadata::new(None, client, RETRY_BACKOFF, METADATA_AGE_MAX);
         cx.emit(KafkaClientEvent::AdminCommandStarted {
             id: config.step_id.clone(),
-            summary: summary(&config.command).into(),
             command: config.command.clone().into(),
         });
         let mut admin = Self {

@@ -1,6 +1,5 @@
 //! Events of producers, consumers and admin tools.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
@@ -8,6 +7,7 @@ use bytes::Bytes;
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use kafka_wire::release::KafkaRelease;
+use locales::{Message, message, verbatim};
 use machine::{Duration, Event, Level};
 use serde::Serialize;
 
@@ -148,8 +148,8 @@ pub enum KafkaClientEvent {
     JoinGroupEnded,
     /// A member tells its coordinator that it leaves.
     LeaveGroupSent,
-    /// An admin tool starts; `id` is the step of the scenario, `summary` its command.
-    AdminCommandStarted { id: Arc<str>, summary: Arc<str>, command: Arc<Command> },
+    /// An admin tool starts; `id` is the step of the scenario.
+    AdminCommandStarted { id: Arc<str>, command: Arc<Command> },
     /// The tool has lost the connection of a request. That may still be executed, at any time.
     AdminRequestAbandoned,
     /// What [`Command::ReadBack`] has found.
@@ -195,136 +195,226 @@ pub enum RequestFailure {
 }
 
 impl RequestFailure {
-    /// In the words of this release.
-    pub fn text(self, release: &KafkaRelease) -> Cow<'static, str> {
+    /// With the name that the error has in this release.
+    pub fn message(self, release: &KafkaRelease) -> Message {
         match self {
-            Self::Error(ErrorCode(code)) => release.error_name(code),
-            Self::Disconnected => "disconnected".into(),
-            Self::TimedOut => "request timed out".into(),
-            Self::Expired => "delivery timeout".into(),
-            Self::BlockedTooLong => "send has blocked for max.block.ms".into(),
+            Self::Error(ErrorCode(code)) => Message::verbatim(release.error_name(code)),
+            Self::Disconnected => message!("request-disconnected", "disconnected"),
+            Self::TimedOut => message!("request-timed-out", "request timed out"),
+            Self::Expired => message!("delivery-timeout", "delivery.timeout.ms expired"),
+            Self::BlockedTooLong => message!("send-timeout", "send() blocked for max.block.ms"),
         }
     }
 }
 
 impl fmt::Display for KafkaClientEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.write(f, KafkaRelease::LATEST)
+        self.message(KafkaRelease::LATEST).fmt(f)
     }
 }
 
 impl KafkaClientEvent {
-    /// Its text, with the names that errors have in this release.
-    pub fn write(&self, f: &mut impl fmt::Write, release: &KafkaRelease) -> fmt::Result {
+    /// What happened, with the error names of this release. Debug events are not translated.
+    pub fn message(&self, release: &KafkaRelease) -> Message {
         match self {
             Self::Offered { partition, batch, records } => {
-                write!(f, "adds {records} records to batch {batch} for {partition}")
+                verbatim!("adds {records} records to batch {batch} for {partition}")
             }
-            Self::SendBlocked => f.write_str("blocks in send"),
+            Self::SendBlocked => verbatim!("blocks in send"),
             Self::Produced { partition, batch, records, .. } => {
-                write!(f, "produces batch {batch} of {records} records for {partition}")
+                verbatim!("produces batch {batch} of {records} records for {partition}")
             }
             Self::Sent { partition, batch, to } => {
-                write!(f, "sends batch {batch} for {partition} to broker {to}")
+                verbatim!("sends batch {batch} for {partition} to broker {to}")
             }
             Self::Retrying { partition, batch, reason } => {
-                write!(f, "will retry batch {batch} for {partition}: {}", reason.text(release))
+                verbatim!("will retry batch {batch} for {partition}: {}", reason.message(release))
             }
             Self::Acknowledged { partition, batch, base, .. } => {
-                write!(f, "has batch {batch} acknowledged at {partition}:{base}")
+                verbatim!("has batch {batch} acknowledged at {partition}:{base}")
             }
             Self::DeliveryFailed { partition, batch, reason } => {
-                write!(f, "gives up batch {batch} for {partition}: {}", reason.text(release))
+                message!(
+                    "delivery-failed",
+                    "fails batch {batch} for {partition}: {@reason}",
+                    reason = reason.message(release)
+                )
             }
             Self::Consumed { partition, base, last, .. } => {
-                write!(f, "consumes {partition}:{base}..{last}")
+                verbatim!("consumes {partition}:{base}..{last}")
             }
             Self::PositionSet { partition, offset, reset: false } => {
-                write!(f, "starts at {partition}:{offset}")
+                message!("position-set", "starts at {partition}:{offset}")
             }
             Self::PositionSet { partition, offset, reset: true } => {
-                write!(f, "is out of range, continues at {partition}:{offset}")
+                message!(
+                    "position-reset",
+                    "resets its out-of-range position to {partition}:{offset}"
+                )
             }
             Self::PartitionsAssigned { group, generation, partitions } => {
-                write!(f, "gets {} in generation {generation} of group {group}", list(partitions))
+                message!(
+                    "partitions-assigned",
+                    "is assigned {@partitions} in generation {generation} of group {group}",
+                    partitions = list(partitions)
+                )
             }
             Self::PartitionsRevoked { group, partitions } => {
-                write!(f, "gives up {} in group {group}", list(partitions))
+                message!(
+                    "partitions-revoked",
+                    "revokes {@partitions} in group {group}",
+                    partitions = list(partitions)
+                )
             }
             Self::PollTimerExpired { group } => {
-                write!(f, "leaves group {group}: it has not polled for max.poll.interval.ms")
+                message!(
+                    "poll-timeout",
+                    "leaves group {group}: it has not polled for max.poll.interval.ms"
+                )
             }
             Self::ConsumerFailed { group, code } => {
-                write!(f, "has to replace its consumer in group {group}: {code}")
+                message!("consumer-failed", "recreates its consumer in group {group}: {code}")
             }
-            Self::FetchesDeferred { busy_for, .. } => write!(f, "processes records for {busy_for}"),
+            Self::FetchesDeferred { busy_for, .. } => verbatim!("processes records for {busy_for}"),
             Self::ReadReplicaChosen { partition, replica } => {
-                write!(f, "reads {partition} from the follower on broker {replica}")
+                message!(
+                    "read-replica-chosen",
+                    "reads {partition} from the follower on broker {replica}"
+                )
             }
             Self::LeaderHintFollowed { partition, leader } => {
-                write!(f, "is told that broker {leader} leads {partition}")
+                verbatim!("is told that broker {leader} leads {partition}")
             }
-            Self::GroupRequestRejected { group, is_commit, code, .. } => {
-                let what =
-                    if *is_commit { "cannot commit the offsets of" } else { "gets an error for" };
-                write!(f, "{what} group {group}: {code}")
+            Self::GroupRequestRejected { group, is_commit: true, code, .. } => {
+                message!("commit-failed", "cannot commit offsets for group {group}: {code}")
             }
-            Self::CommitSent(commit) => write!(f, "commits offsets of group {}", commit.group),
-            Self::CommitAcknowledged => f.write_str("has its commit acknowledged"),
+            Self::GroupRequestRejected { group, code, .. } => {
+                verbatim!("gets an error for group {group}: {code}")
+            }
+            Self::CommitSent(commit) => verbatim!("commits offsets of group {}", commit.group),
+            Self::CommitAcknowledged => verbatim!("has its commit acknowledged"),
             Self::OffsetFetched { group, partition, offset } => {
-                write!(f, "is told that group {group} has committed {partition}:{offset}")
+                verbatim!("is told that group {group} has committed {partition}:{offset}")
             }
-            Self::HeartbeatAccepted { .. } => f.write_str("has its heartbeat accepted"),
-            Self::ReadBack(contents) => write!(f, "has read back {contents}"),
+            Self::HeartbeatAccepted { .. } => verbatim!("has its heartbeat accepted"),
+            Self::ReadBack(contents) => verbatim!("has read back {contents}"),
             Self::Processed { source, offset, to, .. } => {
-                write!(f, "processes {source}:{offset} for {to}")
+                verbatim!("processes {source}:{offset} for {to}")
             }
             Self::TransactionsInitialized { transactional_id, producer } => {
-                write!(f, "has the transactional id {transactional_id} as {producer}")
+                let ProducerIdAndEpoch { id, epoch } = producer;
+                message!(
+                    "transactions-initialized",
+                    "initializes transactional id {transactional_id} (producer {id}, epoch \
+                         {epoch})"
+                )
             }
-            Self::TransactionEnding { result } => write!(f, "ends its transaction: {result:?}"),
+            Self::TransactionEnding { result } => verbatim!("ends its transaction: {result:?}"),
             Self::TransactionEnded { result, .. } => {
-                write!(f, "has ended its transaction: {result:?}")
+                verbatim!("has ended its transaction: {result:?}")
             }
-            Self::EndTxnSent { .. } => write!(f, "sends EndTxn"),
-            Self::EndTxnAbandoned { .. } => write!(f, "gets no answer to EndTxn"),
+            Self::EndTxnSent { .. } => verbatim!("sends EndTxn"),
+            Self::EndTxnAbandoned { .. } => verbatim!("gets no answer to EndTxn"),
             Self::TransactionsFailed { code, .. } => {
-                write!(f, "cannot go on with transactions: {code}")
+                verbatim!("cannot go on with transactions: {code}")
             }
-            Self::FetchedNothing { partition, .. } => write!(f, "finds nothing new in {partition}"),
+            Self::FetchedNothing { partition, .. } => verbatim!("finds nothing new in {partition}"),
             Self::FetchFailed { partition, reason } => {
-                write!(f, "cannot fetch {partition}: {}", reason.text(release))
+                verbatim!("cannot fetch {partition}: {}", reason.message(release))
             }
             Self::CorruptBatch { partition, base } => {
-                write!(f, "receives a corrupt batch at {partition}:{base}")
+                message!("corrupt-batch", "receives a corrupt batch at {partition}:{base}")
             }
-            Self::ConnectionAttemptBegan { to, .. } => write!(f, "connects to node {to}"),
-            Self::ConnectionAttemptEnded { to } => write!(f, "no longer connects to node {to}"),
+            Self::ConnectionAttemptBegan { to, .. } => verbatim!("connects to node {to}"),
+            Self::ConnectionAttemptEnded { to } => verbatim!("no longer connects to node {to}"),
             Self::MetadataAwaitsConnection { to } => {
-                write!(f, "will ask for metadata when it is connected to node {to}")
+                verbatim!("will ask for metadata when it is connected to node {to}")
             }
             Self::MetadataReceived { leaders, .. } => {
-                write!(f, "has new metadata, with leaders for {} partitions", leaders.len())
+                verbatim!("has new metadata, with leaders for {} partitions", leaders.len())
             }
-            Self::SendBufferFilled { to } => write!(f, "cannot send more to broker {to}"),
-            Self::JoinGroupSent { to } => write!(f, "sends JoinGroup to broker {to}"),
-            Self::LeaveGroupSent => f.write_str("leaves its group"),
-            Self::JoinGroupEnded => f.write_str("no longer waits for JoinGroup"),
-            Self::AdminCommandStarted { summary, .. } => write!(f, "runs: {summary}"),
-            Self::AdminRequestAbandoned => write!(f, "gets no answer to its request"),
+            Self::SendBufferFilled { to } => verbatim!("cannot send more to broker {to}"),
+            Self::JoinGroupSent { to } => verbatim!("sends JoinGroup to broker {to}"),
+            Self::LeaveGroupSent => verbatim!("leaves its group"),
+            Self::JoinGroupEnded => verbatim!("no longer waits for JoinGroup"),
+            Self::AdminCommandStarted { command, .. } => {
+                message!("tool-started", "runs: {@command}", command = summary(command))
+            }
+            Self::AdminRequestAbandoned => verbatim!("gets no answer to its request"),
             Self::AdminCommandFinished { result, .. } => {
-                let first = result.output.lines().next().unwrap_or("done");
-                write!(f, "exits {}: {first}", result.exit_code)
+                let code = result.exit_code;
+                match result.output.lines().next() {
+                    Some(output) => message!("tool-exited", "exits {code}: {output}"),
+                    None => message!("tool-exited-silently", "exits {code}: done"),
+                }
             }
         }
     }
 }
 
-fn list(partitions: &[TopicPartition]) -> String {
-    if partitions.is_empty() {
-        return "no partition".to_owned();
+/// A short description of a command.
+fn summary(command: &Command) -> Message {
+    match command {
+        Command::CreateTopic { topic, .. } => message!("create-topic", "create topic {topic}"),
+        Command::DeleteGroup { group } => message!("delete-group", "delete group {group}"),
+        Command::UpgradeFeatures { .. } => message!("upgrade-features", "upgrade features"),
+        Command::UnregisterBroker { id } => message!("unregister-broker", "unregister broker {id}"),
+        Command::ReadBack => message!("read-back", "read back all topics and offsets"),
+        Command::DescribeQuorum | Command::CheckQuorum(_) => {
+            message!("describe-quorum", "describe the quorum")
+        }
+        Command::CheckPartitions(_) => message!("describe-all-topics", "describe all topics"),
+        Command::AddVoter { id, .. } => {
+            message!("add-controller", "add controller {id} to the voters")
+        }
+        Command::RemoveVoter { id } => {
+            message!("remove-controller", "remove controller {id} from the voters")
+        }
+        Command::DeleteTopic { topic } => message!("delete-topic", "delete topic {topic}"),
+        Command::DescribeTopic { topic: Some(topic) } => {
+            message!("describe-topic", "describe topic {topic}")
+        }
+        Command::ReassignPartitions { topic, .. } => {
+            message!("reassign-topic", "reassign partitions of {topic}")
+        }
+        Command::VerifyReassignment { topic } => {
+            message!("verify-reassignment", "verify the reassignment of {topic}")
+        }
+        Command::ListTopics => message!("list-topics", "list topics"),
+        Command::DescribeTopic { topic: None } => {
+            message!("describe-all-topics", "describe all topics")
+        }
+        Command::AddPartitions { topic, partitions } => {
+            message!("add-partitions", "increase topic {topic} to {partitions} partitions")
+        }
+        Command::AlterConfig { topic, config } => {
+            let configs = config.iter().map(|(key, value)| verbatim!("{key}={value}"));
+            message!(
+                "alter-config",
+                "configure topic {topic} with {configs}",
+                configs = Message::join(configs, ", ")
+            )
+        }
+        Command::ElectLeaders { partitions, unclean } => {
+            let partitions = partitions
+                .as_ref()
+                .map_or(message!("all-partitions", "all partitions"), |partitions| {
+                    Message::join(partitions.iter().map(Message::verbatim), ", ")
+                });
+            if *unclean {
+                message!("elect-unclean", "elect unclean leaders of {@partitions}")
+            } else {
+                message!("elect-preferred", "elect preferred leaders of {@partitions}")
+            }
+        }
     }
-    partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+fn list(partitions: &[TopicPartition]) -> Message {
+    if partitions.is_empty() {
+        return message!("no-partitions", "no partitions");
+    }
+    Message::join(partitions.iter().map(Message::verbatim), ", ")
 }
 
 impl Event for KafkaClientEvent {

@@ -88,7 +88,6 @@ impl ReadBack {
     pub fn new(client: &ClientConfig, config: AdminConfig, cx: &mut Cx<'_>) -> Self {
         cx.emit(KafkaClientEvent::AdminCommandStarted {
             id: config.step_id.clone(),
-            summary: crate::admin::summary(&config.command).into(),
             command: config.command.into(),
         });
         let network = NetworkClientConfig {

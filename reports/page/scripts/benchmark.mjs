@@ -86,7 +86,7 @@ function withEvents(html, count) {
       before = time;
       all.kinds += events.kinds[event];
       all.who.push(events.who[event]);
-      all.texts.push(`${events.texts[event]} (${round})`);
+      all.texts.push([events.texts[event], ` (${round})`]);
       all.rule.push(events.rule[event]);
       all.causes.push(events.causes[event].map((distance) => distance * rounds));
     }

@@ -47,7 +47,7 @@ async function livePage() {
     await page.locator(".history li").nth(done).waitFor();
   }
   await click("Ten seconds later");
-  await click(/^kafka-\d: follows/);
+  await click(/^kafka-\d: follower/);
   await screenshot("ui", ".legend");
   stop();
 }

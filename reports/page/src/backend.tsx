@@ -110,10 +110,7 @@ export function ask<T>(request: Request): Promise<T | undefined> {
       return answer.error === undefined ? (answer as T) : undefined;
     } catch {
       if (signal.aborted) return undefined;
-      problem.value =
-        transport === askServer
-          ? t("rehearsal does not answer. Start it again, and open the new address.")
-          : t("The simulator could not be loaded. Try to load the page again.");
+      problem.value = transport === askServer ? t("live-no-response") : t("site-load-failed");
       return undefined;
     } finally {
       progress.value = undefined;
@@ -132,7 +129,7 @@ export function cancel(): void {
 export function Status() {
   const giveUp = () => {
     cancel();
-    problem.value = t("Cancelled.");
+    problem.value = t("site-cancelled");
   };
   return (
     <>
@@ -140,10 +137,10 @@ export function Status() {
       {progress.value !== undefined && (
         <div class="busy">
           <label>
-            {t("Simulating…")} <progress value={progress.value || undefined} />
+            {t("live-simulating")} <progress value={progress.value || undefined} />
           </label>
           <button class="plain" onClick={giveUp}>
-            {t("Cancel")}
+            {t("site-cancel")}
           </button>
         </div>
       )}

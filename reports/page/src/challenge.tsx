@@ -31,7 +31,7 @@ export function ChallengePage(props: Props) {
         <Inline text={rule} />
         {source && (
           <details class="hint">
-            <summary>{t("Where to read it")}</summary>
+            <summary>{t("lesson-further-reading")}</summary>
             {source}
           </details>
         )}
@@ -87,12 +87,12 @@ function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Ch
   return (
     <>
       <div class="task">
-        <b>{t("Your turn")}</b>
+        <b>{t("site-your-turn")}</b>
         <Paragraphs text={challenge.text} />
       </div>
       {fork && (
         <Live>
-          <section class="challenge box" aria-label={t("Your turn")}>
+          <section class="challenge box" aria-label={t("site-your-turn")}>
             {challenge.choices.map((choice, index) => (
               <label>
                 <span>
@@ -109,7 +109,7 @@ function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Ch
                 </select>
               </label>
             ))}
-            <b>{t("Goals")}</b>
+            <b>{t("picture-goals")}</b>
             <ul class="goals">
               {challenge.goals.map((goal, index) => (
                 <Goal isReached={marks?.goals[index]}>
@@ -118,24 +118,20 @@ function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Ch
               ))}
               {(challenge.moves > 0 || moves > 0) && (
                 <Goal isReached={moves > challenge.moves ? false : marks && true}>
-                  {t("Moves: {0} of at most {1}", moves, challenge.moves)}
+                  {t("lesson-moves", { count: moves, max: challenge.moves })}
                 </Goal>
               )}
             </ul>
             <div class="row">
               <button class={`button ${marks ? "" : "primary"}`} onClick={mark}>
-                {t("Run to the end, and mark it")}
+                {t("lesson-check")}
               </button>
               <button class="plain" onClick={start}>
-                {t("Start again")}
+                {t("site-start-again")}
               </button>
             </div>
             <p role="status" class={marks?.is_solved ? "right" : "wrong"}>
-              {marks && (
-                <b>
-                  {t(marks.is_solved ? "Solved!" : "Not yet. Start again, or go back in time.")}
-                </b>
-              )}
+              {marks && <b>{t(marks.is_solved ? "site-solved" : "site-not-yet-start-again")}</b>}
             </p>
             {children}
           </section>
@@ -147,7 +143,7 @@ function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Ch
 
 function Goal({ isReached, children }: { isReached?: boolean; children: ComponentChildren }) {
   const look = isReached === undefined ? "quiet" : isReached ? "right" : "wrong";
-  const label = isReached === undefined ? undefined : t(isReached ? "Yes" : "No");
+  const label = isReached === undefined ? undefined : t(isReached ? "lesson-yes" : "lesson-no");
   return (
     <li>
       <span class={look} role={label ? "img" : "none"} aria-label={label}>

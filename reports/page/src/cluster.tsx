@@ -4,8 +4,7 @@
 import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
 
-import { tOn } from "./kraft";
-import { t } from "./language";
+import { modeOf, t } from "./language";
 import { useWidth } from "./measure";
 import { isPlaying, pace as paceOfShown, paceOf, scene, speed } from "./playback";
 import { grouped, lastBefore, seconds, valueAt, type Report, type Story } from "./report";
@@ -39,18 +38,16 @@ export function Cluster(props: ClusterProps) {
   const { story } = props.report;
   return (
     <section class="cluster">
-      <h3>{t("The cluster at {0}", seconds(cursor.value))}</h3>
+      <h3>{t("cluster-title", { time: seconds(cursor.value) })}</h3>
       <Figure {...props} />
       <ul class="notes">
         {notes.length === 0
           ? story.brokers.length > 0 && (
-              <li class="quiet">
-                {tOn(story, "All brokers agree with what ZooKeeper has recorded.")}
-              </li>
+              <li class="quiet">{t("cluster-agrees", { mode: modeOf(story) })}</li>
             )
           : notes.slice(0, 5).map((note) => <li>{note}</li>)}
         {notes.length > 5 && (
-          <li class="quiet">{t("and {0} more differences", notes.length - 5)}</li>
+          <li class="quiet">{t("cluster-more-differences", { count: notes.length - 5 })}</li>
         )}
       </ul>
     </section>
@@ -105,7 +102,7 @@ export function Figure({ report, hands }: ClusterProps) {
           {isShown && <Caption story={story} pace={pace} chosen={flight} />}
         </p>
         <button class="plain" onClick={save}>
-          {t("Save the picture")}
+          {t("picture-save-picture")}
         </button>
       </figcaption>
     </figure>
@@ -118,16 +115,17 @@ function QuorumState({ story, isKRaft }: { story: Story; isKRaft: boolean }) {
   const [ensemble, another] = story.ensembles.filter((one) => one.is_kraft === isKRaft);
   if (!ensemble) return null;
   const quorum = valueAt(ensemble.state, time);
-  const count = [quorum?.up ?? 0, quorum?.voters ?? 0];
+  const [up, voters] = [quorum?.up ?? 0, quorum?.voters ?? 0];
   const leads = (index: number) => valueAt(story.servers[index]!.state, time) === "leading";
   const leaders = ensemble.servers.filter(leads).length;
-  let text = tOn(ensemble, "ZooKeeper: no leader, {0} of {1} up", ...count);
-  if (another) text = t("ZooKeeper: separate ensembles");
+  let text = t("cluster-no-leader", { mode: modeOf(ensemble), up, voters });
+  if (another) text = t("cluster-separate-ensembles");
   else if (quorum?.leader != null)
-    text = tOn(ensemble, "ZooKeeper: quorum, {0} of {1} up", ...count);
-  else if (leaders > 1) text = tOn(ensemble, "ZooKeeper: {0} servers lead at once", leaders);
+    text = t("cluster-quorum", { mode: modeOf(ensemble), up, voters });
+  else if (leaders > 1)
+    text = t("cluster-several-leaders", { mode: modeOf(ensemble), count: leaders });
   else if (leaders > 0)
-    text = tOn(ensemble, "ZooKeeper: a leader without a quorum, {0} of {1} up", ...count);
+    text = t("cluster-leader-without-quorum", { mode: modeOf(ensemble), up, voters });
   return <span class={another || quorum?.leader != null ? "" : "wrong"}>{text}</span>;
 }
 
@@ -144,20 +142,24 @@ function Quorum({ story }: { story: Story }) {
       {!(isForLearners.value && hasLoneServer(story)) &&
         [false, true].map((isKRaft) => <QuorumState story={story} isKRaft={isKRaft} />)}
       {isr && <span>ISR: [{isr.toSorted((one, other) => one - other).join(", ")}]</span>}
-      {otherPartition && logs.length === 1 && <span>{t("Logs: {0}", logs[0]!.name)}</span>}
-      {loss && (
-        <b class="broken">{t("Committed entries lost: {0}", grouped(loss.to - loss.from))}</b>
+      {otherPartition && logs.length === 1 && (
+        <span>{t("picture-logs", { name: logs[0]!.name })}</span>
       )}
-      {lost > 0 && <b class="broken">{t("Acknowledged records lost: {0}", grouped(lost))}</b>}
+      {loss && (
+        <b class="broken">{t("picture-entries-lost", { count: grouped(loss.to - loss.from) })}</b>
+      )}
+      {lost > 0 && <b class="broken">{t("picture-records-lost", { count: grouped(lost) })}</b>}
     </p>
   );
 }
 
 function Speed({ speed }: { speed: number }) {
   if (speed > 1.2)
-    return <span class="speed">▸▸ {t("{0}× faster", Number(speed.toPrecision(2)))}</span>;
-  if (speed > 0.8) return <span class="speed">▸ {t("real time")}</span>;
-  return <span class="speed slow">{t("slow motion")}</span>;
+    return (
+      <span class="speed">▸▸ {t("picture-faster", { factor: Number(speed.toPrecision(2)) })}</span>
+    );
+  if (speed > 0.8) return <span class="speed">▸ {t("picture-real-time")}</span>;
+  return <span class="speed slow">{t("picture-slow-motion")}</span>;
 }
 
 /** The chosen message, or else one in slow motion, or else what has happened last. */
@@ -186,7 +188,7 @@ function Caption({ story, pace, chosen }: { story: Story; pace: Pace; chosen?: F
 function differences(story: Story, time: number): string[] {
   const notes: string[] = [];
   const nameOf = (id: number | null | undefined) =>
-    story.brokers.find((broker) => broker.id === id)?.name ?? t("nobody");
+    story.brokers.find((broker) => broker.id === id)?.name ?? t("cluster-none");
   const states = story.brokers.map((broker) => valueAt(broker.state, time) ?? "down");
   const hasStarted = (broker: number) =>
     lastBefore(story.brokers[broker]!.registered.at, time) >= 0;
@@ -194,23 +196,22 @@ function differences(story: Story, time: number): string[] {
   story.brokers.forEach((broker, index) => {
     const isRegistered = valueAt(broker.registered, time);
     if (states[index] === "down" && isRegistered) {
-      notes.push(
-        tOn(story, "{0} is dead, but its session in ZooKeeper has not ended.", broker.name),
-      );
+      notes.push(t("cluster-dead-but-registered", { mode: modeOf(story), broker: broker.name }));
     }
     if (states[index] !== "down" && !isRegistered && hasStarted(index)) {
-      notes.push(tOn(story, "{0} is running, but has no session in ZooKeeper.", broker.name));
+      notes.push(
+        t("cluster-running-but-unregistered", { mode: modeOf(story), broker: broker.name }),
+      );
     }
     const epoch = valueAt(broker.controller_epoch, time);
     if (epoch != null && controller !== broker.id) {
       notes.push(
-        tOn(
-          story,
-          "{0} believes that it is the controller (epoch {1}); ZooKeeper says {2}.",
-          broker.name,
+        t("cluster-stale-controller", {
+          mode: modeOf(story),
+          broker: broker.name,
           epoch,
-          nameOf(controller),
-        ),
+          actual: nameOf(controller),
+        }),
       );
     }
   });
@@ -220,12 +221,11 @@ function differences(story: Story, time: number): string[] {
     const leader = story.brokers.findIndex((broker) => broker.id === truth.leader);
     if (leader >= 0 && states[leader] === "down") {
       notes.push(
-        tOn(
-          story,
-          "ZooKeeper says that {0} leads {1}, but it is dead.",
-          nameOf(truth.leader),
-          partition.name,
-        ),
+        t("cluster-dead-leader", {
+          mode: modeOf(story),
+          broker: nameOf(truth.leader),
+          partition: partition.name,
+        }),
       );
     }
     for (const { broker, role } of partition.replicas) {
@@ -234,15 +234,14 @@ function differences(story: Story, time: number): string[] {
       const isTrue = truth.leader === id && truth.epoch === epoch;
       if (leads && !isTrue && states[broker] !== "down") {
         notes.push(
-          tOn(
-            story,
-            "{0} believes that it leads {1} (epoch {2}); ZooKeeper says {3} (epoch {4}).",
-            name,
-            partition.name,
+          t("cluster-stale-leader", {
+            mode: modeOf(story),
+            broker: name,
+            partition: partition.name,
             epoch,
-            nameOf(truth.leader),
-            truth.epoch,
-          ),
+            actual: nameOf(truth.leader),
+            actualEpoch: truth.epoch,
+          }),
         );
       }
     }

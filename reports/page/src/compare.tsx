@@ -3,17 +3,16 @@
 import { Cluster } from "./cluster";
 import { describe } from "./controls";
 import { activeIndex, otherIndex, runs } from "./forks";
-import { language, t, told } from "./language";
+import { language, render, t } from "./language";
 import { Logs } from "./logs";
-import { seconds, type Report } from "./report";
+import { name, seconds, type Report } from "./report";
 import { Timeline } from "./timeline";
-import { name } from "./why";
 
 /** Steps and events. Interruptions and failures are left out: they are dated back. */
 function lines({ story: { events } }: Report) {
   return events.at.flatMap((at, event) => {
     const kind = events.kinds[event]!;
-    const text = `${kind === "!" ? "" : `${name(events, event)} `}${told(events.texts[event]!)}`;
+    const text = `${kind === "!" ? "" : `${name(events, event)} `}${render(events.texts[event]!)}`;
     return "~x".includes(kind) ? [] : [{ at, text }];
   });
 }
@@ -38,17 +37,17 @@ export function Compare() {
     <>
       <h1>
         {difference === undefined
-          ? t("The two runs have the same events.")
-          : t("The runs are the same until {0}.", seconds(difference))}
+          ? t("live-two-runs-have-same")
+          : t("live-same-until", { time: seconds(difference) })}
       </h1>
       <div class="compare">
         {sides.map(({ index, report, lines }) => (
-          <section key={index} aria-label={t("Run {0}", index + 1)}>
-            <h2>{t("Run {0}", index + 1)}</h2>
+          <section key={index} aria-label={t("live-run", { number: index + 1 })}>
+            <h2>{t("live-run", { number: index + 1 })}</h2>
             <p class="first-difference">
               {lines[same]
                 ? `${seconds(lines[same]!.at)}: ${lines[same]!.text}`
-                : t("No further event.")}
+                : t("live-no-more-events")}
             </p>
             <p>{language.value === "en" && report.headline}</p>
             <Timeline report={report} end={end} difference={difference} />

@@ -8,8 +8,7 @@ import type { Action } from "./backend";
 import { Cluster } from "./cluster";
 import { act, active, goBack } from "./forks";
 import { useKeys } from "./keys";
-import { tOn } from "./kraft";
-import { t, translate, type Phrase } from "./language";
+import { modeOf, t, type Phrase } from "./language";
 import { isWaiting } from "./playback";
 import { seconds, valueAt } from "./report";
 import { cursor, horizon, report } from "./state";
@@ -25,26 +24,26 @@ function deselect(): void {
 
 /** The verbs of the scenario language that a button stands for. */
 const VERBS = {
-  kill: "Kill",
-  stop: "Shut down",
-  restart: "Start",
-  pause: "Pause",
-  resume: "Resume",
-  "power-loss": "Cut the power",
-  isolate: "Cut off",
-  rejoin: "Reconnect",
-  "full-disk": "Fill the disk",
-  "free-disk-space": "Free the disk",
+  kill: "live-kill",
+  stop: "live-shut-down",
+  restart: "live-start",
+  pause: "live-pause",
+  resume: "live-resume",
+  "power-loss": "live-power-loss",
+  isolate: "live-isolate",
+  rejoin: "live-reconnect",
+  "full-disk": "live-fill-disk",
+  "free-disk-space": "live-free-disk",
 } satisfies Record<string, Phrase>;
 
 export function describe(action: Action): string {
-  if ("cut" in action) return t("Cut the link from {0} to {1}", ...action.cut);
-  if ("heal" in action) return t("Heal the link between {0} and {1}", ...action.heal);
-  if ("produce" in action) return `${t("Produce")}: ${action.produce.join(", acks=")}`;
-  if ("consume" in action) return `${t("Consume")}: ${action.consume}`;
-  if (!("node" in action)) return `${t("Expire the session")}: ${action["expire-session"]}`;
+  if ("cut" in action) return t("live-block-link", { from: action.cut[0], to: action.cut[1] });
+  if ("heal" in action) return t("live-heal-link", { from: action.heal[0], to: action.heal[1] });
+  if ("produce" in action) return `${t("live-produce")}: ${action.produce.join(", acks=")}`;
+  if ("consume" in action) return `${t("live-consume")}: ${action.consume}`;
+  if (!("node" in action)) return `${t("live-expire-session")}: ${action["expire-session"]}`;
   const [verb, node] = action.node;
-  return `${translate(VERBS[verb as keyof typeof VERBS] ?? verb)}: ${node}`;
+  return `${verb in VERBS ? t(VERBS[verb as keyof typeof VERBS]) : verb}: ${node}`;
 }
 
 /** `children` are shown beside the picture, in place of the actions of a client. */
@@ -98,7 +97,7 @@ function actionsOf(name: string): [Phrase, Action][] {
   }
   if (state === "down") return [verb("restart"), ...network, disk];
   const actions = [verb("kill"), verb("stop"), pause, verb("power-loss"), ...network, disk];
-  if ("registered" in node) actions.push(["Expire the session", { "expire-session": name }]);
+  if ("registered" in node) actions.push(["live-expire-session", { "expire-session": name }]);
   return actions;
 }
 
@@ -110,7 +109,7 @@ function NodeActions({ name }: { name: string }) {
       <h3>
         {name}
         <button class="plain" onClick={deselect}>
-          {t("Close")}
+          {t("live-close")}
         </button>
       </h3>
       <div class="row" role="group" aria-label={name} ref={group}>
@@ -121,10 +120,7 @@ function NodeActions({ name }: { name: string }) {
             aria-disabled={isWaiting.value}
             title={
               "expire-session" in action
-                ? tOn(
-                    report.value.story,
-                    "Keeps it from ZooKeeper until its session has timed out.",
-                  )
+                ? t("live-expire-session-hint", { mode: modeOf(report.value.story) })
                 : undefined
             }
             onClick={() => {
@@ -137,7 +133,7 @@ function NodeActions({ name }: { name: string }) {
           </button>
         ))}
       </div>
-      <p class="hint">{t("Click an arrow to drop what {0} sends to that node.", name)}</p>
+      <p class="hint">{t("live-click-arrow", { node: name })}</p>
     </>
   );
 }
@@ -154,13 +150,13 @@ function ClientActions() {
   );
   return (
     <>
-      <h3>{t("Click a node to break it")}</h3>
+      <h3>{t("live-click-node")}</h3>
       {topic && (
         <>
-          <p class="hint">{t("Or be a client: send one record, or read all of them.")}</p>
+          <p class="hint">{t("live-be-a-client")}</p>
           <div class="row">
             <select
-              aria-label={t("Topic")}
+              aria-label={t("live-topic")}
               value={topic}
               onChange={(event) => (chosen.value = event.currentTarget.value)}
             >
@@ -176,8 +172,8 @@ function ClientActions() {
               <option value="all">acks=all</option>
               <option value="1">acks=1</option>
             </select>
-            {button("Produce", { produce: [topic, acks.value] })}
-            {button("Consume", { consume: topic })}
+            {button("live-produce", { produce: [topic, acks.value] })}
+            {button("live-consume", { consume: topic })}
           </div>
         </>
       )}
@@ -189,22 +185,18 @@ function History() {
   const { actions } = active.value.fork;
   return (
     <>
-      <ol class="history" aria-label={t("What you did")}>
+      <ol class="history" aria-label={t("live-actions")}>
         {actions.toReversed().map(([at, action]) => (
           <li key={at}>
             <time>{seconds(at)}</time>
             <span>{describe(action)}</span>
             <button class="plain" onClick={() => goBack(at)}>
-              {t("Go back")}
+              {t("live-go-back")}
             </button>
           </li>
         ))}
       </ol>
-      <p class="hint">
-        {isInPast.value
-          ? t("This is the past. What you do now begins another run; this one is kept.")
-          : t("Go back at any time, do something else, and compare.")}
-      </p>
+      <p class="hint">{isInPast.value ? t("live-in-the-past") : t("live-fork-hint")}</p>
     </>
   );
 }

@@ -79,8 +79,7 @@ export async function addLessons(files: Source[]): Promise<string | undefined> {
     if (!parsed) return undefined;
     added.push({ ...parsed, source: { lesson, scenario } });
   }
-  if (added.length === 0)
-    problem.value = t("A lesson is two files: NAME.lesson.toml and NAME.toml.");
+  if (added.length === 0) problem.value = t("site-lesson-two-files-name");
   const isReplaced = ({ name }: LessonEntry) => added.some((one) => one.name === name);
   lessons.value = [...added, ...lessons.value.filter((one) => !isReplaced(one))];
   return added[0]?.name;

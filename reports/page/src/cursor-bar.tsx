@@ -31,34 +31,35 @@ export function CursorBar() {
   });
   const event = current.value;
   return (
-    <nav class="cursor-bar" aria-label={t("Time")}>
+    <nav class="cursor-bar" aria-label={t("events-time")}>
       <PlayButton />
       <select
-        aria-label={t("Speed")}
+        aria-label={t("events-speed")}
         value={speed.value ?? ""}
         onChange={(event) => (speed.value = SPEEDS[event.currentTarget.selectedIndex])}
       >
         {SPEEDS.map((one) => (
-          <option value={one ?? ""}>{one ? `${one}×` : t("auto")}</option>
+          <option value={one ?? ""}>{one ? `${one}×` : t("picture-auto")}</option>
         ))}
       </select>
-      <button aria-label={t("Previous decisive event")} onClick={() => pauseAndStep(-1)}>
+      <button aria-label={t("events-previous")} onClick={() => pauseAndStep(-1)}>
         ‹
       </button>
       <Time />
-      <button aria-label={t("Next decisive event")} onClick={() => pauseAndStep(1)}>
+      <button aria-label={t("events-next")} onClick={() => pauseAndStep(1)}>
         ›
       </button>
       <button
         class="leap"
-        aria-label={t("Ten seconds later")}
+        aria-label={t("events-ten-seconds-later")}
         onClick={() => moveTo(cursor.value + LEAP)}
       >
         +10 s
       </button>
       <p>{event >= 0 && <Sentence event={event} />}</p>
       <small>
-        <kbd>p</kbd> {t("play")}, <kbd>←</kbd> <kbd>→</kbd> {t("events")}, <kbd>w</kbd> {t("why?")}
+        <kbd>p</kbd> {t("events-play-hint")}, <kbd>←</kbd> <kbd>→</kbd> {t("events-key-hint")},{" "}
+        <kbd>w</kbd> {t("events-why")}
       </small>
     </nav>
   );
@@ -68,7 +69,7 @@ export function PlayButton() {
   return (
     <button
       class="play"
-      aria-label={t(isPlaying.value ? "Stop time" : "Play")}
+      aria-label={t(isPlaying.value ? "events-pause" : "events-play")}
       onClick={playOrPause}
     >
       <svg width={36} height={36} aria-hidden="true">

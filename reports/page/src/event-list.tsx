@@ -3,11 +3,10 @@
 import { computed, signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 
-import { t, told, translate } from "./language";
-import { grouped, lastBefore, seconds } from "./report";
+import { render, t } from "./language";
+import { causesOf, grouped, lastBefore, name, seconds } from "./report";
 import { choose, current, explained, horizon, isDecisive, report } from "./state";
 import { Sentence } from "./sentence";
-import { name, why } from "./why";
 
 /** How many events are shown on either side of the current one. */
 const AROUND = 15;
@@ -25,7 +24,7 @@ const matching = computed(() => {
   const matches = (event: number) =>
     (showsAll.value || isDecisive(events, event) || event === explained.value) &&
     (text === "" ||
-      `${name(events, event)} ${told(events.texts[event]!)}`.toLowerCase().includes(text));
+      `${name(events, event)} ${render(events.texts[event]!)}`.toLowerCase().includes(text));
   return Array.from({ length: known.value }, (_, event) => event).filter(matches);
 });
 
@@ -38,12 +37,12 @@ export function EventList() {
   return (
     <section class="events" aria-labelledby="events-title">
       <div class="tools">
-        <h3 id="events-title">{t("Events")}</h3>
+        <h3 id="events-title">{t("events-title")}</h3>
         <input
           id="search"
           type="search"
-          placeholder={t("Search")}
-          aria-label={t("Search events")}
+          placeholder={t("events-search")}
+          aria-label={t("events-search-events")}
           value={search.value}
           onInput={(event) => (search.value = event.currentTarget.value)}
         />
@@ -53,22 +52,26 @@ export function EventList() {
             checked={showsAll.value}
             onChange={(event) => (showsAll.value = event.currentTarget.checked)}
           />{" "}
-          {t("all {0}", grouped(known.value))}
+          {t("events-all", { count: grouped(known.value) })}
         </label>
       </div>
       <ol>
-        {first > 0 && <li class="more">{t("{0} earlier events", grouped(first))}</li>}
+        {first > 0 && <li class="more">{t("events-earlier", { count: grouped(first) })}</li>}
         {shown.map((event) => (
           <Event key={event} event={event} isNow={event === now} />
         ))}
-        {later > 0 && <li class="more">{t("{0} later events", grouped(later))}</li>}
-        {shown.length === 0 && <li class="more">{t("No event matches.")}</li>}
+        {later > 0 && <li class="more">{t("events-later", { count: grouped(later) })}</li>}
+        {shown.length === 0 && <li class="more">{t("events-no-event-matches")}</li>}
       </ol>
     </section>
   );
 }
 
-const MARKS: Record<string, string> = { "!": "step", "~": "client", x: "failed", "*": "", ".": "" };
+const MARKS: Record<string, "step" | "client" | "failed"> = {
+  "!": "step",
+  "~": "client",
+  x: "failed",
+};
 
 function Event({ event, isNow }: { event: number; isNow: boolean }) {
   const { events } = report.value.story;
@@ -82,24 +85,31 @@ function Event({ event, isNow }: { event: number; isNow: boolean }) {
   }, [isNow]);
   const kind = events.kinds[event]!;
   return (
-    <li ref={element} class={`event kind-${MARKS[kind]}`} aria-current={isNow ? "time" : undefined}>
+    <li
+      ref={element}
+      class={`event kind-${MARKS[kind] ?? ""}`}
+      aria-current={isNow ? "time" : undefined}
+    >
       <button class="line" onClick={() => choose(event)}>
         <time>{seconds(events.at[event]!)}</time>
         <span>
-          {MARKS[kind] && <em>{translate(MARKS[kind])}</em>} <Sentence event={event} />
+          {MARKS[kind] && <em>{t(`events-${MARKS[kind]}`)}</em>} <Sentence event={event} />
         </span>
       </button>
       {kind !== "!" && (
         <button
           class="why"
           aria-expanded={isExplained}
-          aria-label={t("Why: {0} {1}", name(events, event), told(events.texts[event]!))}
+          aria-label={t("events-why-label", {
+            node: name(events, event),
+            event: render(events.texts[event]!),
+          })}
           onClick={() => {
             choose(event);
             explained.value = isExplained ? -1 : event;
           }}
         >
-          {t("why?")}
+          {t("events-why")}
         </button>
       )}
       {isExplained && <Causes event={event} />}
@@ -109,11 +119,11 @@ function Event({ event, isNow }: { event: number; isNow: boolean }) {
 
 function Causes({ event }: { event: number }) {
   const { events } = report.value.story;
-  const causes = why(report.value, event).filter((cause) => cause < known.value);
+  const causes = causesOf(report.value, event).filter((cause) => cause < known.value);
   const seen = new Set<number>();
   return (
-    <ol class="causes" aria-label={t("What led to it")}>
-      {causes.length === 0 && <li>{t("Nothing led to it.")}</li>}
+    <ol class="causes" aria-label={t("events-causes")}>
+      {causes.length === 0 && <li>{t("events-no-causes")}</li>}
       {causes.map((cause) => {
         const rule = events.rule[cause]!;
         const isNew = rule !== -1 && !seen.has(rule);
@@ -132,7 +142,7 @@ function Causes({ event }: { event: number }) {
                 <Sentence event={cause} />
               </span>
             </button>
-            {isNew && <p>{told(events.rules[rule]!)}</p>}
+            {isNew && <p>{render(events.rules[rule]!)}</p>}
           </li>
         );
       })}

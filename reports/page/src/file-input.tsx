@@ -41,7 +41,7 @@ async function dropped({ items }: DataTransfer): Promise<File[]> {
 export function FileInput({ onFiles, children }: Props) {
   const take = async (files: File[]) => {
     const large = files.find((file) => file.size > BYTES_MAX);
-    problem.value = large ? t("{0} is too large.", large.name) : "";
+    problem.value = large ? t("site-file-too-large", { file: large.name }) : "";
     const read = async (file: File) => ({ name: file.name, text: await file.text() });
     if (!large && files.length > 0) onFiles(await Promise.all(files.map(read)));
   };

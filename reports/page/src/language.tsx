@@ -1,16 +1,20 @@
 // The language of the page.
 
+import { FluentBundle, FluentResource } from "@fluent/bundle";
 import { signal } from "@preact/signals";
 
-import { KOREAN } from "./korean";
-import { translatorOf } from "./korean-events";
-import KOREAN_EVENTS from "./korean-events.txt?raw";
+import ENGLISH_PAGE from "../../locales/en/page.ftl?raw";
+import ENGLISH_SIMULATOR from "../../locales/en/simulator.ftl?raw";
+import type { Variables } from "./message-ids";
+import type { Localizable } from "./report";
 import { stored } from "./stored";
 
 const NAMES = { en: "English", ko: "한국어" };
 export type Language = keyof typeof NAMES;
-/** An English text that has a translation. */
-export type Phrase = keyof typeof KOREAN;
+/** The id of a text in `page.ftl`. */
+export type Id = keyof Variables;
+/** The id of a text without variables. */
+export type Phrase = { [Key in Id]: [Variables[Key]] extends [never] ? Key : never }[Id];
 
 /** A text of a lesson. */
 export type Text = Partial<Record<Language, string>>;
@@ -24,26 +28,54 @@ export function rememberLanguage(): void {
   language.subscribe((now) => (document.documentElement.lang = chosen.value = now));
 }
 
-/** Translates a text if it is known, and replaces `{0}` and `{1}` by the values. */
-export function translate(text: string, ...values: (string | number)[]): string {
-  const isKnown = language.value === "ko" && Object.hasOwn(KOREAN, text);
-  const translated = isKnown ? KOREAN[text as Phrase] : text;
-  return translated.replace(/\{(\d)\}/g, (mark, index) => String(values[index] ?? mark));
+function bundleOf(locale: Language, ...catalogues: string[]): FluentBundle {
+  // Neither language needs Unicode's marks for the direction of text.
+  const bundle = new FluentBundle(locale, { useIsolating: false });
+  for (const catalogue of catalogues) bundle.addResource(new FluentResource(catalogue));
+  return bundle;
 }
 
-/** The same for the page's own texts: one without a translation does not compile. */
-export const t: (text: Phrase, ...values: (string | number)[]) => string = translate;
+const BUNDLES = {
+  en: bundleOf("en", ENGLISH_PAGE, ENGLISH_SIMULATOR),
+  ko: bundleOf("ko", document.getElementById("korean")?.textContent ?? ""),
+};
+
+export function isId(id: string): id is Id {
+  return BUNDLES.en.hasMessage(id);
+}
+
+function format(id: string, args: Record<string, Localizable | number> = {}): string {
+  const bundle = BUNDLES[language.value];
+  const pattern = bundle.getMessage(id)?.value;
+  // Numbers are passed as text, because epochs and offsets must not get separators.
+  const texts = Object.entries(args).map(([name, value]) => [
+    name,
+    typeof value === "number" ? String(value) : render(value),
+  ]);
+  return pattern ? bundle.formatPattern(pattern, Object.fromEntries(texts), []) : id;
+}
+
+/** A text of the page. An unknown id or a missing variable does not compile. */
+export function t(id: Phrase): string;
+export function t<Key extends Id>(id: Key, args: Record<Variables[Key], string | number>): string;
+export function t(id: Id, args?: Record<string, string | number>): string {
+  return format(id, args);
+}
+
+/** A message from the simulator: an event, a step, a rule, a violation or the text of a lane. */
+export function render(message: Localizable): string {
+  if (typeof message === "string") return message;
+  return Array.isArray(message) ? message.map(render).join("") : format(message.id, message.args);
+}
+
+/** The variable that selects the wording for a ZooKeeper or a KRaft cluster. */
+export function modeOf(cluster: { is_kraft: boolean }): string {
+  return cluster.is_kraft ? "kraft" : "zookeeper";
+}
 
 /** A teacher's lesson may have only one language. */
 export function say(text: Text): string {
   return (text[language.value] ?? text.en ?? text.ko ?? "").trim();
-}
-
-const toKorean = translatorOf(KOREAN_EVENTS);
-
-/** Translates what the simulator has written: an event, a step, a rule or a failure. */
-export function told(text: string): string {
-  return language.value === "ko" ? toKorean(text) : text;
 }
 
 export function LanguageButton() {

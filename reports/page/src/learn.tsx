@@ -10,10 +10,8 @@ export function Lessons() {
   const learner = useSignal("");
   return (
     <>
-      <h1 tabIndex={-1}>{t("Predict, then watch it happen")}</h1>
-      <p class="lead">
-        {t("Each lesson asks what a failure does to a cluster. A simulation gives the answer.")}
-      </p>
+      <h1 tabIndex={-1}>{t("lesson-predict-then-watch-happen")}</h1>
+      <p class="lead">{t("lesson-each-lesson-asks-what")}</p>
       <ol class="contents">
         {lessons.value.map(({ name, title, minutes }, index) => {
           const { right, decided, isSolved } = score(name);
@@ -23,27 +21,29 @@ export function Lessons() {
                 <i class={isSolved ? "right" : ""}>{isSolved ? "✓" : index + 1}</i>
                 <b>{say(title)}</b>
                 <small>
-                  {t("{0} min", minutes)}
-                  {decided > 0 && <em> · {t("{0} of {1} right", right, decided)}</em>}
+                  {t("lesson-minutes", { count: minutes })}
+                  {decided > 0 && (
+                    <em> · {t("lesson-score", { correct: right, total: decided })}</em>
+                  )}
                 </small>
               </a>
             </li>
           );
         })}
       </ol>
-      <h2>{t("For a class")}</h2>
+      <h2>{t("site-for-class")}</h2>
       <div class="inputs">
         <div class="row">
           <input
             type="text"
-            aria-label={t("Your name")}
-            placeholder={t("Your name")}
+            aria-label={t("lesson-your-name")}
+            placeholder={t("lesson-your-name")}
             onInput={(event) => (learner.value = event.currentTarget.value)}
           />
           <button class="button" onClick={() => exportAnswers(learner.value.trim())}>
-            {t("Export my answers")}
+            {t("lesson-export-my-answers")}
           </button>
-          <span class="hint">{t("A CSV file for your class. Nothing is sent anywhere.")}</span>
+          <span class="hint">{t("lesson-csv-file-for-your")}</span>
         </div>
         <FileInput
           onFiles={async (files) => {
@@ -51,8 +51,8 @@ export function Lessons() {
             if (name) location.hash = `#lesson/${name}`;
           }}
         >
-          <b>{t("Open a lesson of your own")}</b>
-          <span class="hint">{t("A lesson is two files: NAME.lesson.toml and NAME.toml.")}</span>
+          <b>{t("site-open-lesson-your-own")}</b>
+          <span class="hint">{t("site-lesson-two-files-name")}</span>
         </FileInput>
       </div>
     </>

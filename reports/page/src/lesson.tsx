@@ -49,11 +49,11 @@ export function LessonPage({ entry, place }: { entry: LessonEntry; place: string
     <div class="lesson">
       <div class="title">
         <Heading tabIndex={-1}>{say(entry.title)}</Heading>
-        <nav class="steps" aria-label={t("Steps")}>
+        <nav class="steps" aria-label={t("timeline-steps")}>
           {Array.from({ length: count && count + 1 }, (_, to) => (
             <a
               href={address(to)}
-              aria-label={to < count ? t("Step {0}", to + 1) : t("Your turn")}
+              aria-label={to < count ? t("lesson-step", { number: to + 1 }) : t("site-your-turn")}
               aria-current={to === index ? "step" : undefined}
             />
           ))}
@@ -65,7 +65,9 @@ export function LessonPage({ entry, place }: { entry: LessonEntry; place: string
         ) : (
           <ChallengePage entry={entry} lesson={lesson.value}>
             <a class="next" href={next}>
-              {following ? t("Next: {0}", say(following.title)) : t("All lessons")}
+              {following
+                ? t("lesson-next", { title: say(following.title) })
+                : t("lesson-all-lessons")}
             </a>
           </ChallengePage>
         ))}
@@ -151,12 +153,12 @@ function Step({ entry, lesson, index, back, next }: StepProps) {
                     aria-disabled={!own || !isAsking}
                     onClick={() => predict(guess)}
                   >
-                    {t(guess ? "Yes" : "No")}
+                    {t(guess ? "lesson-yes" : "lesson-no")}
                   </button>
                 ))}
                 {isAsking && (
                   <button class="plain" onClick={() => predict(null)}>
-                    {t("Just show me")}
+                    {t("site-just-show-me")}
                   </button>
                 )}
               </div>
@@ -174,18 +176,13 @@ function Step({ entry, lesson, index, back, next }: StepProps) {
       <Turning back={back} next={next} isReady={hasEnded.value} onPlay={() => predict(null)} />
       <div class="screen">
         {loaded.value && <Figure key={step.variant} report={report.value} />}
-        {own &&
-          (isAsking ? <p class="before">{t("This is the moment before.")}</p> : <Transport />)}
+        {own && (isAsking ? <p class="before">{t("picture-before")}</p> : <Transport />)}
         {own && (
           <details class="key-to-picture" open={index === 0}>
-            <summary>{t("How to read the picture")}</summary>
-            <p>
-              {t(
-                "A filled circle leads. A ring is a timeout that runs down. Each box is an entry of a log: pale until it is committed, and in the colour of the leader that wrote it. Everything that moves is a message; click one to see what it says.",
-              )}
-            </p>
+            <summary>{t("picture-how-read-picture")}</summary>
+            <p>{t("picture-legend")}</p>
             <button class="plain" onClick={stepIn}>
-              {t("Step into this run, and change it")}
+              {t("lesson-open-run")}
             </button>
           </details>
         )}
@@ -204,9 +201,9 @@ function Outcome({ answer, predicted, children }: OutcomeProps) {
   return (
     <>
       <p class="answer">
-        <b>{t(answer ? "Yes" : "No")}</b>{" "}
-        {predicted === answer && <span class="right">✓ {t("as you predicted")}</span>}
-        {predicted === !answer && <span class="wrong">✕ {t("not as you predicted")}</span>}
+        <b>{t(answer ? "lesson-yes" : "lesson-no")}</b>{" "}
+        {predicted === answer && <span class="right">✓ {t("lesson-as-you-predicted")}</span>}
+        {predicted === !answer && <span class="wrong">✕ {t("lesson-not-as-you-predicted")}</span>}
       </p>
       {children}
     </>
@@ -230,12 +227,12 @@ function Turning({ back, next, isReady, onPlay }: TurningProps) {
     PageDown: () => (isReady || isPlaying.value ? forward() : (onPlay(), play())),
   });
   return (
-    <nav class="row turning" aria-label={t("Lesson")}>
+    <nav class="row turning" aria-label={t("site-lesson")}>
       <a class="button" href={back}>
-        {t("Back")}
+        {t("site-back")}
       </a>
       <a class={`button next ${isReady ? "primary" : ""}`} href={next}>
-        {t("Next")}
+        {t("lesson-next-step")}
       </a>
     </nav>
   );
@@ -257,15 +254,15 @@ function Transport() {
   return (
     <div class="transport">
       <PlayButton />
-      <button aria-label={t("Previous message")} onClick={() => stepToMessage(-1)}>
+      <button aria-label={t("site-previous-message")} onClick={() => stepToMessage(-1)}>
         ‹
       </button>
-      <button aria-label={t("Next message")} onClick={() => stepToMessage(1)}>
+      <button aria-label={t("site-next-message")} onClick={() => stepToMessage(1)}>
         ›
       </button>
       <input
         type="range"
-        aria-label={t("Time")}
+        aria-label={t("events-time")}
         max={NOTCHES}
         value={(NOTCHES * pace.value.screenAt(cursor.value)) / length}
         onInput={(event) => {

@@ -28,12 +28,12 @@ export function Library() {
   );
   return (
     <>
-      <h1 tabIndex={-1}>{t("What can happen to a cluster")}</h1>
-      <p class="lead">{t("Watch one, and step in at any moment.")}</p>
+      <h1 tabIndex={-1}>{t("site-what-can-happen-cluster")}</h1>
+      <p class="lead">{t("site-library-hint")}</p>
       <input
         type="search"
-        placeholder={t("Search")}
-        aria-label={t("Search")}
+        placeholder={t("events-search")}
+        aria-label={t("events-search")}
         onInput={(event) => (search.value = event.currentTarget.value)}
       />
       <ol class="contents library" lang="en">

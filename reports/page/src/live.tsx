@@ -13,8 +13,7 @@ import { EventList } from "./event-list";
 import { activate, activeIndex, compareOrReturn, currentLink, extend } from "./forks";
 import { hasTraffic, isComparing, loadTraffic, open, runs } from "./forks";
 import { useKeys } from "./keys";
-import { tOn } from "./kraft";
-import { t } from "./language";
+import { modeOf, t } from "./language";
 import { decodeLink, encodeLink, linkTo, type Link } from "./link";
 import { Logs } from "./logs";
 import { ownFiles } from "./own-files";
@@ -35,21 +34,21 @@ const status = computed(() => {
   const { clients, ensembles, events, partitions, samples } = report.value.story;
   const time = cursor.value;
   if (partitions.some((one) => one.losses.some((loss) => loss.at <= time))) {
-    return t("Acknowledged records were lost.");
+    return t("live-acknowledged-records-were-lost");
   }
   const stopped = clients.filter(
     (one) => stoppedSince(report.value, one.operation, time) !== undefined,
   );
   if (stopped.length > 0)
-    return t("Interrupted: {0}.", stopped.map((one) => one.operation).join(", "));
-  if ((events.at[events.kinds.indexOf("x")] ?? Infinity) <= time) return t("A check has failed.");
+    return t("live-outage", { clients: stopped.map((one) => one.operation).join(", ") });
+  if ((events.at[events.kinds.indexOf("x")] ?? Infinity) <= time) return t("live-violation");
   const sample = lastBefore(samples, time);
   if (clients.length > 0 && clients.every((one) => columnAt(one.done, sample) === 0)) {
-    return t("No client has been served yet.");
+    return t("live-no-client-has-been");
   }
   return ensembles.some((one) => valueAt(one.state, time)?.leader == null)
-    ? tOn(report.value.story, "ZooKeeper has no leader, but no client is interrupted.")
-    : t("No client is interrupted.");
+    ? t("live-no-leader-no-outage", { mode: modeOf(report.value.story) })
+    : t("live-no-outage");
 });
 
 /** What follows `#run/`: a link, a scenario of the library, the dropped files, or nothing. */
@@ -95,21 +94,15 @@ export function Playground({ query }: { query: string }) {
       if (!run) return;
       isOpen.value = true;
       const isSame = run.fingerprint === (link.fingerprint ?? run.fingerprint);
-      const versions = [link.version ?? "?", contents.version];
+      const versions = { linked: link.version ?? "?", current: contents.version };
       if (!isSame) {
-        notice.value = t(
-          "This is not the run that its sender saw: the link is from version {0}, and this is {1}.",
-          ...versions,
-        );
+        notice.value = t("share-different-run", versions);
       } else if (link.version && link.version !== contents.version) {
-        notice.value = t(
-          "This link is from version {0}. Version {1} gives the same run.",
-          ...versions,
-        );
+        notice.value = t("share-same-run", versions);
       }
       stop = followInAddress();
     };
-    linkOf(query).then(start, () => (problem.value = t("This link is incomplete or damaged.")));
+    linkOf(query).then(start, () => (problem.value = t("site-this-link-incomplete-or")));
     return () => stop();
   }, []);
   if (!isOpen.value) return null;
@@ -119,7 +112,7 @@ export function Playground({ query }: { query: string }) {
       {notice.value && <pre role="status">{notice.value}</pre>}
       <div class="top about">
         <p>
-          <span>{name}</span> <span>{t("seed {0}", seed)}</span>
+          <span>{name}</span> <span>{t("live-seed", { seed })}</span>
         </p>
         {runs.value.length > 1 && <Runs />}
         <Share />
@@ -152,12 +145,12 @@ function Runs() {
       <div class="segments">
         {runs.value.map((_, index) => (
           <button aria-pressed={index === activeIndex.value} onClick={() => activate(index)}>
-            {t("Run {0}", index + 1)}
+            {t("live-run", { number: index + 1 })}
           </button>
         ))}
       </div>
       <button class="button" aria-pressed={isComparing.value} onClick={compareOrReturn}>
-        {t("Compare")}
+        {t("live-compare")}
       </button>
     </>
   );
@@ -172,7 +165,7 @@ function Watch({ children }: { children?: ComponentChildren }) {
         </h1>
         {isOver.value && (
           <button class="button primary" onClick={extend}>
-            {t("Run for another minute")}
+            {t("live-run-for-another-minute")}
           </button>
         )}
       </div>

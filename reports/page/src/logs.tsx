@@ -38,10 +38,10 @@ function PartitionLogs({ story }: { story: Story }) {
   return (
     <section class="logs">
       <h3>
-        {t("The logs of {0} at {1}", partition.name, seconds(cursor.value))}{" "}
+        {t("logs-title", { partition: partition.name, time: seconds(cursor.value) })}{" "}
         {story.partitions.length > 1 && (
           <select
-            aria-label={t("Partition")}
+            aria-label={t("cluster-partition")}
             value={chosen.value}
             onChange={(event) => (chosen.value = Number(event.currentTarget.value))}
           >
@@ -57,26 +57,26 @@ function PartitionLogs({ story }: { story: Story }) {
       <p class="legend">
         <span>
           <i class="key committed" />
-          {t("committed")}
+          {t("cluster-committed")}
         </span>
         <span>
           <i class="key pending" />
-          {t("not on all replicas yet")}
+          {t("logs-uncommitted")}
         </span>
         <span>
           <i class="key acknowledged" />
-          {t("acknowledged to producers")}
+          {t("cluster-acknowledged-producers")}
         </span>
         {partition.replicas.some((one) => one.truncations.length > 0) && (
           <span>
             <i class="key truncated" />
-            {t("truncated")}
+            {t("cluster-truncated")}
           </span>
         )}
         {partition.losses.length > 0 && (
           <span>
             <i class="key lost" />
-            {t("acknowledged and lost")}
+            {t("cluster-acknowledged-and-lost")}
           </span>
         )}
       </p>
@@ -120,7 +120,15 @@ function stripsAt(story: Story, partition: Partition, time: number): Strip[] {
     const isInSync = truth?.isr.includes(broker.id) ?? false;
     return {
       name: broker.name,
-      role: t(isDown ? "down" : isLeader ? "leader" : isInSync ? "in sync" : "not in sync"),
+      role: t(
+        isDown
+          ? "state-down"
+          : isLeader
+            ? "cluster-leader"
+            : isInSync
+              ? "cluster-in-sync"
+              : "cluster-not-in-sync",
+      ),
       isDown,
       end,
       committed: Math.min(columnAt(replica.high_watermark, sample), end),
@@ -198,7 +206,7 @@ function Picture({
         <Row {...{ strip, losses, x, width, first }} y={index * ROW} />
       ))}
       <text class="tick" x={0} y={strips.length * ROW + 12}>
-        {t("from offset {0}", grouped(first))}
+        {t("logs-from-offset", { offset: grouped(first) })}
       </text>
       <text class="tick" x={width} y={strips.length * ROW + 12} text-anchor="end">
         {grouped(last)}
@@ -212,7 +220,7 @@ function describe(strip: Strip): string {
 }
 
 function summary({ committed, end }: Strip): string {
-  return t("{0} committed of {1}", grouped(committed), grouped(end));
+  return t("logs-committed-of", { committed: grouped(committed), total: grouped(end) });
 }
 
 interface RowProps {
@@ -247,7 +255,7 @@ function Row({ strip, losses, x, width, first, y }: RowProps) {
       {strip.epochs
         .filter(({ to }) => to > first)
         .map(({ epoch, from, to, broker }) => {
-          const label = t("epoch {0}", epoch);
+          const label = t("cluster-epoch", { epoch });
           const place = box(from, to);
           const text = textWidth(label) + 10 < place.width ? label : String(epoch);
           return (
@@ -283,7 +291,7 @@ function Row({ strip, losses, x, width, first, y }: RowProps) {
         const there = strip.epochs.find((one) => one.from <= from && from < one.to);
         // Other records may have taken their offsets since.
         if (there && there.epoch >= epoch) return null;
-        const label = `✕ ${t(there ? "{0} lost" : "{0} missing", grouped(records))}`;
+        const label = `✕ ${t(there ? "logs-lost" : "logs-missing", { count: grouped(records) })}`;
         return (
           <>
             <rect class={there ? "lost" : "missing"} {...place} />

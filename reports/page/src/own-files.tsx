@@ -41,27 +41,23 @@ export function OwnFiles() {
   };
   return (
     <>
-      <h1 tabIndex={-1}>{t("What can your cluster lose?")}</h1>
-      <p class="lead">
-        {t("Your files stay on this computer, and your real cluster is never touched.")}
-      </p>
+      <h1 tabIndex={-1}>{t("site-files-title")}</h1>
+      <p class="lead">{t("site-your-files-stay-on")}</p>
       <div class="inputs">
         <FileInput onFiles={add}>
-          <b>{t("Drop files or folders here, or choose files")}</b>
-          <span class="hint">
-            {t("Docker Compose, Strimzi, Helm values, Terraform, server.properties, a snapshot")}
-          </span>
+          <b>{t("site-drop-files")}</b>
+          <span class="hint">{t("site-docker-compose-strimzi-helm")}</span>
         </FileInput>
         <div>
           <textarea
-            aria-label={t("Or paste a file")}
-            placeholder={t("Or paste a file")}
+            aria-label={t("site-or-paste-file")}
+            placeholder={t("site-or-paste-file")}
             spellcheck={false}
             value={pasted.value}
             onInput={(event) => (pasted.value = event.currentTarget.value)}
           />
           <button class="button" disabled={!pasted.value.trim()} onClick={addPasted}>
-            {t("Add")}
+            {t("site-add")}
           </button>
         </div>
       </div>
@@ -69,7 +65,7 @@ export function OwnFiles() {
         {ownFiles.value.map((file) => (
           <button
             class="button"
-            aria-label={t("Remove {0}", file.name)}
+            aria-label={t("site-remove-file", { file: file.name })}
             onClick={() => setFiles(ownFiles.value.filter((one) => one !== file))}
           >
             {file.name} ✕
@@ -77,12 +73,12 @@ export function OwnFiles() {
         ))}
         {answer.value && (
           <a class="button primary" href="#run/files">
-            {t("Break it by hand")}
+            {t("site-inject-faults")}
           </a>
         )}
       </div>
       {answer.value && (
-        <iframe title={t("The answer")} sandbox="allow-scripts" srcdoc={answer.value} />
+        <iframe title={t("site-result")} sandbox="allow-scripts" srcdoc={answer.value} />
       )}
     </>
   );

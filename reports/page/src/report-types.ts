@@ -1,5 +1,9 @@
 // Generated from the Rust types by `reports/render/tests/typescript.rs`.
 
+/** `locales::Message`: plain text, an id of `simulator.ftl` with arguments, or a sequence. */
+export type Localizable =
+  string | { id: string, args?: { [name: string]: Localizable } } | Array<Localizable>;
+
 export type Bar = { 
 /**
  * In µs.
@@ -14,10 +18,9 @@ to: number,
  */
 look: string, 
 /**
- * What happened, in as few words as possible. The page translates it, and then replaces `{0}`
- * and `{1}` by the values.
+ * What happened, in as few words as possible.
  */
-text: string, values?: Array<string>, 
+text: Localizable, 
 /**
  * The index of the broker whose colour it has.
  */
@@ -156,11 +159,11 @@ kinds: string,
 /**
  * Indices into `names`.
  */
-who: Array<number>, names: Array<string>, texts: Array<string>, 
+who: Array<number>, names: Array<string>, texts: Array<Localizable>, 
 /**
  * Indices into `rules`, with -1 for none.
  */
-rule: Array<number>, rules: Array<string>, 
+rule: Array<number>, rules: Array<Localizable>, 
 /**
  * Indices into `names` of the partitions that they are about, with -1 for none.
  */
@@ -174,7 +177,7 @@ export type Lane = {
 /**
  * The heading above the first lane of a group.
  */
-group: string, name: string, bars: Array<Bar>, 
+group: Localizable, name: Localizable, bars: Array<Bar>, 
 /**
  * Lanes of partitions are higher: their bars show the number of in-sync replicas, and this is
  * `min.insync.replicas`. Both are shares of the number of replicas.
@@ -325,7 +328,7 @@ export type Step = { id: string,
 /**
  * `kill kafka-1`
  */
-action: string, kind: StepKind, 
+action: Localizable, kind: StepKind, 
 /**
  * Whether the disks of its nodes are full while it lasts.
  */

@@ -1,7 +1,7 @@
 // Reads what happened in a run. Times are in µs. After `decodeReport`, a `Column` has pairs of a
 // sample and the value from there on.
 
-import type { Bar, Column, Report, Track } from "./report-types";
+import type { Bar, Column, Events, Report, Track } from "./report-types";
 
 export type * from "./report-types";
 
@@ -71,6 +71,19 @@ export function columnAt(column: Column, sample: number): number {
     else high = middle;
   }
   return low === 0 ? 0 : column[2 * low - 1]!;
+}
+
+/** The node, step, client or invariant that an event is about. */
+export function name(events: Events, event: number): string {
+  return events.names[events.who[event]!]!;
+}
+
+/** The causes that the simulator gives, oldest first: a diagnosis, or else the direct causes. */
+export function causesOf({ story: { events }, chains }: Report, event: number): number[] {
+  const isEffect = (event: number) => "~x".includes(events.kinds[event]!);
+  const chain = isEffect(event) && chains.find((chain) => chain.includes(event));
+  if (chain) return chain.filter((cause) => !isEffect(cause));
+  return events.causes[event]!.map((distance) => event - distance).sort((a, b) => a - b);
 }
 
 /** Since when a client is interrupted. */

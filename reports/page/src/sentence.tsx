@@ -2,9 +2,9 @@
 
 import { signal } from "@preact/signals";
 
-import { told } from "./language";
+import { render } from "./language";
+import { name } from "./report";
 import { report } from "./state";
-import { name } from "./why";
 
 /** In a lesson, a transaction of ZooKeeper is told by its number, and a session has no id. */
 export const isForLearners = signal(false);
@@ -16,7 +16,7 @@ function withoutHexadecimal(text: string): string {
 
 export function Sentence({ event }: { event: number }) {
   const { events } = report.value.story;
-  const whole = told(events.texts[event]!);
+  const whole = render(events.texts[event]!);
   const text = isForLearners.value ? withoutHexadecimal(whole) : whole;
   // A step says itself what it does to whom. Its name only matters in the scenario.
   return events.kinds[event] === "!" ? (

@@ -54,20 +54,20 @@ export function Share() {
   return (
     <>
       <button class="button" onClick={show}>
-        {t("Share")}
+        {t("site-share")}
       </button>
       <dialog ref={dialog} aria-labelledby="share-title">
         <div class="row">
-          <h2 id="share-title">{t("Whoever opens this link sees the same run")}</h2>
+          <h2 id="share-title">{t("share-title")}</h2>
           <button class="plain" onClick={() => dialog.current!.close()}>
-            {t("Close")}
+            {t("live-close")}
           </button>
         </div>
         {address.value ? (
           <div class="row">
             <input
               type="text"
-              aria-label={t("Link")}
+              aria-label={t("site-link")}
               readOnly
               value={address.value}
               onFocus={(event) => event.currentTarget.select()}
@@ -77,41 +77,35 @@ export function Share() {
                 class="button primary"
                 onClick={() => navigator.clipboard.writeText(address.value)}
               >
-                {t("Copy")}
+                {t("site-copy")}
               </button>
             )}
           </div>
         ) : (
           <button class="button" onClick={includeFiles}>
-            {t("Put my files into a link, without their secrets")}
+            {t("share-include-files")}
           </button>
         )}
         {masked.value.length > 0 && (
           <>
-            <p class="hint">
-              {t(
-                isChanged.value
-                  ? "There is no link: without what looks like secrets, the files give another run."
-                  : "The link has exactly this. Look through it before you send it.",
-              )}
-            </p>
+            <p class="hint">{t(isChanged.value ? "share-impossible" : "share-review")}</p>
             <pre tabIndex={0}>
               {masked.value.map(({ name, text }) => `# ${name}\n${text.replace(/\n+/g, "\n")}\n`)}
             </pre>
           </>
         )}
-        <h2>{t("What you did is a scenario")}</h2>
+        <h2>{t("live-as-scenario")}</h2>
         <div class="row">
           <button class="button" onClick={() => download(`${name}.toml`, scenario)}>
-            {t("Download the scenario")}
+            {t("live-download-scenario")}
           </button>
           <button class="button" onClick={() => download(`${name.replaceAll("-", "_")}.rs`, test)}>
-            {t("Download a Rust test")}
+            {t("live-download-rust-test")}
           </button>
         </div>
         {needed.value.length > 0 && (
           <p class="hint">
-            {t("It needs these files beside it, under these names. They are not masked:")}
+            {t("live-needs-files")}
             {needed.value.map((file) => (
               <button class="plain" onClick={() => download(file.name, file.text)}>
                 {file.name}
@@ -119,9 +113,7 @@ export function Share() {
             ))}
           </p>
         )}
-        <p class="hint">
-          {t("Whoever runs it gets the same run: seed {0}, fingerprint {1}.", seed, fingerprint)}
-        </p>
+        <p class="hint">{t("live-replay", { seed, fingerprint })}</p>
         <pre>{command}</pre>
         <pre tabIndex={0}>{scenario}</pre>
       </dialog>

@@ -14,10 +14,10 @@ import { Playground } from "./live";
 import { OwnFiles } from "./own-files";
 
 const PAGES = [
-  ["lessons", "Lessons"],
-  ["run", "Playground"],
-  ["library", "Library"],
-  ["files", "Your cluster"],
+  ["lessons", "site-lessons"],
+  ["run", "site-playground"],
+  ["library", "site-library"],
+  ["files", "lesson-your-cluster"],
 ] as const;
 
 /** Large letters, and nothing but the lesson. */
@@ -69,7 +69,7 @@ export function Site() {
           aria-pressed={isProjector.value}
           onClick={toggleProjector}
         >
-          {t("Projector")}
+          {t("site-projector")}
         </button>
         <LanguageButton />
       </header>

@@ -2,10 +2,17 @@
 
 import { useSignal, type Signal } from "@preact/signals";
 
-import { tOn } from "./kraft";
-import { t, told, translate } from "./language";
+import { modeOf, render, t } from "./language";
 import { fit, textWidth, useWidth } from "./measure";
-import { brokerColour, lastBefore, seconds, type Bar, type Lane, type Report } from "./report";
+import {
+  isInterruption,
+  brokerColour,
+  lastBefore,
+  seconds,
+  type Bar,
+  type Lane,
+  type Report,
+} from "./report";
 import { current, cursor, moveTo, report as shown } from "./state";
 
 const LANE = 24;
@@ -32,16 +39,16 @@ interface Layout {
 
 function layOut(lanes: Lane[], end: number, width: number): Layout {
   const isNarrow = width < NARROW;
-  const longest = Math.max(...lanes.map((lane) => textWidth(lane.name)));
+  const longest = Math.max(...lanes.map((lane) => textWidth(render(lane.name))));
   const left = isNarrow ? 0 : Math.min(Math.max(NAMES, longest * 1.1 + 16), NAMES_MAX);
   let y = AXIS;
   let group = "";
   const rows = lanes.map((lane) => {
-    const isFirst = lane.group !== group;
+    const isFirst = render(lane.group) !== group;
     if (isFirst && (group !== "" || lane.name)) y += GROUP_GAP;
-    group = lane.group;
-    const name = translate(lane.name || (isFirst ? lane.group : ""));
-    const heading = isFirst && lane.name ? translate(lane.group) : "";
+    group = render(lane.group);
+    const name = render(lane.name) || (isFirst ? group : "");
+    const heading = isFirst && lane.name ? group : "";
     if (isNarrow && name) y += NAME_ABOVE;
     const height = lane.minimum === undefined ? LANE : PARTITION_LANE;
     y += height;
@@ -64,15 +71,11 @@ interface TimelineProps {
 export function Legend({ report: { lanes, story } }: { report: Report }) {
   const has = (look: string) => lanes.some((lane) => lane.bars.some((bar) => bar.look === look));
   const keys = [
-    ["works", t("works")],
-    ["stopped", t("does not work")],
-    ["expected", has("expected") && t("the scenario allows an interruption")],
-    ["session", has("session") && tOn(story, "session: ZooKeeper counts the broker as alive")],
-    [
-      "led",
-      story.partitions.length > 0 &&
-        t("colour: leader; height: in-sync replicas; dots: their minimum"),
-    ],
+    ["works", t("legend-available")],
+    ["stopped", t("legend-outage")],
+    ["expected", has("expected") && t("legend-expected")],
+    ["session", has("session") && t("legend-session", { mode: modeOf(story) })],
+    ["led", story.partitions.length > 0 && t("legend-partition")],
   ];
   return (
     <p class="legend">
@@ -104,7 +107,7 @@ export function Timeline(props: TimelineProps) {
             checked={showsAll.value}
             onChange={() => (showsAll.value = !showsAll.value)}
           />{" "}
-          {t("a lane for each of the {0} clients", folded)}
+          {t("timeline-all-clients", { count: folded })}
         </label>
       )}
       {width.value > 0 && <Picture {...props} lanes={lanes} width={width.value} />}
@@ -137,7 +140,7 @@ function Picture(props: TimelineProps & { lanes: Lane[]; width: number }) {
           class="difference"
           d={`M${layout.x(difference)} ${layout.height}V${AXIS}l-5 -5l5 -5l5 5l-5 5`}
         >
-          <title>{t("first difference")}</title>
+          <title>{t("timeline-first-difference")}</title>
         </path>
       )}
       <Cursor report={report} layout={layout} />
@@ -145,15 +148,13 @@ function Picture(props: TimelineProps & { lanes: Lane[]; width: number }) {
   );
 }
 
-/** The bars up to a time, with their texts in the reader's language. */
+/** The bars up to a time. */
 function barsUntil(lane: Lane, horizon = Infinity): Bar[] {
   return lane.bars
     .filter((bar) => bar.from <= horizon)
     .map((bar) => {
-      // How long an interruption will last is not known yet.
-      const isOpen = bar.to > horizon && lane.group === "Clients" && bar.text !== "";
-      const whole = lane.group === "Steps" ? told(bar.text) : bar.text;
-      const text = isOpen ? t("stopped {0}", "") : translate(whole, ...(bar.values ?? []));
+      // The length of an outage is not known until it ends.
+      const text = bar.to > horizon && isInterruption(bar) ? t("timeline-outage") : bar.text;
       return { ...bar, to: Math.min(bar.to, horizon), text };
     });
 }
@@ -278,7 +279,11 @@ interface ShapeProps {
 }
 
 /** As much of the text of a bar as fits. A leader is never told by its colour alone. */
-function labelOf({ look, text, values: [value = ""] = [] }: Bar, width: number): string {
+function labelOf({ look, text: message }: Bar, width: number): string {
+  const text = render(message);
+  // The first argument is the length of an outage, or the name of a leader.
+  const args = typeof message === "object" && "id" in message ? message.args : undefined;
+  const value = render(Object.values(args ?? {})[0] ?? "");
   const forms = look === "session" ? [] : [text];
   if (["led", "stopped", "unexpected"].includes(look)) forms.push(value);
   if (look === "led") forms.push(/\d*$/.exec(value)![0]);
@@ -294,7 +299,7 @@ function Shape({ bar, x, width, room, top, full, minimum, y, height }: ShapeProp
       ? { y: y + height - 4, height: 2 }
       : { y: top + full - tall, height: tall };
   const isMark = bar.from === bar.to || bar.look === "fault";
-  const isOutside = isMark && textWidth(bar.text) + 10 > width && room - width > width;
+  const isOutside = isMark && textWidth(render(bar.text)) + 10 > width && room - width > width;
   const text = labelOf(bar, (isOutside ? room - width : width) - 10);
   // The text of a low bar stands above it, and no text crosses the line.
   const isLow = tall < TEXT;
@@ -303,7 +308,7 @@ function Shape({ bar, x, width, room, top, full, minimum, y, height }: ShapeProp
   return (
     <>
       <rect class={`${bar.look}${broker}`} x={x} width={width} {...box}>
-        <title>{`${seconds(bar.from)}: ${bar.text}`}</title>
+        <title>{`${seconds(bar.from)}: ${render(bar.text)}`}</title>
       </rect>
       {text && (
         <text
@@ -322,7 +327,8 @@ function Cursor({ report, layout }: { report: Report; layout: Layout }) {
   const x = layout.x(cursor.value);
   const { events, end } = report.story;
   const event = report === shown.value ? current.value : lastBefore(events.at, cursor.value);
-  const text = event < 0 ? "" : `: ${events.names[events.who[event]!]} ${events.texts[event]}`;
+  const text =
+    event < 0 ? "" : `: ${events.names[events.who[event]!]} ${render(events.texts[event]!)}`;
   const label = seconds(cursor.value);
   const width = textWidth(label) + 12;
   const left = Math.min(Math.max(x - width / 2, 0), layout.width - width);
@@ -331,7 +337,7 @@ function Cursor({ report, layout }: { report: Report; layout: Layout }) {
       class="cursor"
       role="slider"
       tabindex={0}
-      aria-label={t("Time")}
+      aria-label={t("events-time")}
       aria-valuemin={0}
       aria-valuemax={end / 1e6}
       aria-valuenow={cursor.value / 1e6}

@@ -17,12 +17,12 @@ const LEARNERS = [
     no: "No",
     count: "1 of 3 for zk-3",
     kill: "Kill",
-    mark: "Run to the end, and mark it",
+    mark: "Run to the end and check",
     solved: "Solved!",
     unsolved: "Not yet.",
     again: "Start again",
     all: "Lessons",
-    score: "2 of 4 right",
+    score: "2 of 4 correct",
     save: "Export my answers",
   },
   {
@@ -103,7 +103,7 @@ test("a message is followed, explained and saved as a picture", async ({ page })
   const caption = page.locator("figcaption p");
   while (!(await caption.textContent())!.includes("proposes"))
     await button(page, "Next message").click();
-  await expect(page.locator(".count")).toHaveText("1 of 3 confirm");
+  await expect(page.locator(".count")).toHaveText("1 of 3 acks");
   await page.locator(".message.featured .pill").last().click();
   await expect(caption).toHaveText(/^zk-\d proposes change 4 to zk-\d\. \(PROPOSAL\)$/);
   const file = await downloaded(page, () => button(page, "Save the picture").click());
@@ -111,7 +111,7 @@ test("a message is followed, explained and saved as a picture", async ({ page })
   expect(readFileSync(file).length).toBeGreaterThan(20_000);
 
   await page.getByText("How to read the picture").click();
-  await button(page, "Step into this run, and change it").click();
+  await button(page, "Open this run in the playground").click();
   await expect(button(page, /^zk-1:/)).toBeVisible();
 });
 

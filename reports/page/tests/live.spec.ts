@@ -6,7 +6,7 @@ import { button, DEVICES, downloaded, expectToFit, testOf } from "./served";
 const test = testOf("ui", "--platform", "kafka-2.5-zookeeper");
 
 const LEADER = /^kafka-\d: .*leads orders-0/;
-const FOLLOWER = /^kafka-\d: follows/;
+const FOLLOWER = /^kafka-\d: follower/;
 
 /** Moves ahead by some tens of seconds. */
 async function wait(page: Page, tens: number): Promise<void> {
@@ -29,16 +29,16 @@ for (const [device, press] of Object.entries(DEVICES)) {
     const later = () =>
       device === "mouse" ? press(button(page, "Ten seconds later")) : wait(page, 1);
     await later();
-    await expect(status).toHaveText("No client is interrupted.");
+    await expect(status).toHaveText("No client is affected.");
     const leader = await kill(LEADER);
     await later();
-    await expect(status).toContainText("Interrupted: produce(p1)");
+    await expect(status).toContainText("Outage: produce(p1)");
     // What comes next is computed, but not shown.
     await expect(page.locator(".events")).not.toContainText("expires session");
     await later();
     await later();
     await expect(page.locator(".events")).toContainText("expires session");
-    await expect(status).toHaveText("No client is interrupted.");
+    await expect(status).toHaveText("No client is affected.");
 
     await press(button(page, "Go back"));
     const follower = await kill(FOLLOWER);
@@ -59,14 +59,14 @@ for (const [device, press] of Object.entries(DEVICES)) {
 test("a link is cut in one direction, and a reload keeps that", async ({ page }) => {
   await wait(page, 1);
   await button(page, /^kafka-1:/).click();
-  await button(page, "Cut the link from kafka-1 to kafka-2").locator("circle").click();
+  await button(page, "Block the link from kafka-1 to kafka-2").locator("circle").click();
   await expect(button(page, "Heal the link between kafka-1 and kafka-2")).toBeVisible();
   await wait(page, 1);
   await page.waitForURL((url) => url.hash.includes("t=20.001"));
   await page.reload();
   await expect(page.locator(".link.cut")).toHaveCount(1);
   await button(page, /^kafka-2:/).click();
-  await expect(button(page, "Cut the link from kafka-2 to kafka-1")).toBeVisible();
+  await expect(button(page, "Block the link from kafka-2 to kafka-1")).toBeVisible();
 });
 
 test("each fault offers its repair", async ({ page }) => {
@@ -75,10 +75,10 @@ test("each fault offers its repair", async ({ page }) => {
     "Pause",
     "Resume",
     "Fill the disk",
-    "Free the disk",
-    "Cut off",
+    "Free disk space",
+    "Isolate",
     "Reconnect",
-    "Cut the power",
+    "Power off",
     "Start",
     "Fill the disk",
   ];
@@ -124,7 +124,7 @@ test("a run that is cancelled ends in the server too", async ({ page }) => {
 test("a server that has gone is reported", async ({ page }) => {
   await page.route("**/ask", (route) => route.abort());
   await button(page, "Produce").click();
-  await expect(page.getByRole("alert")).toContainText("rehearsal does not answer");
+  await expect(page.getByRole("alert")).toContainText("rehearsal is not responding");
 });
 
 test("the live page fits a screen of 320 pixels", async ({ page }) => {

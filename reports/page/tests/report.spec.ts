@@ -38,16 +38,16 @@ test("a killed broker is down in the picture, and its session lives on", async (
   await page.goto(`${address("passing")}#t=20`);
   await expect(page.locator(".node.is-down")).toHaveCount(1);
   await expect(page.locator(".notes")).toContainText(
-    "is dead, but its session in ZooKeeper has not ended",
+    "is dead, but its ZooKeeper session has not expired yet",
   );
   await expect(page.locator(".node.is-trouble")).toHaveCount(2);
 });
 
 test("an interruption is explained by the chain of its causes", async ({ page }) => {
   await page.goto(address("passing"));
-  await page.getByRole("button", { name: /^Why: produce\(p1\) works again/ }).click();
-  const causes = page.getByRole("list", { name: "What led to it" }).getByRole("button");
-  const expected = [/kill kafka/, /expires session/, /is gone/, /the old leader is offline/];
+  await page.getByRole("button", { name: /^Why: produce\(p1\) recovers/ }).click();
+  const causes = page.getByRole("list", { name: "Causes" }).getByRole("button");
+  const expected = [/kill kafka/, /expires session/, /dead brokers/, /the old leader is offline/];
   const texts = await causes.allInnerTexts();
   const places = expected.map((one) => texts.findIndex((text) => one.test(text)));
   expect(places, texts.join("\n")).toEqual([...places].sort((one, other) => one - other));
@@ -85,7 +85,7 @@ test("everything works with the keyboard alone", async ({ page }) => {
   await expect(slider).toHaveAttribute("aria-valuetext", /kill kafka/);
   await page.keyboard.press("ArrowRight");
   await page.keyboard.press("w");
-  await expect(page.getByRole("list", { name: "What led to it" })).toContainText("kill kafka");
+  await expect(page.getByRole("list", { name: "Causes" })).toContainText("kill kafka");
   await page.keyboard.press("/");
   await page.keyboard.type("controller");
   await expect(page.locator(".event")).toHaveCount(1);
@@ -118,7 +118,7 @@ test("a large cluster keeps the shape of the page", async ({ page }) => {
   const { y } = (await page.locator(".timeline svg").boundingBox())!;
   expect(y).toBeLessThan(2 * page.viewportSize()!.height);
   await expect(page.locator(".groups tr").first()).toContainText("topic-0still stopped at the end");
-  await expect(page.locator(".logs h3")).toContainText("The logs of topic-");
+  await expect(page.locator(".logs h3")).toContainText("Replicas of topic-");
   const marks = page.locator(".node.brokers");
   await page.goto(`${address("large")}#t=20`);
   await expect(marks).toHaveCount(12);

@@ -79,7 +79,7 @@ test("a link gives the same run in another browser, and on the command line", as
   await follow(other, new URL(link).hash.replace(/version=[^&]*/, "version=0.1.0"));
   await expect(other.locator(".site > pre")).toContainText("from version 0.1.0");
   await follow(other, new URL(link).hash.replace(fingerprint!, "0123"));
-  await expect(other.locator(".site > pre")).toContainText("not the run that its sender saw");
+  await expect(other.locator(".site > pre")).toContainText("differs from the one that was shared");
 });
 
 test("a dropped Strimzi file gets its answer, and is only shared on request", async ({ page }) => {
@@ -97,9 +97,9 @@ test("a dropped Strimzi file gets its answer, and is only shared on request", as
   const verdict = await page.frameLocator("iframe").locator("#verdict dd").first().innerText();
   expect(rehearsal(["what-if", path]).replace(/\s+/g, " ")).toContain(verdict);
 
-  await page.getByRole("link", { name: "Break it by hand" }).click();
+  await page.getByRole("link", { name: "Inject faults manually" }).click();
   await button(page, "Share").click();
-  await button(page, "Put my files into a link, without their secrets").click();
+  await button(page, "Include my files in the link, with secrets masked").click();
   await expect(page.getByRole("dialog")).toContainText("min.insync.replicas");
   await expect(page.getByRole("dialog")).not.toContainText("hunter2");
   expect(new URL(page.url()).hash).toBe("#run/files");
@@ -120,7 +120,7 @@ LEAK
 """`;
   await follow(page, linkOf(runOf({ files: [{ name: "small.toml", text }] })));
   await button(page, "Share").click();
-  await button(page, "Put my files into a link, without their secrets").click();
+  await button(page, "Include my files in the link, with secrets masked").click();
   await expect(page.getByRole("textbox", { name: "Link" })).toBeVisible();
   await expect(page.locator("dialog pre").first()).toContainText('"num.partitions" = 2');
   await expect(page.locator("dialog pre").first()).not.toContainText("LEAK");
@@ -144,7 +144,7 @@ test("files with equal names are paired in their order", async ({ page }) => {
   const files = paths.filter((path) => /(zoo\.cfg|myid)$/.test(path));
   await page.getByRole("link", { name: "Your cluster" }).click();
   await page.locator("input[type=file]").setInputFiles(files.map((path) => join(folder, path)));
-  await page.getByRole("link", { name: "Break it by hand" }).click();
+  await page.getByRole("link", { name: "Inject faults manually" }).click();
   await button(page, "Ten seconds later").click();
   await expect(page.locator(".gauges")).toContainText("quorum, 3 of 3 up");
 });
@@ -157,11 +157,11 @@ test("the picture knows observers, and replicas that have moved", async ({ page 
     await expect(page.locator("output")).toHaveText(`${time}.000 s`);
   };
   await openAt("observers-do-not-vote", 60);
-  await expect(button(page, /has no vote/)).toHaveCount(2);
+  await expect(button(page, /observer/)).toHaveCount(2);
   // With this seed, the two partitions end with different leaders.
   await openAt("reassignment-to-a-dead-broker", 88, 2);
   await expect(page.locator(".node.brokers.is-leads")).toHaveCount(2);
-  await expect(page.locator(".cluster")).not.toContainText("believes");
+  await expect(page.locator(".cluster")).not.toContainText(/stale|acts as/);
 });
 
 test("a hostile link runs no script, and does not hang the page", async ({ page }) => {

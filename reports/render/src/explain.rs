@@ -90,7 +90,7 @@ impl<'a> Explanation<'a> {
 
 fn serialize_events<S: Serializer>(events: &[&TimelineEntry], to: S) -> Result<S::Ok, S::Error> {
     to.collect_seq(events.iter().map(|TimelineEntry { at, node, message, rule, .. }| {
-        json!({ "at": *at as f64 / 1e6, "node": node, "message": message, "rule": rule })
+        json!({ "at": *at as f64 / 1e6, "node": node, "message": message.to_string(), "rule": rule })
     }))
 }
 
@@ -100,14 +100,14 @@ fn chain(events: &[&TimelineEntry], style: &Style) -> String {
     let mut told = Vec::new();
     for line in events {
         let what = match line.kind {
-            TimelineKind::Fault => style.paint(Paint::Warning, &line.message),
+            TimelineKind::Fault => style.paint(Paint::Warning, &line.message.to_string()),
             TimelineKind::Violation => format!("{} fails: {}", line.node, line.message),
             _ => format!("{} {}", line.node, line.message),
         };
         text += &style.wrap_after(&format!("{:>12}  ", format_seconds(line.at)), &what);
         if let Some(rule) = line.rule.filter(|rule| !told.contains(rule)) {
             told.push(rule);
-            for line in style.wrap_after("              ", rule).lines() {
+            for line in style.wrap_after("              ", rule.english()).lines() {
                 text += &(style.paint(Paint::Dim, line) + "\n");
             }
         }

@@ -15,9 +15,7 @@ use report::timeline::{Timeline, TimelineEntry, TimelineKind};
 use serde_json::json;
 
 fn line(at: u64, kind: TimelineKind, node: &str, message: &str) -> TimelineEntry {
-    let node = node.to_owned();
-    let message = message.to_owned();
-    TimelineEntry::new(at, kind, &node, message)
+    TimelineEntry::new(at, kind, node, locales::Message::verbatim(message))
 }
 
 fn expectation(condition: &str, status: ExpectationStatus, explanation: &str) -> Expectation {
@@ -124,10 +122,10 @@ fn the_answer_fits_on_one_screen() {
     From 20 s to the end, clients could not use ZooKeeper.
 
     Clients were interrupted
-      operation     from       length       noticed             expected
-     ────────────────────────────────────────────────────────────────────
-      session(r1)   20.000 s   to the end   waits for answers   yes
-      write(w1)     19.990 s   4.522 s      waits for answers   NO
+      operation     from       length       noticed            expected
+     ───────────────────────────────────────────────────────────────────
+      session(r1)   20.000 s   to the end   gets no response   yes
+      write(w1)     19.990 s   4.522 s      gets no response   NO
 
     What clients did
       write(w1)  1,200 acknowledged of 1,205, 5 given up without an answer, longest

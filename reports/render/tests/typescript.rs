@@ -9,6 +9,11 @@ use ts_rs::{Config, TS, TypeVisitor};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../page/src/report-types.ts");
 const HEADER: &str = "// Generated from the Rust types by `reports/render/tests/typescript.rs`.\n";
+const LOCALIZABLE: &str = "
+/** `locales::Message`: plain text, an id of `simulator.ftl` with arguments, or a sequence. */
+export type Localizable =
+  string | { id: string, args?: { [name: string]: Localizable } } | Array<Localizable>;
+";
 
 /// Collects the declarations of a type and of all types that it contains.
 struct Declarations {
@@ -35,7 +40,8 @@ fn the_typescript_types_are_current() {
     let config = Config::new().with_large_int("number");
     let mut declarations = Declarations { config, by_name: BTreeMap::new() };
     declarations.visit::<PageData<'static>>();
-    let text = HEADER.to_owned() + &String::from_iter(declarations.by_name.into_values());
+    let text =
+        HEADER.to_owned() + LOCALIZABLE + &String::from_iter(declarations.by_name.into_values());
     if std::env::var("INSTA_UPDATE").is_ok_and(|update| update == "always") {
         fs::write(FILE, &text).expect("the workspace can be written");
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use locales::{Phrase, phrase};
 use serde::Serialize;
 
 use crate::time::{optional_seconds, seconds};
@@ -97,17 +98,23 @@ impl Symptom {
 
     /// A description that follows the name of the client: `cannot read`.
     pub fn words(self) -> &'static str {
+        self.phrase().english()
+    }
+
+    pub(crate) fn phrase(self) -> Phrase {
         match self {
-            Self::Exited => "has exited",
-            Self::NoMemberReads => "a partition has no member",
-            Self::Fails => "gets errors",
-            Self::Disconnected => "is disconnected",
-            Self::NoAnswer => "waits for answers",
-            Self::SendBlocks => "blocks in send",
-            Self::NotInGroup => "waits for its group",
-            Self::CannotRead => "cannot read",
-            Self::NothingCommitted => "nothing new is committed",
-            Self::ReadsLate => "reads late",
+            Self::Exited => phrase!("symptom-exited", "has exited"),
+            Self::NoMemberReads => phrase!("symptom-no-member", "a partition has no live consumer"),
+            Self::Fails => phrase!("symptom-errors", "gets errors"),
+            Self::Disconnected => phrase!("symptom-disconnected", "is disconnected"),
+            Self::NoAnswer => phrase!("symptom-no-response", "gets no response"),
+            Self::SendBlocks => phrase!("symptom-send-blocks", "blocks in send()"),
+            Self::NotInGroup => phrase!("symptom-not-in-group", "waits for a rebalance"),
+            Self::CannotRead => phrase!("symptom-cannot-read", "cannot read"),
+            Self::NothingCommitted => {
+                phrase!("symptom-nothing-committed", "nothing new is committed")
+            }
+            Self::ReadsLate => phrase!("symptom-lags", "lags behind"),
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Access to the recordings in a [`Run`]: the timeline and the data of the HTML report. These are
 //! functions and not methods, so that they are not part of the API of the crate `rehearsal`.
 
+use locales::Phrase;
+
 use crate::run::Run;
 use crate::story::Story;
 use crate::timeline::Timeline;
@@ -20,4 +22,9 @@ pub fn story(run: &Run) -> Option<&Story> {
 
 pub fn story_mut(run: &mut Run) -> &mut Option<Box<Story>> {
     &mut run.story
+}
+
+/// What a client notices during an outage, for the timeline.
+pub fn symptom_phrase(symptom: crate::outage::Symptom) -> Phrase {
+    symptom.phrase()
 }

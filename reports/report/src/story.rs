@@ -5,13 +5,14 @@
 //! with every record: they are recorded only at the common moments of [`Story::samples`], as a
 //! [`Column`]. Both are written as columns of differences, which keeps the JSON small.
 
+use locales::Message;
 use serde::{Serialize, Serializer};
 
 use crate::timeline::{Timeline, TimelineKind};
 use crate::traffic::Traffic;
 
 /// Increases whenever a field is removed or changes its meaning.
-pub const STORY_VERSION: u32 = 1;
+pub const STORY_VERSION: u32 = 2;
 
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
@@ -263,7 +264,8 @@ pub struct Destination {
 pub struct Step {
     pub id: String,
     /// `kill kafka-1`
-    pub action: String,
+    #[cfg_attr(feature = "typescript", ts(type = "Localizable"))]
+    pub action: Message,
     /// `killed`, if one word says what happened to its nodes.
     #[serde(skip)]
     pub participle: Option<&'static str>,
@@ -313,10 +315,12 @@ pub struct Events {
     /// Indices into `names`.
     who: Vec<usize>,
     names: Vec<String>,
-    texts: Vec<String>,
+    #[cfg_attr(feature = "typescript", ts(type = "Array<Localizable>"))]
+    texts: Vec<Message>,
     /// Indices into `rules`, with -1 for none.
     rule: Vec<i64>,
-    rules: Vec<String>,
+    #[cfg_attr(feature = "typescript", ts(type = "Array<Localizable>"))]
+    rules: Vec<Message>,
     /// Indices into `names` of the partitions that they are about, with -1 for none.
     partition: Vec<i64>,
     /// The events from which each one follows directly: how many places before it each one is.
@@ -337,7 +341,7 @@ impl Events {
             });
             events.who.push(index_of(&mut events.names, &line.node));
             events.texts.push(line.message.clone());
-            let rule = line.rule.map(|rule| index_of(&mut events.rules, rule) as i64);
+            let rule = line.rule.map(|rule| index_of(&mut events.rules, &rule.message()) as i64);
             events.rule.push(rule.unwrap_or(-1));
             let partition = line.partition.as_ref().map(|name| index_of(&mut events.names, name));
             events.partition.push(partition.map_or(-1, |index| index as i64));
@@ -348,10 +352,10 @@ impl Events {
     }
 }
 
-/// The place of a text in a short list, to which it is added if it is new.
-fn index_of(list: &mut Vec<String>, text: &str) -> usize {
-    list.iter().position(|one| one == text).unwrap_or_else(|| {
-        list.push(text.to_owned());
+/// The position of an item in a short list, to which it is added if it is new.
+fn index_of<T: Clone + PartialEq>(list: &mut Vec<T>, item: &T) -> usize {
+    list.iter().position(|known| known == item).unwrap_or_else(|| {
+        list.push(item.clone());
         list.len() - 1
     })
 }

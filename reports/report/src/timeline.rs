@@ -4,8 +4,10 @@
 //! one that set a timer) and from what its node had learnt before. [`Timeline::lead_up`] goes back
 //! along both, from one event to the events behind it.
 
-use std::collections::{BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::ops::Deref;
+
+use locales::{Message, Phrase};
 
 use crate::style::{Paint, Style, escape_control_chars, format_seconds, pad_to};
 
@@ -20,11 +22,11 @@ pub struct TimelineEntry {
     /// A node, a step of the scenario, a client's operation or a check.
     pub node: String,
     /// What happened, as the end of a sentence that starts with `node`.
-    pub message: String,
+    pub message: Message,
     /// The step of the simulated world in which it happened; 0 if it was not one.
     pub step: u32,
     /// The rule of Kafka or ZooKeeper behind it.
-    pub rule: Option<&'static str>,
+    pub rule: Option<Phrase>,
     /// The partition that it is about (`orders-0`).
     pub partition: Option<String>,
     /// The nodes to which a step of the scenario was applied.
@@ -33,7 +35,7 @@ pub struct TimelineEntry {
 
 impl TimelineEntry {
     /// An entry without a step, a rule or a subject.
-    pub fn new(at: u64, kind: TimelineKind, node: &str, message: String) -> Self {
+    pub fn new(at: u64, kind: TimelineKind, node: &str, message: Message) -> Self {
         let node = node.to_owned();
         Self { at, kind, node, message, step: 0, rule: None, partition: None, targets: Vec::new() }
     }
@@ -192,8 +194,9 @@ impl Timeline {
     }
 
     /// The events from which each entry follows directly, by index: the first ones on the way back
-    /// along its causes, latest first.
-    pub fn direct_causes(&self) -> Vec<Vec<usize>> {
+    /// along its causes, and the last fault that has hit their nodes. An outage or a violation
+    /// without such a cause gets the last fault of any node.
+    pub fn direct_causes<'a>(&'a self) -> Vec<Vec<usize>> {
         let mut event_of_step = vec![None; self.steps.len() + 1];
         for (index, line) in self.entries.iter().enumerate() {
             if matches!(line.kind, TimelineKind::Event | TimelineKind::KeyEvent) {
@@ -215,16 +218,24 @@ impl Timeline {
                 None => behind(&nearest, step),
             };
         }
-        let causes = |line: &TimelineEntry| {
+        let mut last_fault_of = BTreeMap::new();
+        let causes = |(index, line): (usize, &'a TimelineEntry)| {
+            last_fault_of.extend(line.targets.iter().map(|node| (node, index)));
             let step = line.step as usize;
             let steps = match line.kind {
-                TimelineKind::Fault | TimelineKind::IdleStep => NearestSteps::default(),
+                TimelineKind::Fault | TimelineKind::IdleStep => return Vec::new(),
                 TimelineKind::Event | TimelineKind::KeyEvent => behind(&nearest, step),
                 TimelineKind::Outage | TimelineKind::Violation => nearest[step],
             };
-            steps.0.iter().filter_map(|step| event_of_step[*step as usize]).collect()
+            let events = steps.0.iter().filter_map(|step| event_of_step[*step as usize]);
+            let mut causes: Vec<usize> = events.collect();
+            let nodes = causes.iter().map(|cause| &self.entries[*cause].node).chain([&line.node]);
+            let fault = nodes.filter_map(|node| last_fault_of.get(node)).max();
+            let any_fault = || last_fault_of.values().max().filter(|_| !line.is_event());
+            causes.extend(fault.or_else(any_fault));
+            causes
         };
-        self.entries.iter().map(causes).collect()
+        self.entries.iter().enumerate().map(causes).collect()
     }
 
     /// The last `max` of these steps on the way back from a step.
@@ -267,7 +278,7 @@ fn line_to_text(line: &TimelineEntry, time: usize, node: usize, style: &Style) -
     let mark = line.kind.mark();
     let name = pad_to(&escape_control_chars(&line.node), node);
     let before = format!("  {at} {mark} {name}  ");
-    let text = style.wrap_after(&before, &line.message);
+    let text = style.wrap_after(&before, &line.message.to_string());
     if !style.colour {
         return text;
     }

@@ -714,37 +714,3 @@ fn text(text: &str) -> StrBytes {
 fn topic_name(topic: &str) -> m::TopicName {
     m::TopicName(text(topic))
 }
-
-/// A short description of a command.
-pub fn summary(command: &Command) -> String {
-    match command {
-        Command::CreateTopic { topic, .. } => format!("create topic {topic}"),
-        Command::DeleteGroup { group } => format!("delete group {group}"),
-        Command::UpgradeFeatures { .. } => "upgrade features".into(),
-        Command::UnregisterBroker { id } => format!("unregister broker {id}"),
-        Command::ReadBack => "read everything back".into(),
-        Command::DescribeQuorum | Command::CheckQuorum(_) => "describe the quorum".into(),
-        Command::CheckPartitions(_) => "describe all topics".into(),
-        Command::AddVoter { id, .. } => format!("add controller {id} to the voters"),
-        Command::RemoveVoter { id } => format!("remove controller {id} from the voters"),
-        Command::DeleteTopic { topic } => format!("delete topic {topic}"),
-        Command::DescribeTopic { topic: Some(topic) } => format!("describe topic {topic}"),
-        Command::ReassignPartitions { topic, .. } => format!("reassign partitions of {topic}"),
-        Command::VerifyReassignment { topic } => format!("verify the reassignment of {topic}"),
-        Command::ListTopics => "list topics".into(),
-        Command::DescribeTopic { topic: None } => "describe all topics".into(),
-        Command::AddPartitions { topic, partitions } => {
-            format!("increase topic {topic} to {partitions} partitions")
-        }
-        Command::AlterConfig { topic, config } => {
-            format!("configure topic {topic} with {}", output::config_list(config))
-        }
-        Command::ElectLeaders { partitions, unclean } => {
-            let kind = if *unclean { "unclean" } else { "preferred" };
-            let which = partitions.as_ref().map_or("all partitions".into(), |partitions| {
-                partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
-            });
-            format!("elect {kind} leaders of {which}")
-        }
-    }
-}

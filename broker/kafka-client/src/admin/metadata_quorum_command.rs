@@ -13,7 +13,7 @@ use kafka_wire::quorum::*;
 use machine::{Conn, Duration, FrameDecoder, Input, Instant};
 
 use super::output::CommandError;
-use super::{REQUEST_TIMEOUT, RETRY_BACKOFF, command};
+use super::{REQUEST_TIMEOUT, RETRY_BACKOFF};
 use crate::event::{AdminCommandResult, KafkaClientEvent};
 use crate::{AdminConfig, ClientConfig, Command, Cx};
 
@@ -42,9 +42,8 @@ pub struct MetadataQuorumCommand {
 impl MetadataQuorumCommand {
     pub fn new(client: &ClientConfig, config: AdminConfig, cx: &mut Cx<'_>) -> Self {
         let id = config.step_id.clone();
-        let summary = command::summary(&config.command).into();
         let command = config.command.clone().into();
-        cx.emit(KafkaClientEvent::AdminCommandStarted { id, summary, command });
+        cx.emit(KafkaClientEvent::AdminCommandStarted { id, command });
         Self {
             client_id: client.id.clone(),
             controllers: client.bootstrap.clone(),

@@ -81,8 +81,10 @@ fn a_position_that_does_not_exist_is_reset() {
     test.events();
     test.answer(leader, fetched(77, vec![(0, error::OFFSET_OUT_OF_RANGE, Bytes::new())]));
     test.answer(leader, begins(0, 2, 0));
-    let expected =
-        ["cannot fetch orders-0: OFFSET_OUT_OF_RANGE", "is out of range, continues at orders-0:2"];
+    let expected = [
+        "cannot fetch orders-0: OFFSET_OUT_OF_RANGE",
+        "resets its out-of-range position to orders-0:2",
+    ];
     assert_eq!(test.events(), expected);
     assert_eq!(test.fetch(leader), (77, 2, vec![(0, 2)]));
 }
@@ -153,7 +155,7 @@ fn after_a_truncation_the_consumer_continues_where_the_log_differs() {
     let leader = test.asked(Api::OffsetForLeaderEpoch);
     test.harness.take_transcript();
     test.answer(leader, epoch_ends(0, 2));
-    assert_eq!(test.events(), ["is out of range, continues at orders-0:2"]);
+    assert_eq!(test.events(), ["resets its out-of-range position to orders-0:2"]);
     assert_eq!(test.fetch(leader), (0, 0, vec![(0, 2)]));
 }
 

@@ -117,7 +117,7 @@ fn the_delivery_timeout_begins_with_send() {
     test.harness.take_transcript();
     test.harness.advance(Duration::from_millis(340));
     let text = test.harness.take_transcript();
-    assert!(text.contains("0.400s") && text.contains("gives up batch 0"), "{text}");
+    assert!(text.contains("0.400s") && text.contains("fails batch 0"), "{text}");
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn errors_that_are_not_retriable_end_the_delivery() {
     let leader = test.welcome();
     test.harness.take_transcript();
     test.answer(leader, produced(0, error::MESSAGE_TOO_LARGE, -1));
-    let expected = ["gives up batch 0 for orders-0: MESSAGE_TOO_LARGE"];
+    let expected = ["fails batch 0 for orders-0: MESSAGE_TOO_LARGE"];
     assert_eq!(test.events(), expected);
 }
 
@@ -143,7 +143,7 @@ fn retries_are_counted() {
     let expected = [
         "will retry batch 0 for orders-0: NOT_ENOUGH_REPLICAS",
         "sends batch 0 for orders-0 to broker 2",
-        "gives up batch 0 for orders-0: NOT_ENOUGH_REPLICAS",
+        "fails batch 0 for orders-0: NOT_ENOUGH_REPLICAS",
     ];
     assert_eq!(test.events(), expected);
 }
@@ -263,6 +263,6 @@ fn the_reconnect_backoff_doubles_up_to_a_second() {
 fn errors_have_the_names_of_their_release() {
     use kafka_wire::release::table;
     let failure = crate::event::RequestFailure::Error(error::ErrorCode::NOT_LEADER_OR_FOLLOWER);
-    assert_eq!(failure.text(table::V2_5), "NOT_LEADER_FOR_PARTITION");
-    assert_eq!(failure.text(table::V2_8), "NOT_LEADER_OR_FOLLOWER");
+    assert_eq!(failure.message(table::V2_5).to_string(), "NOT_LEADER_FOR_PARTITION");
+    assert_eq!(failure.message(table::V2_8).to_string(), "NOT_LEADER_OR_FOLLOWER");
 }

@@ -1,6 +1,6 @@
 // What the picture says about each node at a time: its role, its timer, its count and its logs.
 
-import { t, translate } from "../language";
+import { t } from "../language";
 import { columnAt, grouped, lastBefore, seconds, stoppedSince, valueAt } from "../report";
 import type { Broker, Client, Partition, Purpose, Replica, Report, Server, Story } from "../report";
 import { countdownsAt, isDelivered, movementOf, processStates, type Flight } from "./flights";
@@ -14,23 +14,12 @@ export const CELLS = 10;
 const ALARMING = 0.55;
 
 /** What the states of processes are called. */
-const STATES: Record<string, string> = {
-  leading: "leads",
-  following: "follows",
-  looking: "looks for a leader",
-  synchronizing: "synchronises",
-  starting: "starts",
-  serving: "serves",
-  stopping: "stops",
-  ended: "has ended",
-};
-
 const TIMERS = {
-  election: "next election in {0}",
-  leader: "gives up in {0}",
-  majority: "resigns in {0}",
-  session: "session ends in {0}",
-  lag: "too late in {0}",
+  election: "picture-election-timer",
+  leader: "picture-leader-timer",
+  majority: "picture-quorum-timer",
+  session: "picture-session-timer",
+  lag: "picture-lag-timer",
 } as const;
 
 export interface Node {
@@ -94,7 +83,9 @@ export function nodesAt(report: Report, time: number, attention: Attention): Nod
       const isPlain =
         valueAt(story.servers.find((one) => one.name === server.id)!.state, time) === "following";
       const role =
-        server.look === "leads" ? t("active controller") : t("controller: {0}", server.role);
+        server.look === "leads"
+          ? t("picture-active-controller")
+          : t("picture-controller", { name: server.role });
       if (!isPlain || !broker.note)
         broker.note = broker.isNoteAlarming ? `${broker.note}, ${role}` : role;
       broker.count ??= server.count;
@@ -154,11 +145,11 @@ function serverNode(server: Server, moment: Moment): Node {
     tier: "servers",
     mark: markOf(server.name),
     look: lookOf(state),
-    role: translate(STATES[state] ?? state),
+    role: t(`state-${state}`),
     note: isObserver
-      ? t("has no vote")
+      ? t("picture-observer")
       : state !== "down" && hasEpoch
-        ? t("epoch {0}", epoch)
+        ? t("cluster-epoch", { epoch })
         : undefined,
     count,
     logs: isScenery ? [] : [serverLog(server, moment)],
@@ -195,10 +186,11 @@ function votesOf(server: Server, moment: Moment): Node["count"] {
     (one) => isArriving(one) && one.end <= time && time < one.end + 1,
   );
   const [votes, voters] = [tally.votes + arriving.length, votersOf(server, moment)];
-  const candidate = story.servers.find((one) => one.id === tally.candidate)?.name ?? t("nobody");
+  const candidate =
+    story.servers.find((one) => one.id === tally.candidate)?.name ?? t("cluster-none");
   const text = !ensembleOf(server, story)?.is_kraft
-    ? t("{0} of {1} for {2}", votes, voters, candidate)
-    : t(tally.is_pre_vote ? "{0} of {1} pre-votes" : "{0} of {1} votes", votes, voters);
+    ? t("picture-ballots", { votes, voters, candidate })
+    : t(tally.is_pre_vote ? "picture-pre-votes" : "picture-votes", { votes, voters });
   return { text, part: votes, whole: voters, isEnough: 2 * votes > voters };
 }
 
@@ -218,7 +210,7 @@ function copiesOf(leader: Server, moment: Moment): Node["count"] {
     valueAt(one.is_voter, time) &&
     (one === leader || hasReported("quorum", one.name, leader.name, end, moment));
   const [copies, voters] = [story.servers.filter(has).length, votersOf(leader, moment)];
-  const text = t("{0} of {1} confirm", copies, voters);
+  const text = t("picture-acks", { count: copies, total: voters });
   return { text, part: copies, whole: voters, isEnough: 2 * copies > voters };
 }
 
@@ -300,20 +292,23 @@ function brokerNode(broker: Broker, index: number, moment: Moment): Node {
   const controls = isRunning && !story.is_kraft && valueAt(broker.controller_epoch, time) != null;
   const isFenced = isRunning && valueAt(broker.registered, time) === false && state !== "starting";
 
-  let role = translate(STATES[state] ?? state);
-  if (led.length > 1) role = t("leads {0} partitions", led.length);
-  else if (led.length > 0) role = t("leads {0}", led[0]!.name);
-  else if (isZombie) role = t("believes it leads");
+  let role = t(`state-${state}`);
+  if (led.length > 1) role = t("cluster-leads-partitions", { count: led.length });
+  else if (led.length > 0) role = t("cluster-leads-partition", { partition: led[0]!.name });
+  else if (isZombie) role = t("picture-stale-leader");
   const membership = own.length === 1 ? membershipOf(broker.id, index, own[0]!, time) : undefined;
-  if (membership && state === "serving" && led.length === 0 && !isZombie) role = t("follows");
+  if (membership && state === "serving" && led.length === 0 && !isZombie)
+    role = t("state-following");
   // Only the epochs tell which of two leaders is the real one.
   const claims =
     own.length === 1 ? own[0]!.replicas.filter((one) => valueAt(one.role, time)?.[0]) : [];
   const claim = claims.length > 1 && claims.find((one) => one.broker === index);
   const notes = [
-    claim && t("epoch {0}", valueAt(claim.role, time)![1]),
-    controls && t("controller"),
-    isFenced ? t(story.is_kraft ? "fenced" : "no session") : led.length === 0 && membership?.text,
+    claim && t("cluster-epoch", { epoch: valueAt(claim.role, time)![1] }),
+    controls && t("timeline-controller"),
+    isFenced
+      ? t(story.is_kraft ? "picture-fenced" : "picture-no-session")
+      : led.length === 0 && membership?.text,
   ];
   return {
     id: broker.name,
@@ -338,8 +333,11 @@ function replicaOn(partition: Partition, broker: number, time: number): Replica 
 function membershipOf(id: number, index: number, partition: Partition, time: number) {
   const state = valueAt(partition.state, time);
   if (!state || !replicaOn(partition, index, time)) return undefined;
-  if (state.isr.includes(id)) return { text: t("in the ISR"), isOut: false };
-  return { text: t(state.elr?.includes(id) ? "eligible to lead" : "not in the ISR"), isOut: true };
+  if (state.isr.includes(id)) return { text: t("picture-in-isr"), isOut: false };
+  return {
+    text: t(state.elr?.includes(id) ? "picture-eligible-lead" : "picture-not-in-isr"),
+    isOut: true,
+  };
 }
 
 /** On how many in-sync replicas the leader of the only partition knows its last record to be. */
@@ -352,7 +350,7 @@ function inSyncCopiesOf(leader: Broker, index: number, moment: Moment): Node["co
   const has = (one: Broker) =>
     one === leader || hasReported("replication", one.name, leader.name, end, moment);
   const copies = isr.filter(has).length;
-  const text = t("ISR: {0} of {1} confirm", copies, isr.length);
+  const text = t("picture-isr-acks", { count: copies, total: isr.length });
   if (end === 0) return undefined;
   return { text, part: copies, whole: isr.length, isEnough: copies === isr.length };
 }
@@ -401,19 +399,19 @@ function clientNode(client: Client, report: Report, { time, sample }: Moment): N
   const goesOn = assigned !== undefined && columnAt(client.done, sample) > earlier;
   const isWaiting = since !== undefined && time - since >= 1e6 && state === "running" && !goesOn;
   let note: string | undefined;
-  if (isWaiting) note = t("waits, {0}", seconds(time - since, 0));
-  else if (state !== "running") note = translate(STATES[state] ?? state);
-  else if (duplicated > 0) note = t("{0} duplicated", duplicated);
-  else if (assigned?.length === 0) note = t("no partitions");
-  else if (assigned?.length === 1) note = t("has partition {0}", assigned[0]!);
-  else if (assigned) note = t("partitions {0}", assigned.join(", "));
+  if (isWaiting) note = t("picture-waiting", { time: seconds(time - since, 0) });
+  else if (state !== "running") note = t(`state-${state}`);
+  else if (duplicated > 0) note = t("picture-duplicated", { count: duplicated });
+  else if (assigned?.length === 0) note = t("picture-no-partitions");
+  else if (assigned?.length === 1) note = t("picture-has-partition", { partition: assigned[0]! });
+  else if (assigned) note = t("picture-partitions", { partitions: assigned.join(", ") });
   return {
     id: client.name,
     host: client.host,
     tier: "clients",
     mark: isConsumer ? "↓" : "↑",
     look: isWaiting ? "trouble" : lookOf(state),
-    role: t(isConsumer ? "{0} read" : "{0} acknowledged", done),
+    role: t(isConsumer ? "cluster-read" : "cluster-acknowledged", { count: done }),
     note,
     isNoteAlarming: isWaiting || duplicated > 0,
     logs: [],
@@ -437,7 +435,7 @@ function timerOf(name: string, stateOf: (name: string, time: number) => string, 
     return {
       left,
       isAlarming,
-      text: t(isOverdue ? "lags too long" : TIMERS[kind], seconds(remaining, 1)),
+      text: t(isOverdue ? "picture-lag-exceeded" : TIMERS[kind], { time: seconds(remaining, 1) }),
     };
   });
   return timers.sort((one, other) => one.left - other.left)[0];

@@ -83,7 +83,7 @@ export function Picture({ report, pace, width, zoom, hands, onMessage }: Picture
         <g class="zone">
           <rect x={x} y={0} width={width} height={layout.zonesEnd} rx={14} />
           <text x={x + 12} y={19}>
-            {fit(t("zone {0}", name), width - 20)}
+            {fit(t("picture-zone", { zone: name }), width - 20)}
           </text>
         </g>
       ))}
@@ -115,7 +115,7 @@ export function Picture({ report, pace, width, zoom, hands, onMessage }: Picture
 }
 
 function describe({ id, role, note, look }: Node): string {
-  const text = look === "down" ? t("down") : [role, note].filter(Boolean).join(", ");
+  const text = look === "down" ? t("state-down") : [role, note].filter(Boolean).join(", ");
   return `${id}: ${text}`;
 }
 
@@ -156,7 +156,7 @@ function NodeView({ node, place, hands }: NodeProps) {
   const ring = radius + 7;
   const room = place.room - 6;
   const isAlarming = timer?.isAlarming || node.isNoteAlarming;
-  const role = look === "down" && tier !== "clients" ? t("down") : node.role;
+  const role = look === "down" && tier !== "clients" ? t("state-down") : node.role;
   const note = timer?.isAlarming ? timer.text : node.note;
   const textHeight = textHeightOf(node);
   // A count or a timer takes the second line, and what stood there moves up if there is room.
@@ -218,7 +218,8 @@ function NodeView({ node, place, hands }: NodeProps) {
 }
 
 function countText({ text, part, whole, isEnough }: NonNullable<Node["count"]>, room: number) {
-  const fitting = textWidth(text) + 12 <= room ? text : t("{0} of {1}", part, whole);
+  const fitting =
+    textWidth(text) + 12 <= room ? text : t("cluster-up", { up: part, voters: whole });
   return isEnough ? `✓ ${fitting}` : fitting;
 }
 
@@ -236,7 +237,9 @@ function LogView({ log, y, room }: { log: Log; y: number; room: number }) {
       )}
       {log.lacks !== undefined && (
         <text x={(step * CELLS) / 2} y={10.5}>
-          {t(room < 130 ? "{0} behind" : "{0} entries behind", grouped(log.lacks))}
+          {t(room < 130 ? "picture-behind" : "picture-entries-behind", {
+            count: grouped(log.lacks),
+          })}
         </text>
       )}
       {log.cells.map((cell, index) => {
@@ -294,11 +297,7 @@ function Links({ nodes, places, tears, isCut, hands }: LinksProps) {
   return links.map(({ from, to }) => {
     const way = wayBetween(places.get(from.id)!, places.get(to.id)!);
     const cut = isCut(from, to);
-    const label = t(
-      cut ? "Heal the link between {0} and {1}" : "Cut the link from {0} to {1}",
-      from.id,
-      to.id,
-    );
+    const label = t(cut ? "live-heal-link" : "live-block-link", { from: from.id, to: to.id });
     const hasArrow = selected !== undefined || !isCut(to, from);
     const [tip, before, middle] = [way.at(0.93), way.at(0.9), way.at(0.5)];
     const angle = (Math.atan2(tip.y - before.y, tip.x - before.x) * 180) / Math.PI;

@@ -1,6 +1,7 @@
 //! The lanes of the timeline: what each node, client and partition did, as bars from left to right.
 //! The static picture and the interactive page draw the same lanes.
 
+use locales::{Message, Phrase, message, phrase};
 use report::run::{Outage, Run};
 use report::story::{
     Broker, BrokerState, Ensemble, Loss, Partition, Server, ServerState, Step, StepKind, Story,
@@ -17,12 +18,23 @@ const STEP_LANES_MAX: usize = 6;
 const PARTITIONS_MAX: usize = 12;
 const INTERNAL_PARTITIONS_MAX: usize = 2;
 
+const STEPS: Phrase = phrase!("lane-steps", "Steps");
+const CLIENTS: Phrase = phrase!("lane-clients", "Clients");
+const CONTROLLERS: Phrase = phrase!("lane-controllers", "Controllers");
+const ZOOKEEPER: Phrase = phrase!("lane-zookeeper", "ZooKeeper");
+const BROKERS: Phrase = phrase!("lane-brokers", "Brokers");
+const PARTITIONS: Phrase = phrase!("lane-partitions", "Partitions");
+const LOST_RECORDS: Phrase = phrase!("lane-lost-records", "Lost records");
+const VIOLATIONS: Phrase = phrase!("lane-violations", "Violations");
+
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Lane {
     /// The heading above the first lane of a group.
-    pub group: &'static str,
-    pub name: String,
+    #[cfg_attr(feature = "typescript", ts(type = "Localizable"))]
+    pub group: Message,
+    #[cfg_attr(feature = "typescript", ts(type = "Localizable"))]
+    pub name: Message,
     pub bars: Vec<Bar>,
     /// Lanes of partitions are higher: their bars show the number of in-sync replicas, and this is
     /// `min.insync.replicas`. Both are shares of the number of replicas.
@@ -48,12 +60,9 @@ pub struct Bar {
     pub to: u64,
     /// The name of its style.
     pub look: &'static str,
-    /// What happened, in as few words as possible. The page translates it, and then replaces `{0}`
-    /// and `{1}` by the values.
-    text: String,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[cfg_attr(feature = "typescript", ts(as = "Option<_>", optional))]
-    values: Vec<String>,
+    /// What happened, in as few words as possible.
+    #[cfg_attr(feature = "typescript", ts(type = "Localizable"))]
+    pub text: Message,
     /// The index of the broker whose colour it has.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "typescript", ts(optional))]
@@ -64,20 +73,8 @@ pub struct Bar {
 }
 
 impl Bar {
-    fn new(from: u64, to: u64, look: &'static str, text: impl Into<String>) -> Self {
-        Self { from, to, look, text: text.into(), ..Self::default() }
-    }
-
-    fn with(mut self, value: impl ToString) -> Self {
-        self.values.push(value.to_string());
-        self
-    }
-
-    /// The text in English, with its values.
-    pub fn label(&self) -> String {
-        let values = self.values.iter().enumerate();
-        values
-            .fold(self.text.clone(), |text, (at, value)| text.replace(&format!("{{{at}}}"), value))
+    fn new(from: u64, to: u64, look: &'static str, text: Message) -> Self {
+        Self { from, to, look, text, ..Self::default() }
     }
 }
 
@@ -86,14 +83,17 @@ pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
     lanes.extend(clients(run, story));
     let several = story.ensembles.iter().filter(|one| !one.is_kraft).count() > 1;
     for (index, ensemble) in story.ensembles.iter().enumerate() {
-        let group = if ensemble.is_kraft { "Controllers" } else { "ZooKeeper" };
-        let number =
-            if several && !ensemble.is_kraft { format!(" {}", index + 1) } else { String::new() };
-        lanes.push(lane(group, format!("quorum{number}"), quorum(ensemble, story)));
+        let group = if ensemble.is_kraft { CONTROLLERS } else { ZOOKEEPER };
+        let name = if several && !ensemble.is_kraft {
+            message!("lane-quorum-numbered", "quorum {number}", number = index + 1)
+        } else {
+            message!("lane-quorum", "quorum")
+        };
+        lanes.push(Lane { name, ..lane(group, "", quorum(ensemble, story)) });
         let servers = ensemble.servers.iter().map(|index| &story.servers[*index]);
         lanes.extend(servers.map(|one| lane(group, &one.name, server(one, story.end))));
     }
-    lanes.extend(story.brokers.iter().map(|one| lane("Brokers", &one.name, broker(one, story))));
+    lanes.extend(story.brokers.iter().map(|one| lane(BROKERS, &one.name, broker(one, story))));
     let mut partitions: Vec<_> = story.partitions.iter().collect();
     // The replicas that a deleted topic leaves behind on KRaft have no state to draw.
     partitions.retain(|one| !story.is_kraft || one.state.last().is_some());
@@ -105,24 +105,29 @@ pub fn lanes(run: &Run, story: &Story) -> Vec<Lane> {
     }
     let more = count - partitions.len();
     lanes.extend(partitions.into_iter().map(|one| partition(one, story)));
-    lanes.extend((more > 0).then(|| lane("Partitions", format!("and {more} more"), Vec::new())));
+    if more > 0 {
+        let name = message!("and-more", "and {more} more");
+        lanes.push(Lane { name, ..lane(PARTITIONS, "", Vec::new()) });
+    }
     let losses = story.partitions.iter().flat_map(|partition| {
-        let mark = |loss: &Loss| Bar::new(loss.at, loss.at, "failure", &partition.name);
+        let mark =
+            |loss: &Loss| Bar::new(loss.at, loss.at, "failure", Message::verbatim(&partition.name));
         partition.losses.iter().map(mark)
     });
     let mut losses: Vec<_> = losses.collect();
     losses.sort_by_key(|loss| loss.from);
-    lanes.extend((!losses.is_empty()).then(|| lane("Lost records", "", losses)));
+    lanes.extend((!losses.is_empty()).then(|| lane(LOST_RECORDS, "", losses)));
     if !run.violations.is_empty() {
-        let failure = |at: u64, check: &str| Bar::new(at, at, "failure", check);
+        let failure = |at: u64, check: &str| Bar::new(at, at, "failure", Message::verbatim(check));
         let failures = run.violations.iter().map(|one| failure(one.at.micros(), &one.check));
-        lanes.push(lane("Failed checks", "", failures.collect()));
+        lanes.push(lane(VIOLATIONS, "", failures.collect()));
     }
     lanes
 }
 
-fn lane(group: &'static str, name: impl Into<String>, bars: Vec<Bar>) -> Lane {
-    Lane { group, name: name.into(), bars, minimum: None, operation: None, is_folded: false }
+fn lane(group: Phrase, name: &str, bars: Vec<Bar>) -> Lane {
+    let (group, name) = (group.message(), Message::verbatim(name));
+    Lane { group, name, bars, minimum: None, operation: None, is_folded: false }
 }
 
 /// Sorts first those that lost records, then the user's, then those that do not work at the end,
@@ -148,7 +153,7 @@ fn steps(story: &Story) -> Vec<Lane> {
             StepKind::Repair => "repair",
             StepKind::Command => "command",
         };
-        let bar = Bar::new(step.at, step.until, look, &step.action);
+        let bar = Bar::new(step.at, step.until, look, step.action.clone());
         if look != "fault" {
             others.push(bar);
             continue;
@@ -159,7 +164,7 @@ fn steps(story: &Story) -> Vec<Lane> {
         lanes[free].extend(split_at_repairs(bar, step, story));
     }
     lanes.extend((!others.is_empty()).then_some(others));
-    lanes.into_iter().map(|bars| lane("Steps", "", bars)).collect()
+    lanes.into_iter().map(|bars| lane(STEPS, "", bars)).collect()
 }
 
 /// When only some nodes of a step are started again, the rest of its bar names the others.
@@ -172,8 +177,12 @@ fn split_at_repairs(mut bar: Bar, step: &Step, story: &Story) -> Vec<Bar> {
         left.retain(|node| !restart.nodes.contains(node));
         if step.kind == StepKind::Process && (1..before).contains(&left.len()) {
             bars.push(Bar { to: restart.at, ..bar });
-            bar =
-                Bar::new(restart.at, step.until, "fault", "still down: {0}").with(left.join(", "));
+            bar = Bar::new(
+                restart.at,
+                step.until,
+                "fault",
+                message!("bar-still-down", "still down: {nodes}", nodes = left.join(", ")),
+            );
         }
     }
     bars.push(bar);
@@ -192,7 +201,7 @@ fn clients(run: &Run, story: &Story) -> Vec<Lane> {
         };
         let operation = Some(row.operation.to_owned());
         let is_folded = !groups.is_empty();
-        lanes.push(Lane { operation, is_folded, ..lane("Clients", name, client(row, run, story)) });
+        lanes.push(Lane { operation, is_folded, ..lane(CLIENTS, &name, client(row, run, story)) });
     }
     lanes
 }
@@ -200,15 +209,28 @@ fn clients(run: &Run, story: &Story) -> Vec<Lane> {
 /// From the first success of a client to the end.
 fn works(row: &ClientRow<'_>, story: &Story) -> Option<Bar> {
     let known = story.clients.iter().find(|one| one.operation == row.operation)?;
-    Some(Bar::new(story.samples[known.done.first_change()?], story.end, "works", ""))
+    Some(Bar::new(
+        story.samples[known.done.first_change()?],
+        story.end,
+        "works",
+        Message::default(),
+    ))
 }
 
 fn stopped(outage: &Outage, run: &Run, story: &Story) -> Bar {
     let from = outage.from.micros();
     let to = outage.to.map_or(story.end, Micros::micros);
     let look = if run.is_failure(outage) { "unexpected" } else { "stopped" };
-    let text = if outage.to.is_some() { "stopped {0}" } else { "stopped {0}, to the end" };
-    Bar::new(from, to, look, text).with(format_length(to - from))
+    let length = format_length(to - from);
+    let text = match outage.to {
+        Some(_) => message!("bar-outage", "outage {length}"),
+        None => lasting_outage(&length),
+    };
+    Bar::new(from, to, look, text)
+}
+
+fn lasting_outage(length: &str) -> Message {
+    message!("bar-lasting-outage", "outage {length}, to the end")
 }
 
 fn client(row: &ClientRow<'_>, run: &Run, story: &Story) -> Vec<Bar> {
@@ -216,7 +238,7 @@ fn client(row: &ClientRow<'_>, run: &Run, story: &Story) -> Vec<Bar> {
     let expected = known.into_iter().flat_map(|one| &one.expected);
     // "At any time" says nothing.
     let expected = expected.filter(|(from, to)| *from > 0 || *to < story.end);
-    let expected = expected.map(|(from, to)| Bar::new(*from, *to, "expected", ""));
+    let expected = expected.map(|(from, to)| Bar::new(*from, *to, "expected", Message::default()));
     let outages = row.outages.iter().map(|outage| stopped(outage, run, story));
     works(row, story).into_iter().chain(expected).chain(outages).collect()
 }
@@ -240,12 +262,16 @@ fn client_group(group: &ClientGroup<'_, '_>, run: &Run, story: &Story) -> Lane {
             last.look = bar.look;
         }
         let lasts = group.impact == Impact::Lasting && last.to == story.end;
-        last.text = if lasts { "stopped {0}, to the end" } else { "stopped up to {0}" }.to_owned();
-        last.values = vec![format_length(longest)];
+        let length = format_length(longest);
+        last.text = if lasts {
+            lasting_outage(&length)
+        } else {
+            message!("bar-outages", "outages up to {length}")
+        };
     }
     let works = group.members.iter().filter_map(|row| works(row, story));
     let works = works.min_by_key(|bar| bar.from);
-    lane("Clients", group.short_name(), works.into_iter().chain(bars).collect())
+    lane(CLIENTS, &group.short_name(), works.into_iter().chain(bars).collect())
 }
 
 fn quorum(ensemble: &Ensemble, story: &Story) -> Vec<Bar> {
@@ -259,15 +285,20 @@ fn quorum(ensemble: &Ensemble, story: &Story) -> Vec<Bar> {
     for (from, to, state) in ensemble.state.intervals(story.end) {
         let within = changes.iter().copied().filter(|at| from < *at && *at < to);
         for at in std::iter::once(from).chain(within) {
-            let bar = |look, text| Bar::new(at, to, look, text).with(state.up).with(state.voters);
-            let bar = match (state.leader, leaders(at)) {
-                (Some(_), _) => bar("works", "{0} of {1}"),
-                (None, count @ 2..) => Bar::new(at, to, "no-quorum", "{0} leaders").with(count),
-                (None, _) if state.is_quorum => bar("electing", "no leader"),
-                (None, _) => bar("no-quorum", "no quorum: {0} of {1}"),
+            let (up, voters) = (state.up, state.voters);
+            let (look, text) = match (state.leader, leaders(at)) {
+                (Some(_), _) => ("works", message!("bar-quorum", "{up} of {voters}")),
+                (None, count @ 2..) => ("no-quorum", message!("bar-leaders", "{count} leaders")),
+                (None, _) if state.is_quorum => {
+                    ("electing", message!("bar-no-leader", "no leader"))
+                }
+                (None, _) => {
+                    ("no-quorum", message!("bar-no-quorum", "no quorum: {up} of {voters}"))
+                }
             };
+            let bar = Bar::new(at, to, look, text);
             match bars.last_mut() {
-                Some(last) if at > from && last.label() == bar.label() => continue,
+                Some(last) if at > from && last.text == bar.text => continue,
                 Some(last) => last.to = at,
                 None => {}
             }
@@ -279,17 +310,18 @@ fn quorum(ensemble: &Ensemble, story: &Story) -> Vec<Bar> {
 
 fn server(server: &Server, end: u64) -> Vec<Bar> {
     let bars = server.state.intervals(end).map(|(from, to, state)| {
+        let epoch = server.epoch.at(from).unwrap_or(&0);
         let (look, text) = match state {
-            ServerState::Down => ("down", "down"),
-            ServerState::Paused => ("paused", "paused"),
-            ServerState::Starting => ("starting", "starts"),
-            ServerState::Looking => ("electing", "looks for a leader"),
-            ServerState::Synchronizing => ("starting", "synchronises"),
-            ServerState::Following => ("works", "follows"),
-            ServerState::Leading => ("leads", "leads, epoch {0}"),
-            ServerState::Standalone => ("leads", "standalone"),
+            ServerState::Down => ("down", message!("bar-down", "down")),
+            ServerState::Paused => ("paused", message!("bar-paused", "paused")),
+            ServerState::Starting => ("starting", message!("bar-starting", "starting")),
+            ServerState::Looking => ("electing", message!("bar-looking", "looking")),
+            ServerState::Synchronizing => ("starting", message!("bar-syncing", "syncing")),
+            ServerState::Following => ("works", message!("bar-follower", "follower")),
+            ServerState::Leading => ("leads", message!("bar-leader", "leader, epoch {epoch}")),
+            ServerState::Standalone => ("leads", message!("bar-standalone", "standalone")),
         };
-        Bar::new(from, to, look, text).with(server.epoch.at(from).unwrap_or(&0))
+        Bar::new(from, to, look, text)
     });
     bars.collect()
 }
@@ -298,19 +330,24 @@ fn broker(broker: &Broker, story: &Story) -> Vec<Bar> {
     let end = story.end;
     let states = broker.state.intervals(end).map(|(from, to, state)| {
         let (look, text) = match state {
-            BrokerState::Down => ("down", "down"),
-            BrokerState::Paused => ("paused", "paused"),
-            BrokerState::Starting => ("starting", "starts"),
-            BrokerState::Serving => ("works", ""),
-            BrokerState::Stopping => ("starting", "stops"),
+            BrokerState::Down => ("down", message!("bar-down", "down")),
+            BrokerState::Paused => ("paused", message!("bar-paused", "paused")),
+            BrokerState::Starting => ("starting", message!("bar-starting", "starting")),
+            BrokerState::Serving => ("works", Message::default()),
+            BrokerState::Stopping => ("starting", message!("bar-stopping", "stopping")),
         };
         Bar::new(from, to, look, text)
     });
     let controls = broker.controller_epoch.intervals(end).filter(|(.., epoch)| epoch.is_some());
-    let controls = controls.map(|(from, to, _)| Bar::new(from, to, "leads", "controller"));
-    let session = if story.is_kraft { "unfenced" } else { "session in ZooKeeper" };
+    let controls = controls
+        .map(|(from, to, _)| Bar::new(from, to, "leads", message!("bar-controller", "controller")));
+    let session = if story.is_kraft {
+        phrase!("bar-unfenced", "unfenced")
+    } else {
+        phrase!("bar-session", "ZooKeeper session")
+    };
     let sessions = broker.registered.intervals(end).filter(|(.., is_registered)| **is_registered);
-    let sessions = sessions.map(|(from, to, _)| Bar::new(from, to, "session", session));
+    let sessions = sessions.map(|(from, to, _)| Bar::new(from, to, "session", session.message()));
     states.chain(controls).chain(sessions).collect()
 }
 
@@ -332,14 +369,17 @@ fn partition(partition: &Partition, story: &Story) -> Lane {
             let leader = index(state.leader);
             let name = leader.map_or("none", |index| &story.brokers[index].name);
             let (look, text) = match served_by {
-                Some(id) if *id == state.leader => ("led", "{0} leads, epoch {1}"),
-                _ => ("leaderless", "no leader answers"),
+                Some(id) if *id == state.leader => (
+                    "led",
+                    message!("bar-led-by", "{name} leads, epoch {epoch}", epoch = state.epoch),
+                ),
+                _ => ("leaderless", message!("bar-leaderless", "no live leader")),
             };
             let height = Some(state.isr.len() as f64 / replicas);
-            let bar = Bar::new(from, to, look, text).with(name).with(state.epoch);
+            let bar = Bar::new(from, to, look, text);
             bars.push(Bar { broker: leader, height, ..bar });
         }
     }
     let minimum = Some(partition.min_insync_replicas as f64 / replicas);
-    Lane { minimum, ..lane("Partitions", &partition.name, bars) }
+    Lane { minimum, ..lane(PARTITIONS, &partition.name, bars) }
 }

@@ -25,6 +25,7 @@ use lanes::{Lane, lanes};
 
 /// Built from `reports/page`.
 const PAGE: &str = include_str!("page.html");
+const KOREAN_START: &str = r#"<script type="text/plain" id="korean">"#;
 /// How many failures the text begins with.
 const VIOLATIONS_MAX: usize = 4;
 /// How many events the text has. The interactive page has all of them.
@@ -61,18 +62,21 @@ pub fn page(run: &Run) -> Option<String> {
     let data = PageData::new(run)?;
     let title = format!("{} · {}", run.scenario, word(run.verdict));
     let body = Writer { run, story: data.story, lanes: &data.lanes, html: String::new() }.write();
-    Some(fill("'none'", &title, &body, &data))
+    // Reports are in English, and a quarter smaller without the Korean catalogue.
+    let (before, korean) = PAGE.split_once(KOREAN_START).expect("the page has the catalogue");
+    let (_, after) = korean.split_once("</script>").expect("the element has an end");
+    Some(fill(&[before, after].concat(), "'none'", &title, &body, &data))
 }
 
 /// The page of `rehearsal ui`, of `rehearsal learn` and of the static site. It asks its own server
 /// for runs, or for the simulator.
 pub fn served_page(title: &str, data: &serde_json::Value) -> String {
     let body = "<noscript>This page needs JavaScript.</noscript>";
-    fill("'self'; worker-src 'self' blob:", &format!("{title} · rehearsal"), body, data)
+    fill(PAGE, "'self'; worker-src 'self' blob:", &format!("{title} · rehearsal"), body, data)
 }
 
 /// `connect` says to which servers the page may connect.
-fn fill(connect: &str, title: &str, body: &str, data: &impl Serialize) -> String {
+fn fill(template: &str, connect: &str, title: &str, body: &str, data: &impl Serialize) -> String {
     let data = serde_json::to_string(data).expect("text, numbers and lists are always JSON");
     // Neither `</script>` nor `<!--` may appear in a script.
     let title = escape(title);
@@ -80,7 +84,7 @@ fn fill(connect: &str, title: &str, body: &str, data: &impl Serialize) -> String
     let parts =
         [("{connect}", connect), ("{title}", &title), ("{report}", body), ("{data}", &data)];
     let mut page = String::new();
-    let mut rest = PAGE;
+    let mut rest = template;
     for (mark, text) in parts {
         let (before, after) = rest.split_once(mark).expect("the page has all marks, in this order");
         page.push_str(before);
@@ -353,7 +357,7 @@ impl Writer<'_> {
         self.html.push_str("<ol class=\"events\">");
         for line in recording::timeline(run).iter().filter(is_decisive).take(EVENTS_MAX) {
             let at = format_seconds(line.at);
-            let message = escape(&line.message);
+            let message = escape(&line.message.to_string());
             let what = match line.kind {
                 TimelineKind::Fault => format!("<b>{message}</b>"),
                 _ => format!("<b>{}</b> {message}", escape(&line.node)),

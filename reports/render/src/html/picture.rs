@@ -23,22 +23,23 @@ const HATCH: &str = "<defs><pattern id=\"hatch\" width=\"5\" height=\"5\" \
 
 pub fn svg(lanes: &[Lane], end: u64) -> String {
     let lanes: Vec<_> = lanes.iter().filter(|lane| !lane.is_folded).collect();
-    let longest = lanes.iter().map(|lane| lane.name.chars().count()).max().unwrap_or(0);
+    let longest = lanes.iter().map(|lane| lane.name.to_string().chars().count()).max().unwrap_or(0);
     let names = (longest as f64 * LETTER + 16.0).clamp(NAMES.0, NAMES.1);
     let scale = |at: u64| names + (WIDTH - names) * at as f64 / end.max(1) as f64;
     let mut y = 0.0;
-    let mut group = "";
+    let mut group = None;
     let mut content = String::new();
     for lane in lanes {
-        let is_first = lane.group != group;
-        y += if is_first && !group.is_empty() { GROUP_GAP } else { 0.0 };
-        group = lane.group;
+        let is_first = group != Some(&lane.group);
+        y += if is_first && group.is_some() { GROUP_GAP } else { 0.0 };
+        group = Some(&lane.group);
         let height = if lane.minimum.is_some() { PARTITION_LANE } else { LANE };
-        let name = if lane.name.is_empty() && is_first { lane.group } else { &lane.name };
+        let name = lane.name.to_string();
+        let name = if name.is_empty() && is_first { lane.group.to_string() } else { name };
         let middle = y + height / 2.0 + 4.0;
         content.push_str(&format!(
             "<text class=\"name\" x=\"0\" y=\"{middle:.0}\">{}</text>",
-            escape(name)
+            escape(&name)
         ));
         let ends = lane.bars.iter().skip(1).map(|next| scale(next.from)).chain([WIDTH]);
         for (bar, end) in lane.bars.iter().zip(ends) {
@@ -87,7 +88,7 @@ fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> 
          height=\"{height:.1}\"/>",
         bar.look
     );
-    let needed = bar.label().chars().count() as f64 * LETTER + 8.0;
+    let needed = bar.text.to_string().chars().count() as f64 * LETTER + 8.0;
     let (class, x) = match bar.look {
         "session" => return shape,
         look if needed <= width => (format!("{look}-text"), x + 5.0),
@@ -97,7 +98,7 @@ fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> 
         _ => return shape,
     };
     let middle = if bar.height.is_some() { lane - 7.0 } else { lane / 2.0 + 4.0 };
-    let text = escape(&bar.label());
+    let text = escape(&bar.text.to_string());
     let y = y + middle;
     format!("{shape}<text class=\"{class}\" x=\"{x:.1}\" y=\"{y:.1}\">{text}</text>")
 }

@@ -63,9 +63,8 @@ impl Story {
 
     fn request(&mut self, command: Command) {
         let id = "step".into();
-        let summary = "".into();
         let command = command.into();
-        self.observe(TOOL, &KafkaClientEvent::AdminCommandStarted { id, summary, command });
+        self.observe(TOOL, &KafkaClientEvent::AdminCommandStarted { id, command });
     }
 
     fn succeed(&mut self, command: Command) {

@@ -4,6 +4,7 @@ use broker::event::{BrokerEvent, GroupEvent, StateChangeReason};
 use kafka_client::event::KafkaClientEvent;
 use kraft::controller::ControllerEvent;
 use kraft::raft::{RaftEvent, RaftRole};
+use locales::{Phrase, phrase};
 use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 
 use crate::node_event::NodeEvent;
@@ -11,7 +12,7 @@ use crate::node_event::NodeEvent;
 impl NodeEvent {
     /// Why this happens, as the documentation of Kafka or ZooKeeper would say it; `None` for events
     /// that explain themselves.
-    pub fn rule(&self) -> Option<&'static str> {
+    pub fn rule(&self) -> Option<Phrase> {
         match self {
             Self::ZooKeeper(event) => zookeeper_rule(event),
             Self::ZooKeeperClient(event) | Self::Broker(BrokerEvent::Session(event)) => {
@@ -25,163 +26,292 @@ impl NodeEvent {
     }
 }
 
-fn zookeeper_rule(event: &QuorumPeerEvent) -> Option<&'static str> {
+fn zookeeper_rule(event: &QuorumPeerEvent) -> Option<Phrase> {
     Some(match event {
         QuorumPeerEvent::SessionExpired { .. } => {
-            "ZooKeeper ends a session, and deletes its ephemeral znodes, when it has heard nothing \
-             for the session timeout. It looks once per tickTime."
+            phrase!(
+                "rule-session-expiry",
+                "ZooKeeper expires a session and deletes its ephemeral znodes after a \
+                     session timeout without heartbeats. It checks once per tickTime."
+            )
         }
         QuorumPeerEvent::LeaderEstablished { .. } => {
-            "A ZooKeeper leader serves clients once a majority has its history."
+            phrase!(
+                "rule-zk-leader",
+                "A ZooKeeper leader serves clients once a majority has synchronised with it."
+            )
         }
         QuorumPeerEvent::Elected { .. } => {
-            "A ZooKeeper server is elected when a majority votes for the one with the newest \
-             history."
+            phrase!(
+                "rule-zk-election",
+                "ZooKeeper elects the server with the newest history among a majority."
+            )
         }
         QuorumPeerEvent::RoleLost(_) => {
-            "A leader without a majority, and a follower without its leader, stop serving clients."
+            phrase!(
+                "rule-zk-role-lost",
+                "A leader without a quorum stops serving clients, and so does a follower \
+                     without a leader."
+            )
         }
         QuorumPeerEvent::Truncated { .. } => {
-            "Transactions that no majority had are undone by the next leader."
+            phrase!(
+                "rule-zk-truncation",
+                "The next leader discards transactions that did not reach a majority."
+            )
         }
         QuorumPeerEvent::StartupFailed(_) => {
-            "ZooKeeper does not start on files that it cannot read."
+            phrase!("rule-zk-startup", "ZooKeeper does not start if it cannot read its files.")
         }
         _ => return None,
     })
 }
 
-fn session_rule(event: &ClientCnxnEvent) -> Option<&'static str> {
+fn session_rule(event: &ClientCnxnEvent) -> Option<Phrase> {
     Some(match event {
         ClientCnxnEvent::Disconnected(_) => {
-            "Without a connection the session lives on until its timeout; the client tries the next \
-             server."
+            phrase!(
+                "rule-zk-disconnect",
+                "The session survives until its timeout, while the client tries the next \
+                     server."
+            )
         }
         ClientCnxnEvent::SessionExpired { .. } => {
-            "An expired session cannot be resumed: its ephemeral znodes are gone."
+            phrase!(
+                "rule-zk-expired",
+                "An expired session cannot be resumed: its ephemeral znodes are gone."
+            )
         }
         _ => return None,
     })
 }
 
-fn raft_rule(event: &RaftEvent) -> Option<&'static str> {
+fn raft_rule(event: &RaftEvent) -> Option<Phrase> {
     Some(match event {
         RaftEvent::Transitioned { role: RaftRole::Prospective | RaftRole::Candidate, .. } => {
-            "A voter seeks election when it has had no leader for \
-             controller.quorum.fetch.timeout.ms, or when its leader resigns."
+            phrase!(
+                "rule-raft-election",
+                "A voter starts an election after controller.quorum.fetch.timeout.ms without \
+                     a leader, or when the leader resigns."
+            )
         }
         RaftEvent::Transitioned { role: RaftRole::Leader, .. } => {
-            "A candidate needs the votes of a majority, and gets none from a voter with a newer log."
+            phrase!(
+                "rule-raft-votes",
+                "A candidate needs a majority of the votes. Voters with a newer log reject it."
+            )
         }
         RaftEvent::CheckQuorumFailed => {
-            "A leader resigns when no majority has fetched for 1.5 times \
-             controller.quorum.fetch.timeout.ms."
+            phrase!(
+                "rule-raft-check-quorum",
+                "A leader resigns when no majority has fetched for 1.5 times \
+                     controller.quorum.fetch.timeout.ms."
+            )
         }
-        RaftEvent::TimerStalled(Some(_)) => "The timers of the quorum run on the wall clock.",
+        RaftEvent::TimerStalled(Some(_)) => {
+            phrase!("rule-raft-clock", "The quorum's timers use the wall clock.")
+        }
         RaftEvent::Truncated { .. } => {
-            "Metadata that no majority had is undone by the next leader."
+            phrase!(
+                "rule-raft-truncation",
+                "The next leader discards metadata that did not reach a majority."
+            )
         }
-        RaftEvent::VotersChanged { .. } => "New voters count as soon as they are in the log.",
+        RaftEvent::VotersChanged { .. } => {
+            phrase!("rule-raft-voters", "A voter change takes effect as soon as it is in the log.")
+        }
         _ => return None,
     })
 }
 
-fn broker_rule(event: &BrokerEvent) -> Option<&'static str> {
+fn broker_rule(event: &BrokerEvent) -> Option<Phrase> {
     Some(match event {
         BrokerEvent::BrokersChanged { .. } => {
-            "The controller watches /brokers/ids: a broker is dead when its session has ended, not \
-             when its process has."
+            phrase!(
+                "rule-broker-watch",
+                "The controller watches /brokers/ids, so it detects a dead broker only when \
+                     the broker's ZooKeeper session ends."
+            )
         }
         BrokerEvent::Controller(ControllerEvent::Activated { .. }) => {
-            "The leader of the metadata log is the active controller. It gives every unfenced \
-             broker a new session, even a dead one."
+            phrase!(
+                "rule-active-controller",
+                "The leader of the metadata log is the active controller. It gives every \
+                     unfenced broker a new session, even a dead one."
+            )
         }
         BrokerEvent::Controller(ControllerEvent::BrokerFenced { is_expired: true, .. }) => {
-            "A broker is dead when the active controller has had no heartbeat of it for \
-             broker.session.timeout.ms, not when its process has ended."
+            phrase!(
+                "rule-broker-fenced",
+                "The active controller detects a dead broker only after \
+                     broker.session.timeout.ms without a heartbeat."
+            )
         }
         BrokerEvent::Controller(ControllerEvent::ElrChanged { .. }) => {
-            "Nothing is committed below min.insync.replicas, so replicas that leave the ISR then \
-             may still lead, unless they have an unclean shutdown."
+            phrase!(
+                "rule-elr",
+                "Nothing is committed below min.insync.replicas, so replicas that leave the \
+                     ISR in that state remain eligible to lead, unless they shut down uncleanly."
+            )
         }
         BrokerEvent::ControllerElected { .. } => {
-            "The first broker to create /controller is the controller; the others watch it."
+            phrase!(
+                "rule-controller-election",
+                "The first broker to create /controller becomes the controller. The others \
+                     watch that znode."
+            )
         }
         BrokerEvent::LeaderAndIsrWritten { reason, isr, .. } => match reason {
             StateChangeReason::Offline => {
-                "The controller chooses the first living replica that is in sync."
+                phrase!(
+                    "rule-leader-election",
+                    "The controller elects the first live replica in the ISR."
+                )
             }
             StateChangeReason::Unclean => {
-                "unclean.leader.election.enable allows a leader that lacks records."
+                phrase!(
+                    "rule-unclean-election",
+                    "unclean.leader.election.enable allows a leader that lacks records."
+                )
             }
             StateChangeReason::EligibleReplica => {
-                "If the ISR is empty, the first living eligible leader replica is elected."
+                phrase!(
+                    "rule-elr-election",
+                    "If the ISR is empty, the first live eligible leader replica is elected."
+                )
             }
             StateChangeReason::LastKnownLeader => {
-                "With an empty ISR and ELR, the last leader is elected, whatever it has lost."
+                phrase!(
+                    "rule-last-known-leader",
+                    "If the ISR and the ELR are empty, the last known leader is elected, \
+                         even if it has lost records."
+                )
             }
             StateChangeReason::ReplicaOffline if isr.is_empty() => return None,
             StateChangeReason::ReplicaOffline => {
-                "Dead replicas leave the ISR; the last one stays, because only it has all records."
+                phrase!(
+                    "rule-isr-shrink",
+                    "Dead replicas are removed from the ISR, except the last one: only that \
+                         one is sure to have all records."
+                )
             }
             StateChangeReason::Preferred => {
-                "Every leader.imbalance.check.interval.seconds, or on demand, the first replica of \
-                 the list leads again."
+                phrase!(
+                    "rule-preferred-leader",
+                    "Leadership returns to the preferred replica every \
+                         leader.imbalance.check.interval.seconds, or on request."
+                )
             }
             _ => return None,
         },
         BrokerEvent::ReassignmentCompleted { .. } => {
-            "The old replicas are deleted when all replicas of the new assignment are in sync."
+            phrase!(
+                "rule-reassignment",
+                "The old replicas are deleted when all replicas of the new assignment are in \
+                     sync."
+            )
         }
         BrokerEvent::GroupsLoaded { .. } => {
-            "The leader of a partition of __consumer_offsets coordinates the groups stored in it."
+            phrase!(
+                "rule-group-coordinator",
+                "The leader of a __consumer_offsets partition is the coordinator of the \
+                     groups stored in it."
+            )
         }
         BrokerEvent::Group(_, GroupEvent::MemberExpired(_)) => {
-            "A member keeps its partitions until it has been silent for session.timeout.ms."
+            phrase!(
+                "rule-member-session",
+                "A member keeps its partitions until session.timeout.ms passes without a \
+                     heartbeat."
+            )
         }
         BrokerEvent::Group(_, GroupEvent::RebalanceStarted { .. }) => {
-            "Members learn of a rebalance with their next heartbeat, and wait for each other."
+            phrase!(
+                "rule-rebalance",
+                "Members learn of a rebalance from their next heartbeat, and then wait for \
+                     each other."
+            )
         }
         BrokerEvent::Group(_, GroupEvent::EpochBumped { .. }) => {
-            "A partition moves when its owner has given it up; each step waits for a heartbeat."
+            phrase!(
+                "rule-reconciliation",
+                "A partition moves after its owner has revoked it. Each step waits for a \
+                     heartbeat."
+            )
         }
         BrokerEvent::Group(_, GroupEvent::OffsetsRemoved { have_expired: true, .. }) => {
-            "Offsets are kept for offsets.retention.minutes after the last member has left."
+            phrase!(
+                "rule-offset-retention",
+                "Offsets are kept for offsets.retention.minutes after the last member has \
+                     left."
+            )
         }
         BrokerEvent::IsrUpdated { .. } => {
-            "The leader removes followers that were not up to date for replica.lag.time.max.ms, and \
-             adds those that are."
+            phrase!(
+                "rule-replica-lag",
+                "The leader removes followers that have lagged for replica.lag.time.max.ms, \
+                     and adds those that have caught up."
+            )
         }
         BrokerEvent::IsrUpdatePending { .. } => {
-            "Until ZooKeeper has answered, the leader cannot change the ISR nor commit records."
+            phrase!(
+                "rule-isr-write",
+                "Until ZooKeeper responds, the leader can neither change the ISR nor commit \
+                     records."
+            )
         }
         BrokerEvent::IsrUpdateRejected { .. } => {
-            "The update is refused: the partition has been changed since this leader read it."
+            phrase!(
+                "rule-isr-conflict",
+                "The update is rejected because the partition state has changed since this \
+                     leader read it."
+            )
         }
         BrokerEvent::ProducerFenced { .. } => {
-            "A coordinator aborts a transaction in a new epoch, so its producer cannot go on."
+            phrase!(
+                "rule-producer-fencing",
+                "The coordinator aborts a transaction with a new producer epoch, which \
+                     fences the producer."
+            )
         }
         BrokerEvent::Truncated { .. } => {
-            "A follower removes what its leader does not have, before it copies what follows."
+            phrase!(
+                "rule-follower-truncation",
+                "A follower truncates the records that its leader lacks before it resumes \
+                     fetching."
+            )
         }
         BrokerEvent::StartupFailed(_) => {
-            "A broker cannot register while the session of its previous process is alive."
+            phrase!(
+                "rule-old-session",
+                "A broker cannot register while the session of its previous process is alive."
+            )
         }
         BrokerEvent::LogDirFailed(_) => {
-            "A broker stops using a log directory after its first failed write, and halts without \
-             any directory."
+            phrase!(
+                "rule-log-dir",
+                "A broker takes a log directory offline after the first failed write, and \
+                     halts if none is left."
+            )
         }
         BrokerEvent::HandlersExhausted { .. } => {
-            "Requests wait while all of num.io.threads handlers are busy."
+            phrase!(
+                "rule-request-handlers",
+                "Requests wait while all num.io.threads handlers are busy."
+            )
         }
         _ => return None,
     })
 }
 
-fn client_rule(event: &KafkaClientEvent) -> Option<&'static str> {
+fn client_rule(event: &KafkaClientEvent) -> Option<Phrase> {
     Some(match event {
         KafkaClientEvent::DeliveryFailed { .. } => {
-            "A producer gives up a batch after delivery.timeout.ms, or when the broker refuses it."
+            phrase!(
+                "rule-delivery-timeout",
+                "A producer fails a batch after delivery.timeout.ms, or when the broker \
+                     rejects it."
+            )
         }
         _ => return None,
     })

@@ -6,6 +6,7 @@ use kafka_proxy::RuleFired;
 use kafka_wire::id::TopicPartition;
 use kafka_wire::release::KafkaRelease;
 use kraft::controller::ControllerEvent;
+use locales::{Message, verbatim};
 use machine::{Event, Level};
 use serde::Serialize;
 use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
@@ -28,11 +29,16 @@ pub enum NodeEvent {
 
 impl NodeEvent {
     /// Its text for the timeline of a cluster of this release.
-    pub fn text(&self, release: &KafkaRelease) -> String {
-        let Self::KafkaClient(event) = self else { return self.to_string() };
-        let mut text = String::new();
-        event.write(&mut text, release).expect("a string takes any text");
-        text
+    pub fn message(&self, release: &KafkaRelease) -> Message {
+        match self {
+            Self::ZooKeeper(event) => event.message(),
+            Self::ZooKeeperClient(event) => event.message(),
+            Self::Broker(event) => event.message(),
+            Self::KafkaClient(event) => event.message(release),
+            Self::Guest(text) => Message::verbatim(text),
+            Self::Proxy(event) => verbatim!("{event:?}"),
+            Self::Real(event) => verbatim!("{event:?}"),
+        }
     }
 
     /// The partition that an event of the timeline is about.
@@ -82,15 +88,7 @@ impl From<RuleFired> for NodeEvent {
 
 impl std::fmt::Display for NodeEvent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::ZooKeeper(event) => event.fmt(f),
-            Self::ZooKeeperClient(event) => event.fmt(f),
-            Self::Broker(event) => event.fmt(f),
-            Self::KafkaClient(event) => event.fmt(f),
-            Self::Guest(text) => f.write_str(text),
-            Self::Proxy(event) => write!(f, "{event:?}"),
-            Self::Real(event) => write!(f, "{event:?}"),
-        }
+        self.message(KafkaRelease::LATEST).fmt(f)
     }
 }
 

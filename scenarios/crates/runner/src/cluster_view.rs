@@ -11,6 +11,7 @@ use history::{
 };
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use kraft::raft::RaftRole;
+use locales::{Message, message};
 use machine::{Instant, SortedMap, WallTime};
 use scenario::action::ActionKind;
 use scenario::cluster_query::{
@@ -123,7 +124,7 @@ impl ClusterView<'_> {
     }
 
     /// Why a KRaft cluster has no active controller; `None` if it has one.
-    pub(crate) fn why_no_controller(&self) -> Option<String> {
+    pub(crate) fn why_no_controller(&self) -> Option<Message> {
         if self.controller().is_some() {
             return None;
         }
@@ -137,9 +138,13 @@ impl ClusterView<'_> {
                 > voters.len()
         };
         Some(match (up().count(), voters.len()) {
-            (up, all) if 2 * up <= all => format!("no majority of the voters runs ({up} of {all})"),
-            _ if !up().any(reaches_majority) => "no voter reaches a majority".to_owned(),
-            _ => "the voters have to elect one".to_owned(),
+            (up, all) if 2 * up <= all => {
+                message!("voters-down", "only {up} of {all} voters are running")
+            }
+            _ if !up().any(reaches_majority) => {
+                message!("voters-partitioned", "no voter can reach a majority")
+            }
+            _ => message!("election-pending", "an election is pending"),
         })
     }
 

@@ -2,8 +2,9 @@
 
 use history::faults::{DEFAULT_LINK_LATENCY, DEFAULT_SYNC_LATENCY};
 use kafka_proxy::RequestPattern;
+use locales::{Message, message};
 use machine::{Duration, SortedSet};
-use scenario::action::{Action, ActionKind, DiskAction};
+use scenario::action::{Action, ActionKind, DiskAction, request_fault_message};
 use scenario::plan::Plan;
 use scenario::selector::Selector;
 use world::{ClockFault, DiskFault, Fault, HostId, NodeId};
@@ -170,36 +171,40 @@ pub fn with_fixed_targets(action: &Action, targets: &[String], peers: &[String])
 }
 
 /// Describes the action for the timeline, with the names of all nodes.
-pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]) -> String {
-    let who = if targets.is_empty() { "no node".to_owned() } else { targets.join(", ") };
-    match (action, peers.is_empty()) {
-        _ if !action.has_targets() => action.to_string(),
-        (_, true) => format!("{action} {who}"),
-        (ActionKind::Cut { one_way: true } | ActionKind::CorruptPacket, false) => {
-            format!("{action} {who} to {}", peers.join(", "))
+pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]) -> Message {
+    let from = targets.join(", ");
+    let nodes = match action {
+        _ if targets.is_empty() => message!("no-node", "no node"),
+        _ if peers.is_empty() => Message::Verbatim(from),
+        ActionKind::Cut { one_way: true } | ActionKind::CorruptPacket => {
+            message!("link-one-way", "{from} to {to}", to = peers.join(", "))
         }
-        (_, false) => {
+        _ => {
             let mut others = peers.to_vec();
-            others.retain(|peer| peers.len() == 1 || *peer != who);
-            format!("{action} {who} and {}", others.join(", "))
+            others.retain(|peer| peers.len() == 1 || *peer != from);
+            message!("link-both-ways", "{from} and {to}", to = others.join(", "))
         }
-    }
+    };
+    action.message(&nodes)
 }
 
-/// Adds to that description the request of `client` that has triggered the step.
+/// Adds the request of `client` that has triggered the step to its description.
 pub fn with_request(
-    description: &str,
+    description: &Message,
     action: &ActionKind,
     pattern: &RequestPattern,
     client: &str,
-) -> String {
+) -> Message {
+    let request = message!("triggering-request", "{pattern} from {client}");
     match action {
         ActionKind::Request { fault, lasts: Duration::ZERO } => {
-            format!("{fault} {pattern} from {client}")
+            request_fault_message(*fault, &request)
         }
-        ActionKind::Request { fault, lasts } => {
-            format!("{fault} {pattern} from {client}, and the next ones for {lasts}")
-        }
-        _ => format!("{description} at {pattern} from {client}"),
+        ActionKind::Request { fault, lasts } => message!(
+            "request-fault-lasting",
+            "{@first}, and the next ones for {lasts}",
+            first = request_fault_message(*fault, &request)
+        ),
+        _ => message!("step-at-request", "{@description} at {@request}"),
     }
 }

@@ -4,6 +4,7 @@
 //! same way with and without madsim.
 
 use invariants::CheckFailure;
+use locales::message;
 use machine::Instant;
 use report::failure_id::FailureReason;
 use report::timeline::TimelineKind;
@@ -92,7 +93,7 @@ impl<'a> GuestRun<'a> {
             log.add_violation(failure, now, true);
             self.runner.apply_fault(&Fault::Kill { node: guest });
         } else {
-            log.add_line(now, TimelineKind::Event, &name, "has ended".to_owned());
+            log.add_line(now, TimelineKind::Event, &name, message!("finished", "has finished"));
         }
     }
 }

@@ -3,8 +3,10 @@
 use history::waits::{INTERRUPTION_MIN, Interruption};
 use history::{History, Service};
 use invariants::CheckFailure;
+use locales::message;
 use machine::{Duration, Instant, SortedMap};
 use report::failure_id::FailureReason;
+use report::recording::symptom_phrase;
 use report::run::ExpectationStatus::{Held, NotEvaluated, Violated};
 use report::run::{Expectation, ExpectationKind, Outage, Work};
 use report::time::duration;
@@ -136,7 +138,7 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
                 matched[index].push((name.clone(), status));
             } else if !has_worked && to.is_none() {
                 let error = history.kafka.client_on(*node).and_then(|client| client.last_error);
-                let error = error.map(|error| error.text(deployment.release));
+                let error = error.map(|error| error.message(deployment.release));
                 let error = error.map(|error| format!(": {error}")).unwrap_or_default();
                 let reason = format!("never-succeeded{error}");
                 let message = format!("{name} never succeeded{error}");
@@ -226,10 +228,18 @@ fn timeline_entries(outage: &Outage, interruption: &Interruption) -> Vec<Timelin
         partition: outage.partitions.first().cloned(),
         ..TimelineEntry::new(at.as_micros(), TimelineKind::Outage, &outage.operation, message)
     };
-    let begins = entry(interruption.from, 0, format!("interrupted: {}", outage.symptom.words()));
+    let begins = entry(
+        interruption.from,
+        0,
+        message!(
+            "outage-starts",
+            "outage starts: {@symptom}",
+            symptom = symptom_phrase(outage.symptom)
+        ),
+    );
     let ends = interruption.to.map(|to| {
         let length = Duration::from_millis(to.at.duration_since(interruption.from).as_millis());
-        entry(to.at, to.step, format!("works again after {length}"))
+        entry(to.at, to.step, message!("outage-ends", "recovers after {length}"))
     });
     [begins].into_iter().chain(ends).collect()
 }

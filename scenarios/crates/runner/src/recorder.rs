@@ -5,6 +5,7 @@ use std::io::{self, Write};
 
 use cluster::Cluster;
 use history::{History, NodeEvent};
+use locales::Message;
 use machine::{Duration, Instant};
 use report::story::Story;
 use report::timeline::Timeline;
@@ -126,7 +127,7 @@ impl<'w> Recorder<'w> {
         &mut self,
         now: Instant,
         id: &str,
-        text: &str,
+        text: &Message,
         kind: &ActionKind,
         nodes: &[String],
     ) {

@@ -12,6 +12,7 @@
 //! killed and started again.
 
 use cluster::{Container, RestartPolicy};
+use locales::message;
 use machine::{Duration, Instant, SortedMap};
 use report::timeline::TimelineKind;
 use world::{Fault, NodeId};
@@ -118,7 +119,7 @@ impl RestartManager {
         let is_up = world.machine(node).is_some();
         let is_restarted = !is_up && self.restart(node, world.now());
         if is_restarted {
-            let message = "is started again by its restart policy".to_owned();
+            let message = message!("restarted-by-policy", "is restarted by its restart policy");
             log.add_line(world.now(), TimelineKind::Event, world.name_of(node), message);
         }
         is_restarted
@@ -203,7 +204,8 @@ pub(crate) fn end_grace_period(
     let world = &deployment.world;
     let is_running = world.machine(node).is_some() && world.incarnation(node) == incarnation;
     if is_running {
-        let message = "is killed: it did not stop within its grace period".to_owned();
+        let message =
+            message!("grace-period-expired", "is killed: it did not stop within its grace period");
         log.add_line(world.now(), TimelineKind::Event, world.name_of(node), message);
     }
     is_running
@@ -223,7 +225,10 @@ pub(crate) fn probe_liveness(
     let has_failed =
         is_running && broker.is_some_and(|broker| !broker.is_serving && !broker.is_stopping);
     if has_failed {
-        let message = "is killed and started again: its liveness probe has failed".to_owned();
+        let message = message!(
+            "liveness-probe-failed",
+            "is killed and restarted: its liveness probe has failed"
+        );
         log.add_line(world.now(), TimelineKind::KeyEvent, world.name_of(node), message);
     }
     has_failed

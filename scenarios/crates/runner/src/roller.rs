@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 
 use kafka_client::{Command, RollCheck};
 use kafka_wire::id::BrokerId;
+use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap};
 use report::timeline::TimelineKind;
 use scenario::action::{Action, ActionKind};
@@ -98,15 +99,20 @@ impl Rollers {
                 Some(RollEffect::Apply(deployment.start_check(tool, command)))
             }
             RollAction::Blocked(text) | RollAction::GivenUp(text) => {
-                let previous = unfinished.insert(step.id.clone(), text.clone());
-                if previous.as_ref() != Some(&text) {
+                let previous = unfinished.insert(step.id.clone(), text.to_string());
+                if previous != Some(text.to_string()) {
                     log.add_line(now, TimelineKind::Event, &step.id, text);
                 }
                 None
             }
             RollAction::Done => {
                 unfinished.remove(&step.id);
-                log.add_line(now, TimelineKind::KeyEvent, &step.id, "has ended".to_owned());
+                log.add_line(
+                    now,
+                    TimelineKind::KeyEvent,
+                    &step.id,
+                    message!("finished", "has finished"),
+                );
                 None
             }
         }
@@ -117,8 +123,8 @@ enum RollAction {
     Apply(ActionKind, NodeId),
     Ask(Command),
     /// What it is waiting for.
-    Blocked(String),
-    GivenUp(String),
+    Blocked(Message),
+    GivenUp(Message),
     Done,
 }
 
@@ -244,13 +250,16 @@ impl Roller {
             (RollerState::AtGate, Some(why)) => {
                 let round = self.round_size(deployment);
                 self.remaining.make_contiguous()[..round].rotate_left(1);
-                Some(RollAction::Blocked(format!("waits at its gate: {why}")))
+                Some(RollAction::Blocked(message!(
+                    "roll-waits-before",
+                    "waits before the next node: {why}"
+                )))
             }
             (RollerState::Waiting { deadline, .. }, Some(why)) if now < deadline => {
-                Some(RollAction::Blocked(format!("waits after {name}: {why}")))
+                Some(RollAction::Blocked(message!("roll-waits-after", "waits after {name}: {why}")))
             }
             (_, Some(why)) if !self.roll.ignores_errors => {
-                Some(RollAction::GivenUp(format!("gives up after {name}: {why}")))
+                Some(RollAction::GivenUp(message!("roll-gives-up", "gives up after {name}: {why}")))
             }
             _ => {
                 self.remaining.pop_front();

@@ -5,6 +5,7 @@ use history::MetadataOwner;
 use invariants::{Anomaly, CheckFailure, KnownCauses, Subject};
 use kafka_client::cluster_contents::FetchedLog;
 use kafka_wire::id::TopicPartition;
+use locales::{Message, message};
 use machine::{Instant, SortedMap, SortedSet};
 use report::failure_id::FailureReason;
 use report::known::ViolationKind;
@@ -72,7 +73,7 @@ pub(crate) struct RunLog {
     /// What it has last read of the topics of the application.
     pub application_logs: SortedMap<TopicPartition, FetchedLog>,
     /// Why a KRaft cluster last had no active controller; `None` before it had one.
-    controller_problem: Option<Option<String>>,
+    controller_problem: Option<Option<Message>>,
 }
 
 impl RunLog {
@@ -90,7 +91,7 @@ impl RunLog {
         at: Instant,
         kind: TimelineKind,
         node: &str,
-        message: String,
+        message: Message,
     ) {
         let entry = TimelineEntry::new(at.as_micros(), kind, node, message);
         self.add_entry(entry);
@@ -101,11 +102,11 @@ impl RunLog {
     }
 
     /// Adds an executed step. Its effect is set at the end of the run.
-    pub(crate) fn add_step(&mut self, now: Instant, id: String, text: String, nodes: Vec<String>) {
+    pub(crate) fn add_step(&mut self, now: Instant, id: String, text: Message, nodes: Vec<String>) {
         let at = now.as_micros();
         let entry = TimelineEntry::new(at, TimelineKind::Fault, &id, text.clone());
         self.add_entry(TimelineEntry { targets: nodes.clone(), ..entry });
-        self.steps.push(ExecutedStep::new(id, duration(at), text, nodes));
+        self.steps.push(ExecutedStep::new(id, duration(at), text.to_string(), nodes));
     }
 
     /// Adds a line when a KRaft cluster loses its active controller, or the reason changes.
@@ -122,7 +123,7 @@ impl RunLog {
                 now,
                 TimelineKind::KeyEvent,
                 "quorum",
-                format!("no active controller: {why}"),
+                message!("no-active-controller", "no active controller: {@why}"),
             );
         }
         self.controller_problem = Some(problem);
@@ -201,8 +202,12 @@ impl RunLog {
         let trail = self.timeline.lead_up(step, at.as_micros(), partition.as_deref(), TRAIL_LENGTH);
         let preceding_steps =
             trail.into_iter().map(|index| trail_line(&self.timeline[index])).collect();
-        let entry =
-            TimelineEntry::new(at.as_micros(), TimelineKind::Violation, check, message.clone());
+        let entry = TimelineEntry::new(
+            at.as_micros(),
+            TimelineKind::Violation,
+            check,
+            Message::verbatim(&message),
+        );
         self.timeline.add(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
         self.other_violations += usize::from(kind.known().is_none() && !is_accepted);
         let list = if is_accepted { &mut self.accepted } else { &mut self.violations };

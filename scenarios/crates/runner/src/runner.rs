@@ -15,6 +15,7 @@ use application::Bridge;
 use cluster::Cluster;
 use history::NodeEvent;
 use invariants::CheckFailure;
+use locales::message;
 use machine::{Duration, Event, Instant, Level};
 use report::recording;
 use report::run::{InconclusiveKind, Run};
@@ -299,7 +300,7 @@ impl<'w> Runner<'w> {
             Level::Notice | Level::Warning => Some(TimelineKind::KeyEvent),
         };
         if let Some(kind) = kind {
-            let text = event.text(release);
+            let text = event.message(release);
             let entry = TimelineEntry::new(at.as_micros(), kind, world.name_of(node), text);
             let partition = event.partition().map(ToString::to_string);
             self.log.add_entry(TimelineEntry { rule: event.rule(), partition, ..entry });
@@ -403,7 +404,7 @@ impl<'w> Runner<'w> {
         if let Some((code, why)) = world.exit_of(node)
             && !is_client
         {
-            let message = format!("exits {code}: {why}");
+            let message = message!("process-exited", "exits {code}: {why}");
             let is_decisive = code != 0
                 && (self.deployment.clients.contains(&node)
                     || self.deployment.copies.contains(&node));
@@ -502,7 +503,7 @@ impl<'w> Runner<'w> {
     /// Carries out a `restart` that has waited for the end of the process.
     fn start_after_exit(&mut self, node: NodeId, now: Instant) {
         if self.steps.effects.take_waiting_start(node) {
-            let message = "is started again, now that it has exited".to_owned();
+            let message = message!("restarted-after-exit", "is restarted after its exit");
             let name = self.deployment.world.name_of(node);
             self.log.add_line(now, TimelineKind::KeyEvent, name, message);
             self.restart_manager.started(node, now);

@@ -2,6 +2,7 @@
 //! dependent steps and the evaluation of expectations.
 
 use kafka_proxy::RuleFired;
+use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap};
 use report::run::InconclusiveReason;
 use scenario::action::{Action, ActionKind};
@@ -32,7 +33,7 @@ pub(crate) struct PreparedStep {
     pub firing: StepFiring,
     pub faults: Vec<Fault>,
     /// The description for the timeline.
-    pub text: String,
+    pub text: Message,
 }
 
 impl StepExecutor {
@@ -108,7 +109,9 @@ impl StepExecutor {
             }
         }
         let mut text = fault_injection::describe_action(&action.kind, &targets, &peers);
-        text.extend(action.change.iter().map(|change| format!(" with {change}")));
+        if let Some(change) = &action.change {
+            text = message!("step-with-change", "{@text} with {@change}");
+        }
         if let (Trigger::OnRequest { pattern, after: Duration::ZERO, .. }, None) =
             (&step.trigger, undo)
         {

@@ -9,6 +9,7 @@ use kafka_client::GroupProtocol;
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{BrokerId, TopicPartition, TransactionResult};
 use kraft::raft::RaftRole;
+use locales::Message;
 use machine::{Duration, Instant, SortedMap};
 use report::story::{
     Broker, BrokerState, Client, ClientState, Cut, Destination, Ensemble, EnsembleState, Events,
@@ -318,14 +319,14 @@ impl StoryRecorder {
         &mut self,
         now: Instant,
         id: &str,
-        action: &str,
+        action: &Message,
         kind: &ActionKind,
         nodes: &[String],
     ) {
         let at = now.as_micros();
         let nodes = nodes.to_vec();
         let id = id.to_owned();
-        let action = action.to_owned();
+        let action = action.clone();
         let participle = match kind {
             ActionKind::Kill => Some("killed"),
             ActionKind::Stop => Some("stopped"),

@@ -32,6 +32,7 @@ use std::fmt;
 use broker::zk::zookeeper_shell::ShellCommand;
 use kafka_proxy::RequestFault;
 use kafka_wire::Api;
+use locales::{Message, message};
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -370,80 +371,145 @@ impl ActionKind {
     }
 }
 
-impl fmt::Display for ActionKind {
-    /// The action as the beginning of a sentence that continues with the nodes: `kill`, `wipe the
-    /// disk of`.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl ActionKind {
+    /// Describes the action, applied to `nodes`: `wipe the disk of kafka-1`.
+    pub fn message(&self, nodes: &Message) -> Message {
         match self {
-            Self::Kill => f.write_str("kill"),
-            Self::Roll(roll) => write!(f, "roll by {}:", roll.tool),
-            Self::Nothing => f.write_str("is reached"),
+            Self::Kill => message!("kill", "kill {@nodes}"),
+            Self::Roll(roll) => {
+                message!("roll", "rolling restart by {tool}: {@nodes}", tool = roll.tool)
+            }
+            Self::Nothing => message!("step-reached", "is reached"),
             Self::ZooKeeperShell(ShellCommand::Delete { path }) => {
-                write!(f, "delete the znode {path}")
+                message!("delete-znode", "delete the znode {path}")
             }
             Self::ZooKeeperShell(ShellCommand::Set { path, .. }) => {
-                write!(f, "set the znode {path}")
+                message!("set-znode", "set the znode {path}")
             }
             Self::ZooKeeperShell(ShellCommand::RaiseControllerEpoch) => {
-                f.write_str("raise /controller_epoch above that of KRaft")
+                message!("raise-controller-epoch", "raise /controller_epoch above the KRaft epoch")
             }
-            Self::Request { fault, .. } => write!(f, "{fault} a request of"),
-            Self::Admin(admin) => admin.command.fmt(f),
-            Self::AddMembers { group, .. } => write!(f, "add to group {group}:"),
-            Self::Stop => f.write_str("stop"),
-            Self::ForceStandalone => f.write_str("force a quorum of only"),
-            Self::Restart => f.write_str("restart"),
-            Self::Pause => f.write_str("pause"),
-            Self::Resume => f.write_str("resume"),
-            Self::PowerLoss => f.write_str("power loss of"),
-            Self::Wipe => f.write_str("wipe the disk of"),
-            Self::Cut { one_way: true } => f.write_str("cut, one way, from"),
-            Self::Cut { one_way: false } => f.write_str("cut between"),
-            Self::Heal => f.write_str("heal between"),
-            Self::HealAll => f.write_str("heal all"),
-            Self::Isolate => f.write_str("isolate"),
-            Self::Rejoin => f.write_str("reconnect"),
+            Self::Request { fault, .. } => {
+                let request = message!("request-from", "a request from {@nodes}");
+                request_fault_message(*fault, &request)
+            }
+            Self::Admin(admin) => admin.command.message(nodes),
+            Self::AddMembers { group, .. } => {
+                message!("add-members", "add to group {group}: {@nodes}")
+            }
+            Self::Stop => message!("stop", "stop {@nodes}"),
+            Self::ForceStandalone => {
+                message!("force-standalone", "force a standalone quorum on {@nodes}")
+            }
+            Self::Restart => message!("restart", "restart {@nodes}"),
+            Self::Pause => message!("pause", "pause {@nodes}"),
+            Self::Resume => message!("resume", "resume {@nodes}"),
+            Self::PowerLoss => message!("power-loss", "power loss on {@nodes}"),
+            Self::Wipe => message!("wipe", "wipe the disk of {@nodes}"),
+            Self::Cut { one_way: true } => {
+                message!("partition-one-way", "one-way network partition from {@nodes}")
+            }
+            Self::Cut { one_way: false } => {
+                message!("partition", "network partition between {@nodes}")
+            }
+            Self::Heal => message!("heal", "heal between {@nodes}"),
+            Self::HealAll => message!("heal-all", "heal all"),
+            Self::Isolate => message!("isolate", "isolate {@nodes}"),
+            Self::Rejoin => message!("reconnect", "reconnect {@nodes}"),
             Self::Latency { bounds: Some((min, max)) } => {
-                write!(f, "latency {min}..{max} between")
+                message!("latency", "latency {min}..{max} between {@nodes}")
             }
-            Self::Latency { bounds: None } => f.write_str("restore the latency between"),
-            Self::Loss { per_million } => write!(f, "loss of {per_million} in a million between"),
-            Self::CorruptPacket => f.write_str("flip a bit on the way from"),
-            Self::Disk(disk) => write!(f, "{disk}"),
+            Self::Latency { bounds: None } => {
+                message!("restore-latency", "restore the latency between {@nodes}")
+            }
+            Self::Loss { per_million } => {
+                message!("packet-loss", "packet loss of {per_million} ppm between {@nodes}")
+            }
+            Self::CorruptPacket => message!("corrupt-packet", "corrupt a packet from {@nodes}"),
+            Self::Disk(disk) => disk.message(nodes),
             Self::ClockJump { by } => {
+                let sign = if *by < 0 { '-' } else { '+' };
                 let span = Duration::from_micros(by.unsigned_abs());
-                write!(f, "clock jump by {}{span} of", if *by < 0 { '-' } else { '+' })
+                message!("clock-jump", "clock jump of {sign}{span} on {@nodes}")
             }
-            Self::ClockDrift { ppm } => write!(f, "clock drift of {ppm} ppm of"),
-            Self::ServiceTime { per_input, per_byte_nanos } => {
-                write!(f, "service time {per_input} and {per_byte_nanos} ns per byte of")
+            Self::ClockDrift { ppm } => {
+                message!("clock-drift", "clock drift of {ppm} ppm on {@nodes}")
             }
+            Self::ServiceTime { per_input, per_byte_nanos } => message!(
+                "service-time",
+                "service time of {per_input} plus {per_byte_nanos} ns per byte on {@nodes}"
+            ),
         }
     }
 }
 
-impl fmt::Display for DiskAction {
+impl fmt::Display for ActionKind {
+    /// The description without the nodes: `kill`, `wipe the disk of`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let lasting = |f: &mut fmt::Formatter<'_>, on: &bool, what: &str| {
-            write!(f, "{}{what} of", if *on { "" } else { "no more " })
-        };
+        f.write_str(self.message(&Message::default()).to_string().trim_end())
+    }
+}
+
+/// Describes a fault that hits `request`.
+pub fn request_fault_message(fault: RequestFault, request: &Message) -> Message {
+    match fault {
+        RequestFault::DropRequest => message!("drop-request", "drop {@request}"),
+        RequestFault::DropResponse => message!("drop-response", "drop the response to {@request}"),
+        RequestFault::DelayResponse(delay) => {
+            message!("delay-response", "delay the response to {@request} by {delay}")
+        }
+        RequestFault::AnswerError(code) => message!(
+            "inject-error",
+            "return {error} for {@request}",
+            error = kafka_wire::error::name(code)
+        ),
+    }
+}
+
+impl DiskAction {
+    fn message(&self, nodes: &Message) -> Message {
         match self {
-            Self::SyncLatency { bounds: Some((min, max)) } => write!(f, "fsync of {min}..{max} on"),
-            Self::SyncLatency { bounds: None } => f.write_str("restore the fsync time of"),
-            Self::Slow { writes: false, latency, .. } => write!(f, "reads take {latency} on"),
-            Self::Slow { reads: false, latency, .. } => write!(f, "writes take {latency} on"),
-            Self::Slow { latency, .. } => write!(f, "reads and writes take {latency} on"),
-            Self::Stall => f.write_str("stall the disk of"),
-            Self::Resume => f.write_str("resume the disk of"),
-            Self::Full { free } => write!(f, "disk full but for {free} bytes on"),
-            Self::Freed => f.write_str("free space on the disk of"),
-            Self::FailWrites => f.write_str("writes fail on"),
-            Self::FailSyncs => f.write_str("syncs fail on"),
-            Self::Repair => f.write_str("repair the disk of"),
-            Self::BitRot { path } => write!(f, "flip a bit in `{path}` on"),
-            Self::LyingSync { on } => lasting(f, on, "fsync that lies"),
-            Self::LoseRenames { on } => lasting(f, on, "lost renames"),
-            Self::TornTail { on } => lasting(f, on, "torn tails"),
+            Self::SyncLatency { bounds: Some((min, max)) } => {
+                message!("slow-fsync", "fsync takes {min}..{max} on {@nodes}")
+            }
+            Self::SyncLatency { bounds: None } => {
+                message!("restore-fsync", "restore the fsync latency of {@nodes}")
+            }
+            Self::Slow { writes: false, latency, .. } => {
+                message!("slow-reads", "reads take {latency} on {@nodes}")
+            }
+            Self::Slow { reads: false, latency, .. } => {
+                message!("slow-writes", "writes take {latency} on {@nodes}")
+            }
+            Self::Slow { latency, .. } => {
+                message!("slow-disk", "reads and writes take {latency} on {@nodes}")
+            }
+            Self::Stall => message!("stall-disk", "stall the disk of {@nodes}"),
+            Self::Resume => message!("resume-disk", "resume the disk of {@nodes}"),
+            Self::Full { free } => {
+                message!("full-disk", "disk full ({free} bytes free) on {@nodes}")
+            }
+            Self::Freed => message!("free-disk", "free disk space on {@nodes}"),
+            Self::FailWrites => message!("fail-writes", "writes fail on {@nodes}"),
+            Self::FailSyncs => message!("fail-syncs", "fsync fails on {@nodes}"),
+            Self::Repair => message!("repair-disk", "repair the disk of {@nodes}"),
+            Self::BitRot { path } => message!("bit-rot", "flip a bit in `{path}` on {@nodes}"),
+            Self::LyingSync { on: true } => message!("ignore-fsync", "ignore fsync on {@nodes}"),
+            Self::LyingSync { on: false } => {
+                message!("stop-ignoring-fsync", "stop ignoring fsync on {@nodes}")
+            }
+            Self::LoseRenames { on: true } => {
+                message!("lose-renames", "lose unsynced renames on {@nodes}")
+            }
+            Self::LoseRenames { on: false } => {
+                message!("stop-losing-renames", "stop losing renames on {@nodes}")
+            }
+            Self::TornTail { on: true } => {
+                message!("tear-writes", "tear unsynced writes on {@nodes}")
+            }
+            Self::TornTail { on: false } => {
+                message!("stop-tearing-writes", "stop tearing writes on {@nodes}")
+            }
         }
     }
 }

@@ -17,12 +17,12 @@
 //! | `unregister-broker` | `nodes` (one broker) |
 //! | `upgrade-features` | `release`, `all` |
 //! | each of them | `bootstrap` (addresses), `timeout`, `expect-exit`, `expect-output` (a text or several) |
-use std::fmt;
 
 use kafka_client::Command;
 use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
 use kafka_wire::release::KafkaRelease;
 use kraft::controller::{METADATA_VERSION, default_features};
+use locales::{Message, message, verbatim};
 use machine::{Duration, SortedMap};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -224,55 +224,76 @@ impl From<&AdminToolCommand> for Command {
     }
 }
 
-impl fmt::Display for AdminToolCommand {
-    /// `create topic orders`
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl AdminToolCommand {
+    /// Describes the command: `create topic orders`. Only commands about voters and brokers name
+    /// `nodes`.
+    pub fn message(&self, nodes: &Message) -> Message {
         match self {
-            Self::CreateTopic(topic) => {
-                let partitions = topic.partitions;
-                let replicas = topic.replication_factor;
-                write!(f, "create topic {} ({partitions} × {replicas})", topic.name)
+            Self::CreateTopic(topic) => message!(
+                "create-topic-sized",
+                "create topic {topic} ({partitions} × {replicas})",
+                partitions = topic.partitions,
+                replicas = topic.replication_factor,
+                topic = topic.name
+            ),
+            Self::ListTopics => message!("list-topics", "list topics"),
+            Self::DeleteGroup { group } => message!("delete-group", "delete group {group}"),
+            Self::ReadBack => message!("read-back", "read back all topics and offsets"),
+            Self::DescribeQuorum => message!("describe-quorum", "describe the quorum"),
+            Self::AddVoter => message!("add-voter", "add the voter {@nodes}"),
+            Self::RemoveVoter => message!("remove-voter", "remove the voter {@nodes}"),
+            Self::UnregisterBroker => message!("unregister", "unregister {@nodes}"),
+            Self::UpgradeFeatures { release, all: true } => {
+                message!("upgrade-all-features", "upgrade all features to {release}")
             }
-            Self::ListTopics => f.write_str("list topics"),
-            Self::DeleteGroup { group } => write!(f, "delete group {group}"),
-            Self::ReadBack => f.write_str("read everything back"),
-            Self::DescribeQuorum => f.write_str("describe the quorum"),
-            Self::AddVoter => f.write_str("add the voter"),
-            Self::RemoveVoter => f.write_str("remove the voter"),
-            Self::UnregisterBroker => f.write_str("unregister"),
-            Self::UpgradeFeatures { release, all } => {
-                let what = if *all { "all features" } else { METADATA_VERSION };
-                write!(f, "upgrade {what} to {release}")
+            Self::UpgradeFeatures { release, .. } => {
+                message!("upgrade-metadata-version", "upgrade metadata.version to {release}")
             }
-            Self::DeleteTopic { topic } => write!(f, "delete topic {topic}"),
-            Self::DescribeTopic { topic: Some(topic) } => write!(f, "describe topic {topic}"),
-            Self::DescribeTopic { topic: None } => f.write_str("describe all topics"),
+            Self::DeleteTopic { topic } => message!("delete-topic", "delete topic {topic}"),
+            Self::DescribeTopic { topic: Some(topic) } => {
+                message!("describe-topic", "describe topic {topic}")
+            }
+            Self::DescribeTopic { topic: None } => {
+                message!("describe-all-topics", "describe all topics")
+            }
             Self::AddPartitions { topic, partitions } => {
-                write!(f, "give topic {topic} {partitions} partitions")
+                message!("add-partitions", "increase topic {topic} to {partitions} partitions")
             }
-            Self::VerifyReassignment { topic } => write!(f, "verify the reassignment of {topic}"),
+            Self::VerifyReassignment { topic } => {
+                message!("verify-reassignment", "verify the reassignment of {topic}")
+            }
             Self::ReassignPartitions { topic, replicas, throttle, .. } => {
                 let moves = replicas.iter().map(|(number, ids)| match ids {
-                    Some(ids) => format!("{topic}-{number} to {ids:?}"),
-                    None => format!("{topic}-{number} back"),
+                    Some(ids) => message!(
+                        "reassign-move",
+                        "{topic}-{number} to {ids}",
+                        ids = format!("{ids:?}")
+                    ),
+                    None => message!("reassign-cancel", "{topic}-{number} back"),
                 });
-                write!(f, "reassign {}", moves.collect::<Vec<_>>().join(", "))?;
-                throttle.map_or(Ok(()), |rate| write!(f, " at {rate} bytes/s"))
+                let moves = Message::join(moves, ", ");
+                match throttle {
+                    Some(rate) => {
+                        message!("reassign-throttled", "reassign {@moves} at {rate} bytes/s")
+                    }
+                    None => message!("reassign", "reassign {@moves}"),
+                }
             }
             Self::AlterConfig { topic, config } => {
-                let settings = config.iter().map(|(key, value)| format!("{key}={value}"));
-                write!(f, "set {} of topic {topic}", settings.collect::<Vec<_>>().join(", "))
+                let configs = config.iter().map(|(key, value)| verbatim!("{key}={value}"));
+                let configs = Message::join(configs, ", ");
+                message!("alter-config", "configure topic {topic} with {configs}")
             }
             Self::ElectLeaders { topic, partitions, unclean } => {
-                let how = if *unclean { "unclean" } else { "preferred" };
-                write!(f, "elect {how} leaders of ")?;
-                match (topic, partitions) {
-                    (Some(topic), None) => write!(f, "topic {topic}"),
-                    (None, None) => f.write_str("all partitions"),
-                    (_, Some(some)) => {
-                        let some: Vec<_> = some.iter().map(ToString::to_string).collect();
-                        f.write_str(&some.join(", "))
-                    }
+                let partitions = match (topic, partitions) {
+                    (Some(topic), None) => message!("whole-topic", "topic {topic}"),
+                    (None, None) => message!("all-partitions", "all partitions"),
+                    (_, Some(some)) => Message::join(some.iter().map(Message::verbatim), ", "),
+                };
+                if *unclean {
+                    message!("elect-unclean", "elect unclean leaders of {@partitions}")
+                } else {
+                    message!("elect-preferred", "elect preferred leaders of {@partitions}")
                 }
             }
         }

@@ -1,11 +1,10 @@
 //! What is different about a node when a `restart` starts it: its release, settings or address.
 
-use std::fmt;
-
 use broker::config::{PROTOCOL_VERSION, ProtocolVersion, broker_keys_of, is_broker_key};
 use cluster::migration::MetadataMode;
 use cluster::{Broker, Cluster, Origin, is_key_of_one_node};
 use kafka_wire::release::KafkaRelease;
+use locales::{Message, message, verbatim};
 use machine::SortedMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -60,17 +59,20 @@ impl NodeChange {
     }
 }
 
-impl fmt::Display for NodeChange {
+impl NodeChange {
     /// `Kafka 4.0, min.insync.replicas=2, a new address`
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut parts = Vec::from_iter(self.kafka_version.iter().map(|it| format!("Kafka {it}")));
-        parts.extend(self.mode.map(|mode| format!("the mode {}", mode.name())));
+    pub fn message(&self) -> Message {
+        let mut parts =
+            Vec::from_iter(self.kafka_version.iter().map(|version| verbatim!("Kafka {version}")));
+        parts.extend(
+            self.mode.map(|mode| message!("change-mode", "mode {mode}", mode = mode.name())),
+        );
         parts.extend(self.kafka_config.iter().map(|(key, value)| match value {
-            Some(value) => format!("{key}={value}"),
-            None => format!("the default of {key}"),
+            Some(value) => verbatim!("{key}={value}"),
+            None => message!("change-to-default", "the default of {key}"),
         }));
-        parts.extend(self.has_new_address.then(|| "a new address".to_owned()));
-        f.write_str(&parts.join(", "))
+        parts.extend(self.has_new_address.then(|| message!("change-address", "a new address")));
+        Message::join(parts, ", ")
     }
 }
 

@@ -272,7 +272,7 @@ impl Observer {
                 self.errors
                     .entry(node.to_owned())
                     .or_default()
-                    .insert(reason.text(KafkaRelease::LATEST).into());
+                    .insert(reason.message(KafkaRelease::LATEST).to_string());
             }
             NodeEvent::KafkaClient(KafkaClientEvent::AdminCommandFinished { result, .. })
                 if self.tool_steps.contains(node) =>

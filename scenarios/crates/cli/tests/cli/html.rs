@@ -40,7 +40,7 @@ fn a_page_says_what_broke_and_what_would_have_helped() {
     Keeping zk-2 out of step `zk-down`: 18 s instead of 66 s in the same run.
     ");
     assert_has(&page, &["<b>quorum</b>: more than half"]);
-    // Two thirds of it are the script, with its Korean.
+    // Two thirds of it are the script, with its English catalogue.
     assert!(page.len() < 350_000, "the page of a short run has {} bytes", page.len());
 }
 

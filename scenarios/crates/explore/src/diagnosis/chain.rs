@@ -55,7 +55,7 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
         first_cause_at.is_some_and(|at| at < line.at && line.at <= until.micros())
             && line.targets.iter().any(is_hit)
     });
-    let mut told: Vec<&String> = Vec::new();
+    let mut told = Vec::new();
     for (index, line) in later {
         if told.len() < TOLD_MAX / 2 && !told.contains(&&line.message) {
             told.push(&line.message);

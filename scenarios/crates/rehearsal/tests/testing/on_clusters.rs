@@ -135,10 +135,7 @@ fn a_restart_waits_for_the_grace_period_and_may_come_after_the_restart_policy() 
         "#;
     let runs = on_compose_file(scenario, &small_server("always")).seed(1).assert_holds();
     let timeline = runs[0].timeline();
-    assert!(
-        timeline.contains("grace period") && timeline.contains("now that it has"),
-        "{timeline}"
-    );
+    assert!(timeline.contains("grace period") && timeline.contains("after its exit"), "{timeline}");
     assert!(runs[0].steps.last().is_some_and(|step| !step.had_effect()));
 }
 

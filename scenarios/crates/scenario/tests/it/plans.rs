@@ -399,7 +399,7 @@ fn admin_commands_are_completed() {
     assert_eq!(admin(2), admin(3));
     let words = plan.steps.iter().map(|step| step.action.kind.to_string()).collect::<Vec<_>>();
     let expected = [
-        "give topic orders 3 partitions",
+        "increase topic orders to 3 partitions",
         "elect preferred leaders of orders-0, orders-1, orders-2",
         "describe all topics",
         "describe all topics",

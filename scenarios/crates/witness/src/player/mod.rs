@@ -522,7 +522,6 @@ impl Player<'_> {
 fn command_started(admin: &AdminConfig) -> KafkaClientEvent {
     KafkaClientEvent::AdminCommandStarted {
         id: admin.step_id.clone(),
-        summary: admin.step_id.clone(),
         command: Arc::new(admin.command.clone()),
     }
 }

@@ -1,0 +1,123 @@
+//! The catalogues in `reports/locales`: every message has a translation with the same variables.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use fluent_syntax::ast::{Entry, Expression, InlineExpression, Pattern, PatternElement};
+use locales::Message;
+use report::recording;
+use tests::{assert_generated, root, run_scenario, scenarios, stem};
+
+use crate::tidy::{files, read};
+
+/// The variables of each message, by id.
+type Catalogue = BTreeMap<String, BTreeSet<String>>;
+
+fn catalogue(language: &str, name: &str) -> Catalogue {
+    let path = root().join(format!("reports/locales/{language}/{name}.ftl"));
+    let resource = fluent_syntax::parser::parse(read(&path))
+        .unwrap_or_else(|(_, errors)| panic!("{}: {errors:?}", path.display()));
+    let mut catalogue = Catalogue::new();
+    for entry in resource.body {
+        let Entry::Message(message) = entry else { continue };
+        let variables = message.value.iter().flat_map(variables).collect();
+        let id = message.id.name;
+        assert!(catalogue.insert(id.clone(), variables).is_none(), "{language} repeats {id}");
+    }
+    catalogue
+}
+
+fn variables(pattern: &Pattern<String>) -> Vec<String> {
+    let mut names = Vec::new();
+    for element in &pattern.elements {
+        let PatternElement::Placeable { expression } = element else { continue };
+        let (Expression::Inline(value) | Expression::Select { selector: value, .. }) = expression;
+        if let InlineExpression::VariableReference { id } = value {
+            names.push(id.name.clone());
+        }
+        if let Expression::Select { variants, .. } = expression {
+            names.extend(variants.iter().flat_map(|variant| variables(&variant.value)));
+        }
+    }
+    names
+}
+
+/// The value of the first string literal in `source`, and the text after it.
+fn next_literal(source: &str) -> Option<(String, &str)> {
+    let (_, literal) = source.split_once('"')?;
+    let (end, _) = literal.match_indices('"').find(|(at, _)| !literal[..*at].ends_with('\\'))?;
+    let value: String = literal[..end].split("\\\n").map(str::trim_start).collect();
+    Some((value.replace("\\\"", "\""), &literal[end + 1..]))
+}
+
+/// The English catalogue, from all calls of `message!` and `phrase!`.
+fn extract_english() -> String {
+    let mut texts = BTreeMap::new();
+    for path in files(&root(), ".rs") {
+        let source = read(&path);
+        if !source.contains("use locales::") || path.ends_with("locales.rs") {
+            continue;
+        }
+        for (start, _) in
+            ["message!(", "phrase!("].iter().flat_map(|name| source.match_indices(name))
+        {
+            let (id, rest) = next_literal(&source[start..]).expect("it has an id");
+            let (text, _) = next_literal(rest).expect("it has a text");
+            let text = text.replace("{@", "{").replace('{', "{ $").replace('}', " }");
+            let known = texts.entry(id.clone()).or_insert_with(|| text.clone());
+            assert_eq!(*known, text, "two messages have the id {id}");
+        }
+    }
+    let lines = texts.iter().map(|(id, text)| format!("{id} = {text}\n"));
+    "### Generated from the Rust sources by `tests/tests/locales.rs`.\n\n".to_owned()
+        + &lines.collect::<String>()
+}
+
+fn assert_translated(name: &str) {
+    let (english, korean) = (catalogue("en", name), catalogue("ko", name));
+    let ids: BTreeSet<_> = english.keys().chain(korean.keys()).collect();
+    let wrong = Vec::from_iter(ids.into_iter().filter(|id| english.get(*id) != korean.get(*id)));
+    assert!(
+        wrong.is_empty(),
+        "missing, unused or with other variables in ko/{name}.ftl: {wrong:?}"
+    );
+}
+
+#[test]
+fn simulator_messages_are_translated() {
+    assert_generated("reports/locales/en/simulator.ftl", &extract_english());
+    assert_translated("simulator");
+    // The page loads both catalogues into one bundle.
+    let page = catalogue("en", "page");
+    let mut shared = catalogue("en", "simulator");
+    shared.retain(|id, _| page.contains_key(id));
+    assert_eq!(shared, Catalogue::new());
+}
+
+/// An event that becomes part of the timeline must not stay a `verbatim!` debug text.
+#[test]
+#[ignore = "full suite"]
+fn every_timeline_entry_of_the_library_has_an_id() {
+    let mut entries = 0;
+    for path in scenarios("library") {
+        for entry in recording::timeline(&run_scenario(&path, 1)).iter() {
+            let is_plain = matches!(entry.message, Message::Verbatim(_));
+            assert!(!is_plain, "{}: {} {}", stem(&path), entry.node, entry.message);
+            entries += 1;
+        }
+    }
+    assert!(entries > 1000);
+}
+
+#[test]
+fn page_messages_are_translated_and_typed() {
+    assert_translated("page");
+    let mut text = "// Generated from `en/page.ftl` by `tests/tests/locales.rs`.\n\n\
+                    /** The names of the variables of each message. */\n\
+                    export interface Variables {\n"
+        .to_owned();
+    for (id, variables) in catalogue("en", "page") {
+        let names = Vec::from_iter(variables.iter().map(|name| format!("{name:?}"))).join(" | ");
+        text += &format!("  {id:?}: {};\n", if names.is_empty() { "never" } else { &names });
+    }
+    assert_generated("reports/page/src/message-ids.ts", &(text + "}\n"));
+}
