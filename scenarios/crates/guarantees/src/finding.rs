@@ -5,6 +5,7 @@ use std::panic::Location;
 use std::sync::Arc;
 
 use kafka_wire::id::{Offset, TopicPartition};
+use locales::Message;
 use machine::Duration;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +43,7 @@ pub enum Subject {
 pub struct Finding {
     pub guarantee: Guarantee,
     pub subject: Subject,
-    pub message: String,
+    pub message: Message,
     /// The statement that detected it, which distinguishes the ways to violate one guarantee.
     pub detected_at: &'static Location<'static>,
     /// Whether a broker that is behind could have answered so. Then it is a violation only if it
@@ -64,7 +65,7 @@ pub struct Finding {
 
 impl Finding {
     #[track_caller]
-    pub(crate) fn new(guarantee: Guarantee, subject: Subject, message: String) -> Self {
+    pub(crate) fn new(guarantee: Guarantee, subject: Subject, message: Message) -> Self {
         Self {
             guarantee,
             subject,

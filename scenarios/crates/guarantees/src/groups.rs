@@ -6,6 +6,7 @@ use std::sync::Arc;
 use kafka_client::cluster_contents::ClusterContents;
 use kafka_client::event::OffsetCommit;
 use kafka_wire::id::{Offset, TopicPartition};
+use locales::{Phrase, message, phrase};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 
 use crate::finding::{Finding, Guarantee, Subject};
@@ -85,15 +86,19 @@ impl Groups {
         if offset == Offset::UNKNOWN {
             return None;
         }
-        let finding = |guarantee, what: &str| {
-            let message = format!("group {group} is at {partition}:{offset}, {what}");
+        let finding = |guarantee, what: Phrase| {
+            let message =
+                message!("wrong-group-offset", "group {group} is at {partition}:{offset}, {@what}");
             Some(Finding::new(guarantee, Subject::Group(group.clone()), message))
         };
         let register = self.register(group, partition);
         let mut commits = register.into_iter().flat_map(Register::writes).rev();
         let Some((last, _)) = commits.find(|(it, value)| **value == offset && read.may_see(*it))
         else {
-            return finding(Guarantee::GroupOffsets, "which it has never committed");
+            return finding(
+                Guarantee::GroupOffsets,
+                phrase!("offset-never-committed", "which it has never committed"),
+            );
         };
         let committed_at = read.operations.requested_at(last);
         let is_later = |it: &OperationId| {
@@ -102,7 +107,10 @@ impl Groups {
         if self.0[group].deletions.iter().any(is_later)
             && !register?.possible(read).contains(&&offset)
         {
-            return finding(Guarantee::DeletedOffsets, "which was deleted with the group");
+            return finding(
+                Guarantee::DeletedOffsets,
+                phrase!("offset-of-deleted-group", "which was deleted with the group"),
+            );
         }
         None
     }
@@ -147,9 +155,10 @@ impl Groups {
         if possible.contains(&&offset) {
             return None;
         }
-        let message = format!(
-            "group {group} is at {partition}:{offset}, but has committed {} since",
-            possible.last()?
+        let message = message!(
+            "stale-group-offset",
+            "group {group} is at {partition}:{offset}, but has committed {latest} since",
+            latest = possible.last()?
         );
         Some(Finding::new(Guarantee::GroupOffsets, Subject::Group(group.clone()), message))
     }
@@ -175,8 +184,10 @@ impl Groups {
         if expires_at <= read.started_at {
             return None;
         }
-        let message =
-            format!("group {group} has no offset for {partition}, but has committed {offset}");
+        let message = message!(
+            "group-offset-lost",
+            "group {group} has no offset for {partition}, but has committed {offset}"
+        );
         let finding = Finding::new(Guarantee::GroupOffsets, Subject::Group(group.clone()), message);
         Some(finding.early_by(expires_at.duration_since(read.started_at)))
     }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use kafka_client::cluster_contents::{FetchedLog, KeyedRecord, Visibility};
 use kafka_wire::id::{Offset, TopicPartition};
+use locales::{Message, message};
 use machine::Duration;
 
 use crate::finding::{Finding, Guarantee, Subject, time_left};
@@ -67,8 +68,13 @@ struct KeyComparison<'a> {
 
 impl KeyComparison<'_> {
     #[track_caller]
-    fn finding(&self, guarantee: Guarantee, offset: Offset, what: &str) -> Finding {
-        let message = format!("{}:{offset} with key {} {what}", self.partition, self.name);
+    fn finding(&self, guarantee: Guarantee, offset: Offset, what: Message) -> Finding {
+        let message = message!(
+            "key-violation",
+            "{partition}:{offset} with key {key} {@what}",
+            partition = self.partition,
+            key = self.name
+        );
         Finding::new(guarantee, Subject::Record(self.partition.clone(), offset), message)
     }
 
@@ -87,7 +93,11 @@ impl KeyComparison<'_> {
             let mut alike = by_content.get(&(found.timestamp, &found.value)).into_iter().flatten();
             !alike.any(|sent| sent.may_be_elsewhere || sent.offset == Some(found.offset))
         })?;
-        Some(self.finding(Guarantee::LatestValues, unknown.offset, "is not what was written there"))
+        Some(self.finding(
+            Guarantee::LatestValues,
+            unknown.offset,
+            message!("value-changed", "is not what was written there"),
+        ))
     }
 
     /// For how much longer a record has to stay, if it must for `limit_ms`.
@@ -102,22 +112,32 @@ impl KeyComparison<'_> {
         {
             return None;
         }
-        let finding = |what: &str| self.finding(Guarantee::LatestValues, offset, what);
+        let finding = |what| self.finding(Guarantee::LatestValues, offset, what);
         if let Some(left) = self.time_left(sent.record, self.rules.compaction_lag_ms) {
             return Some(
-                finding(&format!("is removed {left} before min.compaction.lag.ms")).early_by(left),
+                finding(message!(
+                    "compacted-early",
+                    "is removed {left} before min.compaction.lag.ms"
+                ))
+                .early_by(left),
             );
         }
         if self.is_replaced(offset) {
             return None;
         }
         if sent.record.value.is_some() {
-            return Some(finding("is removed, although it is the latest value of its key"));
+            return Some(finding(message!(
+                "latest-value-removed",
+                "is removed, although it is the latest value of its key"
+            )));
         }
         let left = self.time_left(sent.record, self.rules.delete_retention_ms)?;
         Some(
-            finding(&format!("is a tombstone, and is removed {left} before delete.retention.ms"))
-                .early_by(left),
+            finding(message!(
+                "tombstone-removed-early",
+                "is a tombstone, and is removed {left} before delete.retention.ms"
+            ))
+            .early_by(left),
         )
     }
 
@@ -142,10 +162,11 @@ impl KeyComparison<'_> {
         let tombstones = self.sent.iter().filter(|it| it.is_owed && it.record.value.is_none());
         let mut offsets = tombstones.filter_map(|tombstone| tombstone.offset);
         let tombstone = offsets.find(|it| (latest.offset..self.fetched.end).contains(it))?;
-        let what = format!(
-            "is a tombstone that is gone, but the value at offset {} is not",
-            latest.offset
+        let what = message!(
+            "value-outlives-tombstone",
+            "is a tombstone that was removed, but the value at offset {offset} was not",
+            offset = latest.offset
         );
-        Some(self.finding(Guarantee::DeletedKeys, tombstone, &what))
+        Some(self.finding(Guarantee::DeletedKeys, tombstone, what))
     }
 }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use kafka_client::cluster_contents::{FetchedBatch, FetchedLog, KeyedRecord, Visibility};
 use kafka_wire::id::{Offset, TopicPartition};
 use kafka_wire::record_batch::RecordBatchHeader;
+use locales::{Message, message, phrase};
 use machine::{Instant, SortedMap};
 
 use crate::ClientId;
@@ -142,8 +143,13 @@ struct LogComparison<'a> {
 
 impl LogComparison<'_> {
     #[track_caller]
-    fn finding(&self, guarantee: Guarantee, offset: Offset, what: &str) -> Finding {
-        let message = format!("{}:{offset} {what}", self.partition);
+    fn finding(&self, guarantee: Guarantee, offset: Offset, what: impl Into<Message>) -> Finding {
+        let what: Message = what.into();
+        let message = message!(
+            "record-violation",
+            "{partition}:{offset} {@what}",
+            partition = self.partition
+        );
         Finding::new(guarantee, Subject::Record(self.partition.clone(), offset), message)
     }
 
@@ -177,11 +183,19 @@ impl LogComparison<'_> {
     fn wrong_offsets(&self) -> Option<Finding> {
         let mut next = self.fetched.start;
         let gap = |at| {
-            self.finding(Guarantee::Records, at, "is left out, in a log that is not compacted")
+            self.finding(
+                Guarantee::Records,
+                at,
+                phrase!("record-missing", "is missing from a log that is not compacted"),
+            )
         };
         for (index, batch) in self.fetched.batches.iter().enumerate() {
             if batch.base < next && index > 0 {
-                return Some(self.finding(Guarantee::Records, batch.base, "is served twice"));
+                return Some(self.finding(
+                    Guarantee::Records,
+                    batch.base,
+                    phrase!("record-served-twice", "is served twice"),
+                ));
             }
             if batch.base > next && !self.rules.is_compacted {
                 return Some(gap(next));
@@ -199,7 +213,7 @@ impl LogComparison<'_> {
         for batch in self.fetched.batches.iter().filter(|it| it.visibility != Visibility::Marker) {
             let finding = |what| Some(self.finding(Guarantee::Records, batch.base, what));
             if !batch.is_valid {
-                return finding("has a wrong checksum");
+                return finding(phrase!("record-corrupt", "has a wrong checksum"));
             }
             if self.rules.is_compacted && i64::from(batch.records) <= batch.last.0 - batch.base.0 {
                 continue;
@@ -208,18 +222,27 @@ impl LogComparison<'_> {
             let alike = by_crc[first..].iter().take_while(|sent| sent.crc == batch.crc);
             let attempts: u32 = alike.map(|sent| sent.attempts).sum();
             if attempts == 0 {
-                return finding("has records that nobody has sent to this partition")
-                    .map(|finding| Finding { is_about_unknown_records: true, ..finding });
+                return finding(phrase!(
+                    "record-never-sent",
+                    "has records that were never sent to this partition"
+                ))
+                .map(|finding| Finding { is_about_unknown_records: true, ..finding });
             }
             copies[first] += 1;
             if copies[first] > attempts {
-                return finding("has one more copy of a batch than its producer has sent");
+                return finding(phrase!(
+                    "record-extra-copy",
+                    "has one more copy of a batch than its producer has sent"
+                ));
             }
             if attempts == 1
                 && self.rules.deleted_at.is_some_and(|at| by_crc[first].committed_at < at)
             {
-                return finding("has records from before the deletion of its topic")
-                    .map(Finding::unless_outdated);
+                return finding(phrase!(
+                    "record-of-deleted-topic",
+                    "has records from before the deletion of its topic"
+                ))
+                .map(Finding::unless_outdated);
             }
         }
         None
@@ -256,7 +279,10 @@ impl LogComparison<'_> {
                 committed.remove(&batch.client);
                 let next_marker = markers.get(markers.partition_point(|marker| *marker < base));
                 if base < batch.base && next_marker.is_none_or(|marker| *marker > batch.base) {
-                    let what = "is still there, but the marker of its transaction is not";
+                    let what = phrase!(
+                        "marker-removed-early",
+                        "is still there, but the marker of its transaction is not"
+                    );
                     return Some(self.finding(Guarantee::LatestValues, base, what));
                 }
             }
@@ -269,32 +295,43 @@ impl LogComparison<'_> {
     }
 
     fn missing_batch(&self, batch: &SentBatch) -> Option<Finding> {
-        let finding = |what: &str| {
+        let finding = |what: Message| {
             let acks = if batch.committed_at == Instant::NEVER { "1" } else { "all" };
             self.finding(
                 Guarantee::Records,
                 batch.base,
-                &format!("was acknowledged with acks={acks}, but {what}"),
+                message!(
+                    "acknowledged-record-missing",
+                    "was acknowledged with acks={acks}, but {@what}"
+                ),
             )
         };
         if batch.base < self.fetched.start {
             let Some(retention_ms) = self.rules.retention_ms else {
-                return Some(finding("is deleted, although no retention applies to it"));
+                return Some(finding(message!(
+                    "deleted-without-retention",
+                    "is deleted, although no retention applies to it"
+                )));
             };
             let early = time_left(batch.timestamp, retention_ms, self.wall_ms)?;
-            return Some(finding(&format!("is deleted {early} before its time")).early_by(early));
+            return Some(
+                finding(message!("deleted-early", "is deleted {early} too early")).early_by(early),
+            );
         }
         if batch.base >= self.fetched.end {
             return Some(
-                finding(&format!("the log ends at {}", self.fetched.end)).unless_outdated(),
+                finding(message!("log-ends-at", "the log ends at {end}", end = self.fetched.end))
+                    .unless_outdated(),
             );
         }
         match self.fetched_at(batch.base) {
             Some(found) if found.crc == batch.crc => None,
             // Their keys tell which records may be gone.
             _ if self.rules.is_compacted => None,
-            Some(_) => Some(finding("other records are there")),
-            None => Some(finding("no batch begins there")),
+            Some(_) => {
+                Some(finding(message!("other-records-there", "different records are there")))
+            }
+            None => Some(finding(message!("no-batch-there", "no batch starts there"))),
         }
     }
 
@@ -302,10 +339,16 @@ impl LogComparison<'_> {
         let found = self.fetched_at(batch.base).filter(|found| found.records > 0)?;
         let what = match (batch.transaction, found.visibility) {
             (Some(transaction), Visibility::Committed) if !self.read.may_see(transaction) => {
-                "is committed, but its producer has not asked for that"
+                phrase!(
+                    "record-committed-unasked",
+                    "is committed, but its producer has not requested a commit"
+                )
             }
             (Some(transaction), Visibility::Aborted) if self.read.has_succeeded(transaction) => {
-                "is aborted, but its producer was told that it is committed"
+                phrase!(
+                    "record-aborted-after-commit",
+                    "is aborted, but the commit of its producer succeeded"
+                )
             }
             _ => return None,
         };

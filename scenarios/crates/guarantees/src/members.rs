@@ -6,6 +6,7 @@ use std::sync::Arc;
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::TopicPartition;
+use locales::{Message, Phrase, message, phrase};
 use machine::{Instant, SortedMap};
 
 use crate::ClientId;
@@ -65,9 +66,10 @@ impl Members {
                 let end = self.end_session(client);
                 if end > now {
                     let left = end.duration_since(now);
-                    let message = format!(
+                    let message = message!(
+                        "member-evicted-early",
                         "a member of group {group} gets {code}, {left} before the end of its \
-                         session"
+                             session"
                     );
                     return vec![finding(group, message).early_by(left)];
                 }
@@ -85,7 +87,13 @@ impl Members {
                 };
                 // One of an earlier generation has been on its way for long.
                 let is_earlier = |other: i32| other < *generation;
-                let found = self.owned_by_other(client, &assignment, is_earlier, "gets", now);
+                let found = self.owned_by_other(
+                    client,
+                    &assignment,
+                    is_earlier,
+                    phrase!("verb-is-assigned", "is assigned"),
+                    now,
+                );
                 self.member(client).assignment = Some(assignment);
                 return Vec::from_iter(found);
             }
@@ -97,8 +105,13 @@ impl Members {
                     partitions,
                 };
                 let is_later = |other: i32| other > commit.generation;
-                self.member(client).foreign_commit =
-                    self.owned_by_other(client, &claimed, is_later, "commits", now);
+                self.member(client).foreign_commit = self.owned_by_other(
+                    client,
+                    &claimed,
+                    is_later,
+                    phrase!("verb-commits", "commits an offset for"),
+                    now,
+                );
             }
             CommitAcknowledged => return Vec::from_iter(self.member(client).foreign_commit.take()),
             _ => {}
@@ -123,7 +136,7 @@ impl Members {
         client: ClientId,
         claimed: &Assignment,
         counts: impl Fn(i32) -> bool,
-        verb: &str,
+        verb: Phrase,
         now: Instant,
     ) -> Option<Finding> {
         let mut others = self.0.iter().filter(|(id, it)| **id != client && it.session_end > now);
@@ -133,8 +146,10 @@ impl Members {
                 return None;
             }
             let partition = partitions.iter().find(|it| claimed.partitions.contains(it))?;
-            let message = format!(
-                "a member of group {group} {verb} {partition}, which another one has not given up"
+            let message = message!(
+                "partition-owned-twice",
+                "a member of group {group} {@verb} {partition}, which another member has not \
+                     revoked"
             );
             let generations =
                 claimed.generation.min(*generation)..claimed.generation.max(*generation);
@@ -146,6 +161,6 @@ impl Members {
 }
 
 #[track_caller]
-fn finding(group: &Arc<str>, message: String) -> Finding {
+fn finding(group: &Arc<str>, message: Message) -> Finding {
     Finding::new(Guarantee::Membership, Subject::Group(group.clone()), message)
 }

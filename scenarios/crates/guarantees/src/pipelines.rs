@@ -7,6 +7,7 @@ use std::sync::Arc;
 use kafka_client::cluster_contents::{ClusterContents, Visibility};
 use kafka_client::event::OffsetCommit;
 use kafka_wire::id::{Offset, TopicPartition};
+use locales::message;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 
 use crate::ClientId;
@@ -157,16 +158,23 @@ impl Pipelines {
                 let mut visible = outputs.iter().filter(|it| it.is_visible(contents, read));
                 let what = match (visible.next(), visible.next()) {
                     (Some(one), Some(other)) if !may_repeat => {
-                        format!("has two outputs: {one} and {other}")
+                        message!("two-outputs", "has two outputs: {one} and {other}")
                     }
                     _ if done.contains(offset)
                         && outputs.iter().all(|it| it.is_aborted(contents, read)) =>
                     {
-                        format!("has no output, but the group has committed offset {}", done.end)
+                        message!(
+                            "no-output-record",
+                            "has no output, but the group has committed offset {offset}",
+                            offset = done.end
+                        )
                     }
                     _ => return None,
                 };
-                let message = format!("in group {group}, the input {partition}:{offset} {what}");
+                let message = message!(
+                    "input-violation",
+                    "in group {group}, the input {partition}:{offset} {@what}"
+                );
                 let finding =
                     Finding::new(Guarantee::ExactlyOnce, Subject::Group(group.clone()), message);
                 let outputs = outputs.iter().map(|it| (it.partition.clone(), it.offset));

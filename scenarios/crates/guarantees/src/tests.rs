@@ -58,7 +58,11 @@ impl Story {
     fn observe(&mut self, client: ClientId, event: &KafkaClientEvent) -> String {
         self.now += Duration::from_millis(1);
         let findings = self.model.observe(self.now, client, event);
-        findings.into_iter().map(|finding| finding.message).collect::<Vec<_>>().join("; ")
+        findings
+            .into_iter()
+            .map(|finding| finding.message.to_string())
+            .collect::<Vec<_>>()
+            .join("; ")
     }
 
     fn request(&mut self, command: Command) {
@@ -322,10 +326,10 @@ fn a_topic_has_the_configs_that_were_set_last() {
 fn a_log_has_what_was_acknowledged_and_nothing_that_was_not_sent() {
     type Change = fn(&mut FetchedLog);
     let broken: [(Change, &str); 6] = [
-        (|log| _ = log.batches.remove(0), "t-0:0 is left out"),
+        (|log| _ = log.batches.remove(0), "t-0:0 is missing"),
         (|log| log.batches[1].base = Offset::ZERO, "t-0:0 is served twice"),
         (|log| log.batches[0].is_valid = false, "t-0:0 has a wrong checksum"),
-        (|log| log.batches[0].crc += 1, "records that nobody has sent"),
+        (|log| log.batches[0].crc += 1, "records that were never sent"),
         (|log| log.batches[1].crc = log.batches[0].crc, "one more copy of a batch"),
         (
             |log| {
@@ -367,7 +371,7 @@ fn retention_deletes_only_what_is_old_enough() {
     story.write(None, Some("a"));
     story.remove(0);
     story.log().start = Offset(1);
-    story.assert_finds("before its time");
+    story.assert_finds("too early");
     story.contents.wall_ms = HOUR_MS + 1;
     story.assert_accepted();
 }
@@ -408,7 +412,7 @@ fn a_tombstone_stays_for_its_time_and_goes_after_the_values() {
     story.remove(1);
     story.assert_finds("before delete.retention.ms");
     story.contents.wall_ms = HOUR_MS + 1;
-    story.assert_finds("is a tombstone that is gone, but the value at offset 0 is not");
+    story.assert_finds("is a tombstone that was removed, but the value at offset 0 was not");
     story.remove(0);
     story.assert_accepted();
 }

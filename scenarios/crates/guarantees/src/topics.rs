@@ -8,6 +8,7 @@ use kafka_client::Command;
 use kafka_client::cluster_contents::{ClusterContents, PartitionInfo};
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kafka_wire::topic_names::is_internal;
+use locales::{Message, message};
 use machine::{Instant, SortedMap, SortedSet};
 
 use crate::finding::{Finding, Guarantee, Subject};
@@ -214,7 +215,11 @@ impl Topics {
             let mut of_brokers = contents.topics.iter();
             findings.extend(of_brokers.find_map(|(broker, topics)| {
                 let mut finding = topic.compare(topics.get(name), &contents.racks)?;
-                finding.message = format!("according to broker {broker}, {}", finding.message);
+                finding.message = message!(
+                    "according-to-broker",
+                    "according to broker {broker}, {@finding}",
+                    finding = finding.message
+                );
                 Some(finding)
             }));
             findings.extend(contents.configs.get(name).and_then(|found| topic.wrong_config(found)));
@@ -238,7 +243,7 @@ struct ExpectedTopic<'a> {
 
 impl ExpectedTopic<'_> {
     #[track_caller]
-    fn finding(&self, message: String) -> Finding {
+    fn finding(&self, message: Message) -> Finding {
         Finding::new(Guarantee::Topics, Subject::Topic(self.name.clone()), message)
     }
 
@@ -279,17 +284,26 @@ impl ExpectedTopic<'_> {
         let Some(partitions) = found else {
             let must_exist =
                 !creations.may_be_unwritten(self.read) && states.iter().all(|it| it.is_some());
-            let message = format!("{name} does not exist, although its creation has succeeded");
+            let message = message!(
+                "created-topic-missing",
+                "{name} does not exist, although its creation has succeeded"
+            );
             let count = self.origins.iter().map(|origin| origin.partitions).min().unwrap_or(0);
             let absent_partitions = (0..).take(count).collect();
             return must_exist
                 .then(|| Finding { absent_partitions, ..self.finding(message).unless_outdated() });
         };
         if self.origins.is_empty() {
-            return Some(self.finding(format!("{name} exists, although nobody has created it")));
+            return Some(self.finding(message!(
+                "topic-never-created",
+                "{name} exists, although it was never created"
+            )));
         }
         if self.is_deleted() {
-            let message = format!("{name} exists, although its deletion has succeeded");
+            let message = message!(
+                "deleted-topic-exists",
+                "{name} exists, although its deletion has succeeded"
+            );
             return Some(self.finding(message).unless_outdated());
         }
         let in_partitions = partitions.iter().find_map(|partition| {
@@ -310,7 +324,11 @@ impl ExpectedTopic<'_> {
         if possible.contains(&count) {
             return None;
         }
-        let message = format!("{name} has {count} partitions instead of {}", possible[0]);
+        let message = message!(
+            "partition-count-differs",
+            "{name} has {count} partitions instead of {expected}",
+            expected = possible[0]
+        );
         let requested = possible.into_iter().filter(|requested| *requested > count).min();
         let mut absent_partitions: Vec<i32> = (0..).take(requested.unwrap_or(0)).collect();
         absent_partitions.retain(|number| partitions.iter().all(|it| it.number != *number));
@@ -352,10 +370,11 @@ impl ExpectedTopic<'_> {
     ) -> Finding {
         let partition = self.partition(number);
         let count = replicas.iter().collect::<SortedSet<_>>().len();
-        let message = format!(
-            "{partition} has a replication factor of {count} instead of {requested}: its replicas \
-             are {}",
-            list(replicas)
+        let message = message!(
+            "replication-factor-differs",
+            "{partition} has a replication factor of {count} instead of {requested}: its \
+                 replicas are {replicas}",
+            replicas = list(replicas)
         );
         Finding::new(Guarantee::ReplicationFactor, Subject::Partition(partition), message)
     }
@@ -370,10 +389,11 @@ impl ExpectedTopic<'_> {
             return None;
         }
         let name = self.partition(partition.number);
-        Some(self.finding(format!(
-            "{name} is on {} instead of {}",
-            list(&partition.replicas),
-            list(requested)
+        Some(self.finding(message!(
+            "replicas-differ",
+            "{name} is on {replicas} instead of {requested}",
+            replicas = list(&partition.replicas),
+            requested = list(requested)
         )))
     }
 
@@ -402,10 +422,11 @@ impl ExpectedTopic<'_> {
                 return Some(finding);
             }
         }
-        let message = format!(
-            "{name} is on {}, although it was reassigned to {}",
-            list(replicas),
-            list(targets[0])
+        let message = message!(
+            "reassignment-not-applied",
+            "{name} is on {replicas}, although it was reassigned to {target}",
+            replicas = list(replicas),
+            target = list(targets[0])
         );
         let mut finding = Finding::new(Guarantee::Reassignment, Subject::Partition(name), message);
         if targets.iter().all(|target| replicas.len() < target.len()) {
@@ -454,7 +475,11 @@ impl ExpectedTopic<'_> {
         let possible = available.len().min(origin.replication_factor);
         let (number, used) = spans.iter().find(|(_, used)| used.len() < possible)?;
         let name = self.partition(*number);
-        Some(self.finding(format!("{name} is in {} racks instead of {possible}", used.len())))
+        Some(self.finding(message!(
+            "too-few-racks",
+            "{name} is in {count} racks instead of {possible}",
+            count = used.len()
+        )))
     }
 
     /// With ZooKeeper, a change reads all configs of the topic and writes them back, whatever has
@@ -484,8 +509,12 @@ impl ExpectedTopic<'_> {
             {
                 return None;
             }
-            let message =
-                format!("{key} of {} is {value} instead of {}", self.name, possible.first()?);
+            let message = message!(
+                "config-differs",
+                "{key} of {topic} is {value} instead of {expected}",
+                topic = self.name,
+                expected = possible.first()?
+            );
             let subject = Subject::Config(self.name.clone(), key.clone());
             Some(Finding::new(Guarantee::Topics, subject, message).unless_outdated())
         })
