@@ -173,7 +173,7 @@ fn recovery_fails_for_what_no_behaviour_explains() {
     let lost = "steps = [\n{ at = \"50s\", do = \"kill\", nodes = \"controller-1\" },";
     let run = run_accepting(&source.replace("steps = [", lost), "*");
     let [violation] = &run.violations[..] else { panic!("{}", problems(&run)) };
-    assert!(violation.message.ends_with(": controller-1 does not serve"), "{}", violation.message);
+    assert!(violation.message.ends_with(": controller-1 is not serving"), "{}", violation.message);
     assert_eq!((&violation.kind, run.accepted.len()), (&ViolationKind::Unexplained, 1));
     let text = render::text::answer(&run, &Style { colour: false, width: 400 });
     assert!(text.contains("either a new finding or a bug of the simulator"), "{text}");

@@ -31,7 +31,7 @@ fn assert_verdict(run: &Run, verdict: Verdict, part: &str) {
 fn a_run_that_ends_inside_the_window_of_a_broken_cluster_is_inconclusive() {
     let steps = "{ id = 'x', when = 'acked(p) > 9', do = 'kill', nodes = 'brokers' }";
     let run = recovery(30, KRAFT, steps, "within = '60s after x'");
-    assert_verdict(&run, Verdict::Inconclusive, "kafka-1 does not serve");
+    assert_verdict(&run, Verdict::Inconclusive, "kafka-1 is not serving");
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn a_recreated_topic_exempts_its_producer_only_until_that_has_used_it() {
                  { at = '13s', do = 'create-topic', topic = 't', replicas = [[1, 2, 3]] }, \
                  { id = 'x', at = '60s', do = 'cut', from = 'p', to = 'kafka-1' }";
     let run = recovery(85, cluster, steps, "within = '20s after x'");
-    assert_verdict(&run, Verdict::Fail, "produce(p) is interrupted");
+    assert_verdict(&run, Verdict::Fail, "produce(p) is unavailable");
 }
 
 #[test]

@@ -10,6 +10,7 @@ use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, Uuid};
 use kraft::raft::{
     Batch, ElectionState, OffsetAndEpoch, RaftConfig, RaftEvent, RaftRole, ReplicaKey,
 };
+use locales::{Phrase, phrase};
 use machine::{Instant, SortedMap};
 use world::NodeId;
 
@@ -387,7 +388,7 @@ impl RaftState {
     }
 
     /// Why these controllers need not elect a leader, even if they are healthy and connected.
-    pub fn election_obstacle(&self, takes_part: &dyn Fn(NodeId) -> bool) -> Option<&'static str> {
+    pub fn election_obstacle(&self, takes_part: &dyn Fn(NodeId) -> bool) -> Option<Phrase> {
         let members = || self.controllers().filter(|(node, _)| takes_part(*node)).map(|it| it.1);
         let can_win = |candidate: &RaftReplica, compares_logs: bool| {
             self.is_majority(&candidate.voters, &|node, voter| {
@@ -403,11 +404,18 @@ impl RaftState {
                 })
         };
         if !members().max_by_key(|it| it.end()).is_some_and(|it| can_win(it, false)) {
-            Some("a majority of the voters is lost")
+            Some(phrase!("quorum-lost", "a majority of the voters is lost"))
         } else if !members().any(|it| it.is_one_of(&it.voters) && can_win(it, true)) {
-            Some("the controller with the longest log is no longer a voter, and cannot be elected")
+            Some(phrase!(
+                "quorum-longest-log",
+                "the controller with the longest log is no longer a voter, and cannot be \
+                     elected"
+            ))
         } else if members().any(|it| it.is_timer_stalled) && !members().any(can_win_in_time) {
-            Some("a controller's clock was set back, and its timer stands still for as long")
+            Some(phrase!(
+                "quorum-clock",
+                "a controller's clock was set back, which stalls its election timer"
+            ))
         } else {
             None
         }

@@ -10,6 +10,7 @@ use history::raft::RaftReplica;
 use history::{CommittedState, History, ObservedZkClient, ObservedZkServer, WorldQuery};
 use kafka_client::cluster_contents::ClusterContents;
 use kraft::raft::RaftEvent;
+use locales::{Message, message};
 use machine::{Duration, Instant};
 use report::failure_id::FailureReason;
 use scenario::expect::LossCause;
@@ -146,13 +147,16 @@ pub trait RaftCheck {
         &mut self,
         event: RaftReplicaEvent<'_>,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String>;
+    ) -> Option<Message>;
 }
 
 impl<T: RaftCheck> Check for T {
     fn on_raft_event(&mut self, event: RaftReplicaEvent<'_>, cx: &mut CheckContext<'_>) {
         let violation = self.violation(event, cx);
-        cx.fail(violation.map(|what| format!("node {} {what}", event.replica.id)));
+        cx.fail(
+            violation
+                .map(|what| message!("node-violation", "node {id} {@what}", id = event.replica.id)),
+        );
     }
 }
 
@@ -245,7 +249,7 @@ impl CheckContext<'_> {
     /// [`FailureReason`], so report different ways to violate an invariant in different statements.
     #[inline]
     #[track_caller]
-    pub fn fail(&mut self, message: impl Into<Option<String>>) {
+    pub fn fail(&mut self, message: impl Into<Option<Message>>) {
         if let Some(message) = message.into() {
             self.report(Detection::new(message));
         }
@@ -253,7 +257,7 @@ impl CheckContext<'_> {
 
     /// Reports a violation that a known behaviour of Kafka may explain.
     #[track_caller]
-    pub fn fail_with(&mut self, anomaly: Anomaly, message: String) {
+    pub fn fail_with(&mut self, anomaly: Anomaly, message: Message) {
         self.report(Detection::new(message).with(anomaly));
     }
 
@@ -287,7 +291,7 @@ impl CheckContext<'_> {
 pub struct CheckFailure {
     pub check: &'static CheckDescription,
     pub reason: FailureReason,
-    pub message: String,
+    pub message: Message,
     /// `None` if no known behaviour leads to a violation of this kind.
     pub anomaly: Option<Anomaly>,
     pub subjects: Vec<Subject>,
@@ -295,7 +299,7 @@ pub struct CheckFailure {
 
 impl CheckFailure {
     /// A failure that no known behaviour explains.
-    pub fn new(check: &'static CheckDescription, reason: FailureReason, message: String) -> Self {
+    pub fn new(check: &'static CheckDescription, reason: FailureReason, message: Message) -> Self {
         Self { check, reason, message, anomaly: None, subjects: Vec::new() }
     }
 }
@@ -365,5 +369,5 @@ pub struct PermissibleLoss {
     pub cause: LossCause,
     pub records: u64,
     pub first_detected_at: Instant,
-    pub message: String,
+    pub message: Message,
 }

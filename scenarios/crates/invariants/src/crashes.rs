@@ -1,5 +1,7 @@
 //! Servers do not crash without a reason.
 
+use locales::message;
+
 use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject};
 
@@ -31,7 +33,12 @@ impl Check for ServerCrashes {
     fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
         let state = cx.state;
         for (index, crash) in state.crashes.iter().enumerate().skip(self.checked) {
-            let message = format!("{} has crashed: {}", crash.name, crash.reason);
+            let message = message!(
+                "crashed",
+                "{node} has crashed: {reason}",
+                node = crash.name,
+                reason = crash.reason
+            );
             let disk = Subject::Disk { node: crash.node, at: crash.at };
             cx.report(Detection::new(message).about([disk, Subject::Crash(index)]));
         }

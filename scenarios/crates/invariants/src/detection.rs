@@ -8,6 +8,7 @@ use std::sync::Arc;
 use broker::topic_names::CONSUMER_OFFSETS;
 use history::kafka::{BrokerKey, KafkaState, PartitionKey, ReplicaKey, StateChange};
 use kafka_wire::id::{Offset, TopicPartition};
+use locales::Message;
 use machine::{Duration, Instant, SortedSet};
 use world::NodeId;
 
@@ -174,7 +175,7 @@ pub(crate) enum WrongAge {
 /// A violation that an invariant has detected.
 #[derive(Clone, Debug)]
 pub(crate) struct Detection {
-    pub message: String,
+    pub message: Message,
     /// The statement that detected it, which distinguishes the ways to violate one invariant.
     pub location: &'static Location<'static>,
     pub anomaly: Option<Anomaly>,
@@ -185,7 +186,7 @@ pub(crate) struct Detection {
 
 impl Detection {
     #[track_caller]
-    pub fn new(message: String) -> Self {
+    pub fn new(message: Message) -> Self {
         let location = Location::caller();
         Self { message, location, anomaly: None, subjects: Vec::new(), clock_error: None }
     }

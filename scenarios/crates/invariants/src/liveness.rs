@@ -7,6 +7,7 @@ use history::kafka::{
 };
 use history::{History, ObservedServerState, ObservedZkServer, WorldQuery};
 use kafka_wire::id::{BrokerId, ControllerEpoch, Offset};
+use locales::{message, phrase};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use world::NodeId;
 
@@ -71,7 +72,8 @@ impl Check for EnsembleLeader {
                 wait.is_reported = true;
                 let names = wait.quorum.iter().map(|(node, _)| &*state.servers[node].name);
                 let names = names.collect::<Vec<_>>().join(", ");
-                cx.fail(format!(
+                cx.fail(message!(
+                    "no-quorum-leader",
                     "{names} are healthy and connected, but had no leader for {waited}"
                 ));
             }
@@ -187,8 +189,10 @@ impl Check for PartitionLeader {
                 let name = &partition.name;
                 cx.fail_with(
                     Anomaly::NoLeader(name.clone()),
-                    format!(
-                        "{name} had no leader for {limit}, although an in-sync replica was healthy"
+                    message!(
+                        "no-partition-leader",
+                        "{name} had no leader for {limit}, although an in-sync replica was \
+                             healthy"
                     ),
                 );
             }
@@ -296,7 +300,10 @@ impl Check for BrokerRejoin {
             if unregistered && cx.has_exceeded(condition, name, limit, could_register) {
                 cx.fail_with(
                     Anomaly::NotRegistered(broker.node),
-                    format!("{name} is healthy but has not been registered for {limit}"),
+                    message!(
+                        "not-registered",
+                        "{name} is healthy but has not been registered for {limit}"
+                    ),
                 );
             }
             let controlled = stable && stability.has_stable_controller(limit, state);
@@ -319,13 +326,17 @@ impl Check for BrokerRejoin {
                         anomaly,
                         match old.map(|replica| replica.epoch) {
                             None => {
-                                format!(
-                                    "{name} neither leads nor follows {partition} after {limit}"
+                                message!(
+                                    "replica-without-role",
+                                    "{name} neither leads nor follows {partition} after \
+                                         {limit}"
                                 )
                             }
                             Some(epoch) => {
-                                format!(
-                                    "{name} is still in epoch {epoch} of {partition} after {limit}"
+                                message!(
+                                    "replica-in-old-epoch",
+                                    "{name} is still in epoch {epoch} of {partition} after \
+                                         {limit}"
                                 )
                             }
                         },
@@ -413,7 +424,10 @@ impl Check for IsrMembership {
                         let anomaly = Anomaly::CopiesNothing(broker.node, name.clone());
                         cx.fail_with(
                             anomaly,
-                            format!("{who} copies nothing of {name}, after {end}"),
+                            message!(
+                                "follower-stuck",
+                                "{who} replicates nothing of {name} after offset {end}"
+                            ),
                         );
                     }
                 }
@@ -427,7 +441,10 @@ impl Check for IsrMembership {
                         let anomaly = Anomaly::NotInIsr(broker.node, name.clone());
                         cx.fail_with(
                             anomaly,
-                            format!("{who} has caught up with {name} but is not in the ISR"),
+                            message!(
+                                "isr-not-expanded",
+                                "{who} has caught up with {name} but is not in the ISR"
+                            ),
                         );
                     }
                 }
@@ -438,7 +455,7 @@ impl Check for IsrMembership {
                     if cx.has_exceeded(condition, name, leave_limit, applies) {
                         cx.fail_with(
                             Anomaly::DeadInIsr(name.clone()),
-                            format!("{who} is dead but still in the ISR of {name}"),
+                            message!("dead-in-isr", "{who} is dead but still in the ISR of {name}"),
                         );
                     }
                 }
@@ -585,7 +602,10 @@ impl Check for ProduceResponse {
                     let name = &kafka.partition(batch.partition).name;
                     cx.fail_with(
                         Anomaly::LeaderSilent(client.node, name.clone()),
-                        format!("{who} gets no answer from the healthy leader of {name}"),
+                        message!(
+                            "leader-not-responding",
+                            "{who} gets no response from the healthy leader of {name}"
+                        ),
                     );
                 }
             }
@@ -711,9 +731,10 @@ impl Check for PreferredLeader {
             {
                 let name = &broker.name;
                 let leads = all - elsewhere.len();
-                let message = format!(
-                    "{name} is the preferred leader of {all} partitions but leads only {leads} of \
-                     them after {limit}"
+                let message = message!(
+                    "leaders-not-balanced",
+                    "{name} is the preferred leader of {all} partitions but leads only \
+                         {leads} of them after {limit}"
                 );
                 cx.fail_with(Anomaly::NotHandedOver((*first).clone()), message);
             }
@@ -746,17 +767,23 @@ impl Check for IsolatedServer {
         let world = cx.world;
         for (node, server) in &state.servers {
             let hears = |other: NodeId| world.is_up(other) && world.can_reach(other, *node);
-            let (is_supported, role, support) = match server.state {
+            let (is_supported, problem) = match server.state {
                 ObservedServerState::Leading { established: true, .. } => {
                     let connected = state.members(server.ensemble).filter(|(other, _)| {
                         other == node || (hears(*other) && world.can_reach(*node, *other))
                     });
                     let connected = connected.map(|(_, one)| one.sid);
-                    (state.voters(server.ensemble).is_quorum(connected), "leads", "quorum")
+                    (
+                        state.voters(server.ensemble).is_quorum(connected),
+                        phrase!("still-leading", "is still leading without a quorum"),
+                    )
                 }
                 ObservedServerState::Following { leader, .. } => {
                     let leader = state.node_by_server_id(server.ensemble, leader);
-                    (leader.is_none_or(hears), "follows", "leader")
+                    (
+                        leader.is_none_or(hears),
+                        phrase!("still-following", "is still following without a leader"),
+                    )
                 }
                 _ => continue,
             };
@@ -769,9 +796,7 @@ impl Check for IsolatedServer {
             let condition = (node.0 as usize, 0);
             if cx.has_exceeded(condition, &server.name, limit, world.is_healthy(*node)) {
                 let name = &server.name;
-                cx.fail(format!(
-                    "{name} still {role}, although it has had no {support} for {limit}"
-                ));
+                cx.fail(message!("role-kept", "{name} {@problem} after {limit}"));
             }
         }
     }

@@ -77,7 +77,7 @@ fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut CheckContext<'_>
     {
         return;
     }
-    let detection = Detection::new(finding.message.to_string()).about(subjects(finding, kafka));
+    let detection = Detection::new(finding.message.clone()).about(subjects(finding, kafka));
     let mut detection = Detection { location: finding.detected_at, ..detection.with(anomaly) };
     if let Some(early) = finding.early_by {
         let partitions = detection.subjects.iter().filter_map(detection::Subject::partition);

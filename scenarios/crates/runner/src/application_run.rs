@@ -16,6 +16,7 @@ use kafka_client::cluster_contents::Visibility;
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{Offset, TransactionResult};
 use kafka_wire::topic_names;
+use locales::Message;
 use machine::{Duration, Instant, Machine};
 use report::application::ApplicationReport;
 use report::failure_id::FailureReason;
@@ -399,6 +400,7 @@ pub(crate) fn finish(
     let application = started.unwrap_or_else(|| ApplicationRun::new(site, end).into());
     let judgement = application.judge(log, deployment);
     for (check, message) in judgement.violations {
+        let message = Message::Verbatim(message);
         log.add_violation(CheckFailure::new(check, FailureReason::default(), message), end, false);
     }
     let messages = judgement.undecided.into_iter();

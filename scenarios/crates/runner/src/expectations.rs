@@ -2,6 +2,7 @@
 //! condition holds only if it was evaluated, and only for the part of its window that was run.
 
 use invariants::CheckFailure;
+use locales::{Message, message};
 use machine::{Duration, Instant};
 use report::failure_id::FailureReason;
 use report::run::{Expectation, ExpectationKind, ExpectationStatus};
@@ -85,7 +86,12 @@ impl ExpectationTracker {
                 if expected.condition.is_true(view) != required {
                     seen.decided_at = Some(now);
                     seen.values = actual_values(expected, view);
-                    let why = format!("it is {} ({}){}", !required, window.value, seen.values);
+                    let (window, values) = (&window.value, &seen.values);
+                    let why = if required {
+                        message!("condition-false", "it is false ({window}){values}")
+                    } else {
+                        message!("condition-true", "it is true ({window}){values}")
+                    };
                     failed.push(unmet(keyword, &expected.text, &why));
                 } else if is_first || time_of(&window.to, view) != Some(now) {
                     // A step that closes the window does not make all of it unknown.
@@ -116,9 +122,13 @@ impl ExpectationTracker {
             } else if let Some(why) = seen.why_incomplete(window, view, is_complete) {
                 (NotEvaluated, why)
             } else {
-                let explanation = format!("not true in {window}{}", seen.values);
+                let explanation = message!(
+                    "condition-never-true",
+                    "not true in {window}{values}",
+                    values = seen.values
+                );
                 results.failed.push(unmet("eventually", &expected.text, &explanation));
-                (Violated, explanation)
+                (Violated, explanation.to_string())
             };
             let text = format!("eventually {}", expected.text);
             let mut result =
@@ -146,9 +156,13 @@ impl ExpectationTracker {
                     None => (Held, "true at the end".to_owned()),
                 }
             } else {
-                let explanation = format!("false at the end{}", actual_values(expected, view));
+                let explanation = message!(
+                    "condition-false-at-end",
+                    "false at the end{values}",
+                    values = actual_values(expected, view)
+                );
                 results.failed.push(unmet("finally", &expected.text, &explanation));
-                (Violated, explanation)
+                (Violated, explanation.to_string())
             };
             results.push("finally", &expected.text, status, explanation);
         }
@@ -199,9 +213,9 @@ fn actual_values(expected: &StatedCondition, view: &ClusterView<'_>) -> String {
 }
 
 /// Each expectation of a scenario is a separate reason.
-fn unmet(keyword: &str, condition: &str, explanation: &str) -> CheckFailure {
+fn unmet(keyword: &str, condition: &str, explanation: &Message) -> CheckFailure {
     let expectation = format!("{keyword} `{condition}`");
-    let message = format!("{expectation}: {explanation}");
+    let message = Message::join([Message::verbatim(&expectation), explanation.clone()], ": ");
     CheckFailure::new(&EXPECT, FailureReason::named(expectation), message)
 }
 

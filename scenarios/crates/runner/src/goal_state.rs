@@ -13,6 +13,7 @@ use history::faults::FaultKind;
 use invariants::{Anomaly, KnownCauses};
 use kafka_client::KafkaClientView;
 use kafka_wire::id::{BrokerId, TopicPartition};
+use locales::{Message, message, phrase};
 use machine::{Duration, Instant, Machine, SortedSet};
 use scenario::action::{ActionKind, DiskAction};
 use scenario::client::ClientWorkload;
@@ -79,7 +80,7 @@ pub(crate) struct Shortfall {
     pub reason: &'static str,
     /// `None` if no known issue can lead to it.
     pub anomaly: Option<Anomaly>,
-    pub text: String,
+    pub text: Message,
 }
 
 /// How a cluster differs from the goal state at one moment.
@@ -133,7 +134,7 @@ impl GoalState {
         goal
     }
 
-    fn add(&mut self, reason: &'static str, anomaly: Option<Anomaly>, text: String) {
+    fn add(&mut self, reason: &'static str, anomaly: Option<Anomaly>, text: Message) {
         self.shortfalls.push(Shortfall { reason, anomaly, text });
     }
 
@@ -151,7 +152,11 @@ impl GoalState {
             {
                 self.no_quorum = Some(format!("no active controller: {obstacle}"));
             } else if let Some(why) = why {
-                self.add("no-controller", None, format!("no active controller: {why}"));
+                self.add(
+                    "no-controller",
+                    None,
+                    message!("no-active-controller", "no active controller: {@why}"),
+                );
             }
         } else if view.leader().is_none()
             && (servers.len() > 1 || servers.iter().any(|server| !nodes.contains(server)))
@@ -159,9 +164,14 @@ impl GoalState {
             let back = servers.iter().filter(|server| nodes.contains(*server)).count();
             let all = servers.len();
             if 2 * back <= all {
-                self.no_quorum = Some(format!("{back} of {all} ZooKeeper servers are no majority"));
+                self.no_quorum =
+                    Some(format!("{back} of {all} ZooKeeper servers are not a majority"));
             } else {
-                self.add("no-zookeeper-leader", None, "ZooKeeper has no leader".to_owned());
+                self.add(
+                    "no-zookeeper-leader",
+                    None,
+                    message!("goal-zookeeper-leader", "ZooKeeper has no leader"),
+                );
             }
         }
     }
@@ -171,23 +181,34 @@ impl GoalState {
         for name in view.plan.cluster_nodes().filter(|name| nodes.contains(*name)) {
             let node = view.deployment.nodes[name];
             if !view.has_role(name, NodeState::Serving) {
-                let exit = view.exit_reason(name).map(|why| format!(": {why}"));
+                let exit = view.exit_reason(name);
                 let reason = if exit.is_some() { "node-exited" } else { "node-not-serving" };
-                let text = format!("{name} does not serve{}", exit.unwrap_or_default());
+                let text = match exit {
+                    Some(why) => message!("goal-node-exited", "{name} is not serving: {why}"),
+                    None => message!("goal-node-not-serving", "{name} is not serving"),
+                };
                 self.add(reason, Some(Anomaly::NotServing(node)), text);
             } else if view.plan.brokers.contains(name) && !view.is_registered(name) {
-                let state = if is_kraft { "fenced" } else { "not registered in ZooKeeper" };
+                let text = if is_kraft {
+                    message!("goal-fenced", "{name} is fenced")
+                } else {
+                    message!("goal-not-registered", "{name} is not registered in ZooKeeper")
+                };
                 let anomaly = Anomaly::NotRegistered(node);
-                self.add("broker-not-registered", Some(anomaly), format!("{name} is {state}"));
+                self.add("broker-not-registered", Some(anomaly), text);
             } else if !view.deployment.world.has_working_disk(node) {
-                self.add("disk-not-working", None, format!("the disk of {name} does not work"));
+                self.add(
+                    "disk-not-working",
+                    None,
+                    message!("goal-disk", "the disk of {name} is faulty"),
+                );
             }
         }
         if !is_kraft
             && !view.plan.brokers.is_empty()
             && view.controller().is_none_or(|name| !nodes.contains(&name))
         {
-            self.add("no-controller", None, "Kafka has no controller".to_owned());
+            self.add("no-controller", None, message!("goal-controller", "Kafka has no controller"));
         }
     }
 
@@ -215,7 +236,7 @@ impl GoalState {
                     |name: &String| isr.contains(name) && is_connected(name, &leader, view);
                 for replica in back.into_iter().filter(|name| !follows(name)) {
                     let node = view.deployment.nodes[replica];
-                    let text = format!("{replica} is not in sync for {partition}");
+                    let text = message!("goal-in-sync", "{replica} is not in sync for {partition}");
                     let anomaly = Anomaly::NotInIsr(node, partition.clone());
                     self.add("replica-not-in-sync", Some(anomaly), text);
                 }
@@ -228,7 +249,7 @@ impl GoalState {
             let choices = [[isr, elr].concat(), view.elr(&partition, true), replicas];
             let candidates = choices.into_iter().find(|names| !names.is_empty());
             if candidates.iter().flatten().any(|name| nodes.contains(name)) {
-                let text = format!("{partition} has no leader");
+                let text = message!("goal-leader", "{partition} has no leader");
                 self.add("no-partition-leader", Some(Anomaly::NoLeader(partition)), text);
             } else {
                 self.not_owed.push((NotOwed::LastReplicaLost, partition.to_string()));
@@ -249,7 +270,11 @@ impl GoalState {
         for (name, topic) in kafka.topics.iter().filter(|(_, topic)| topic.exists) {
             if kafka.topics_to_be_deleted.contains(name) {
                 if topic.assignment.values().flatten().all(takes_part) {
-                    self.add("deletion-unfinished", None, format!("{name} is still being deleted"));
+                    self.add(
+                        "deletion-unfinished",
+                        None,
+                        message!("goal-deletion", "{name} is still being deleted"),
+                    );
                 } else {
                     self.not_owed.push((NotOwed::ReplicasLost, name.to_string()));
                 }
@@ -259,7 +284,8 @@ impl GoalState {
                 let partition = TopicPartition::new(name.clone(), *number);
                 let target = topic.target_replicas(*number);
                 if target.iter().all(takes_part) && !degraded.contains(&partition) {
-                    let text = format!("{partition} is still being reassigned");
+                    let text =
+                        message!("goal-reassignment", "{partition} is still being reassigned");
                     let anomaly = Anomaly::ReassignmentUnfinished(partition);
                     self.add("reassignment-unfinished", Some(anomaly), text);
                 } else {
@@ -275,13 +301,18 @@ impl GoalState {
         let Some(migration) = &history.kafka.migration else { return };
         let is_late = |(_, since): (_, Instant)| since + DUAL_WRITE_TIME < history.now;
         let text = match migration.phase(&history.kafka.metadata) {
-            MigrationPhase::Copying => "the migration has not reached dual write",
+            MigrationPhase::Copying => {
+                phrase!("goal-dual-write", "the migration has not reached dual write")
+            }
             MigrationPhase::DualWrite if migration.unwritten.is_some_and(is_late) => {
-                "ZooKeeper does not get the changes of KRaft"
+                phrase!(
+                    "goal-dual-write-behind",
+                    "ZooKeeper does not receive the changes from KRaft"
+                )
             }
             _ => return,
         };
-        self.add("migration-stalled", Some(Anomaly::DualWriteBehind), text.to_owned());
+        self.add("migration-stalled", Some(Anomaly::DualWriteBehind), text.message());
     }
 
     fn compare_transactions(
@@ -309,7 +340,11 @@ impl GoalState {
                 self.not_owed.extend(is_overdue.then(|| (NotOwed::ReplicasLost, id.to_string())));
             } else if is_overdue {
                 let anomaly = stored.producer.map(|producer| Anomaly::TransactionOpen(producer.id));
-                self.add("transaction-open", anomaly, format!("the transaction of {id} is open"));
+                self.add(
+                    "transaction-open",
+                    anomaly,
+                    message!("goal-transaction", "the transaction of {id} is open"),
+                );
             } else {
                 self.has_old_transaction |= stored.changed_at < from;
             }
@@ -356,16 +391,24 @@ impl GoalState {
                 continue;
             }
             if is_cut_off(node, view, nodes) {
-                self.add("client-cut-off", None, format!("{service} cannot reach the cluster"));
+                self.add(
+                    "client-cut-off",
+                    None,
+                    message!("goal-client-cut-off", "{service} cannot reach the cluster"),
+                );
             } else if let Some(reason) =
                 why_client_is_not_owed(client, view, nodes, degraded, causes)
             {
                 self.not_owed.push((reason, service));
             } else if let Some(why) = view.exit_reason(client) {
                 let anomaly = Anomaly::ProducerFailed(node);
-                self.add("client-exited", Some(anomaly), format!("{service} has exited: {why}"));
+                self.add(
+                    "client-exited",
+                    Some(anomaly),
+                    message!("goal-client-exited", "{service} has exited: {why}"),
+                );
             } else {
-                let text = format!("{service} is interrupted");
+                let text = message!("goal-client-outage", "{service} is unavailable");
                 self.add("client-unavailable", Some(Anomaly::Interrupted(node)), text);
             }
         }

@@ -4,7 +4,7 @@
 //! same way with and without madsim.
 
 use invariants::CheckFailure;
-use locales::message;
+use locales::{message, verbatim};
 use machine::Instant;
 use report::failure_id::FailureReason;
 use report::timeline::TimelineKind;
@@ -89,7 +89,7 @@ impl<'a> GuestRun<'a> {
         let log = &mut self.runner.log;
         if let Err(why) = result {
             let reason = FailureReason::named(&name);
-            let failure = CheckFailure::new(&check_list::GUEST, reason, format!("{name}: {why}"));
+            let failure = CheckFailure::new(&check_list::GUEST, reason, verbatim!("{name}: {why}"));
             log.add_violation(failure, now, true);
             self.runner.apply_fault(&Fault::Kill { node: guest });
         } else {

@@ -4,13 +4,13 @@ use broker::topic_names;
 use history::waits::INTERRUPTION_MIN;
 use history::{History, KafkaState, WorldQuery};
 use invariants::{CheckFailure, CheckSet};
+use locales::{Message, message};
 use machine::{Instant, SortedMap};
 use report::failure_id::FailureReason;
 use report::impact::{
     Impact, NO_COPY_LEFT, PartitionOutage, PartitionState, RecordLoss, UNEXPLAINED_LOSS,
 };
 use report::run::{ClientSummary, Outage, ReaderSummary};
-use report::style::pluralize;
 use report::time::duration;
 use scenario::expect::LossCause;
 use scenario::plan::Plan;
@@ -141,15 +141,21 @@ fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
 pub(crate) fn data_loss_failures(impact: &Impact) -> Vec<CheckFailure> {
     let mut failures = Vec::new();
     for RecordLoss { topic, cause, records, .. } in impact.data_losses() {
-        let records = pluralize(*records, "acknowledged record", "acknowledged records");
-        let message = format!("{topic} has lost {records} ({cause})");
+        let message = message!(
+            "topic-lost-records",
+            "{topic} has lost acknowledged records: {records} ({cause})"
+        );
         failures.push(CheckFailure::new(&DATA_LOSS, FailureReason::named(cause), message));
     }
     if let Some(message) = impact.lost_old_data_text() {
-        failures.push(CheckFailure::new(&DATA_LOSS, FailureReason::named("old-data"), message));
+        failures.push(CheckFailure::new(
+            &DATA_LOSS,
+            FailureReason::named("old-data"),
+            Message::Verbatim(message),
+        ));
     }
     if impact.lost_metadata {
-        let message = "committed metadata was lost".to_owned();
+        let message = message!("metadata-lost", "committed metadata was lost");
         failures.push(CheckFailure::new(&DATA_LOSS, FailureReason::named("metadata"), message));
     }
     failures

@@ -3,6 +3,7 @@
 
 use history::History;
 use invariants::{CheckFailure, metadata_loss};
+use locales::message;
 use machine::Instant;
 use report::failure_id::FailureReason;
 use report::run::AllowedMetadataLoss;
@@ -11,8 +12,7 @@ use scenario::plan::Plan;
 
 use crate::deploy::Deployment;
 
-const HINT: &str =
-    "; `allowed-losses` with `{ records = \"metadata\", rule = \"E5\" }` would allow it";
+const ALLOWANCE: &str = "{ records = \"metadata\", rule = \"E5\" }";
 
 pub(crate) struct MetadataLoss {
     /// `None` if the scenario does not allow it.
@@ -35,7 +35,12 @@ impl MetadataLoss {
             return Some(failure);
         }
         let Some(allowed) = &mut self.allowed else {
-            failure.message.push_str(HINT);
+            failure.message = message!(
+                "metadata-loss-not-allowed",
+                "{@failure}; `allowed-losses` with `{allowance}` would allow it",
+                failure = failure.message,
+                allowance = ALLOWANCE
+            );
             return Some(failure);
         };
         if !allowed.excused_checks.iter().any(|name| name == failure.check.name) {
@@ -56,10 +61,12 @@ impl MetadataLoss {
             if let Some(allowed) = &mut self.allowed {
                 allowed.at.get_or_insert(duration(at.as_micros()));
             }
-            let message = format!(
-                "{} leads without committed metadata: the disks of a quorum were empty at {}",
-                world.name_of(leader),
-                wipe.from
+            let message = message!(
+                "metadata-wiped",
+                "{leader} leads without committed metadata: the disks of a quorum were empty \
+                     at {time}",
+                leader = world.name_of(leader),
+                time = wipe.from
             );
             let check = metadata_loss::check_of(wipe.store);
             let failure = CheckFailure::new(check, FailureReason::named("quorum-wiped"), message);

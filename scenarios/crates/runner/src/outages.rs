@@ -3,7 +3,7 @@
 use history::waits::{INTERRUPTION_MIN, Interruption};
 use history::{History, Service};
 use invariants::CheckFailure;
-use locales::message;
+use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap};
 use report::failure_id::FailureReason;
 use report::recording::symptom_phrase;
@@ -139,22 +139,37 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
             } else if !has_worked && to.is_none() {
                 let error = history.kafka.client_on(*node).and_then(|client| client.last_error);
                 let error = error.map(|error| error.message(deployment.release));
-                let error = error.map(|error| format!(": {error}")).unwrap_or_default();
+                let error = error.map(|error| Message::join([Message::default(), error], ": "));
+                let error = error.unwrap_or_default();
                 let reason = format!("never-succeeded{error}");
-                let message = format!("{name} never succeeded{error}");
+                let message = message!("never-succeeded", "{name} never succeeded{@error}");
                 judged.never_worked.push((from, failure(reason, message)));
             } else if plan.expectations.are_given {
-                let until = to.map_or("the end".to_owned(), |to| to.to_string());
                 let near = candidates.find(|(_, one)| one.opens_at(from, to));
                 if let Some((index, _)) = near {
                     // The expected outage with other times is one failure, not two.
                     matched[index].push((name.clone(), Violated));
                 }
                 let (reason, why) = match near {
-                    Some((_, one)) => ("other-times", format!("expected: {}", one.describe())),
-                    None => ("unexpected", "not expected by the scenario".to_owned()),
+                    Some((_, one)) => (
+                        "other-times",
+                        message!("outage-expected", "expected: {outage}", outage = one.describe()),
+                    ),
+                    None => (
+                        "unexpected",
+                        message!("outage-unexpected", "not expected by the scenario"),
+                    ),
                 };
-                let message = format!("{name} was interrupted from {from} to {until}: {why}");
+                let message = match to {
+                    Some(to) => message!(
+                        "outage-violation",
+                        "{name} had an outage from {from} to {to}: {@why}"
+                    ),
+                    None => message!(
+                        "lasting-outage-violation",
+                        "{name} had an outage from {from} to the end: {@why}"
+                    ),
+                };
                 let lasting = if to.is_none() { " permanent" } else { "" };
                 let reason = format!("{reason} {:?}{lasting}", service.work);
                 judged.unexpected.push((from, failure(reason, message)));
@@ -188,7 +203,11 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
             (NotEvaluated, "its window never began")
         } else {
             for name in missing {
-                let message = format!("{name} was not interrupted; expected: {}", one.describe());
+                let message = message!(
+                    "outage-missing",
+                    "{name} had no outage; expected: {outage}",
+                    outage = one.describe()
+                );
                 let reason = format!("missing {}", one.outage.work);
                 judged.unexpected.push((history.now, failure(reason, message)));
             }
@@ -200,11 +219,11 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
         judged.expectations.push(result);
     }
     judged.outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
-    judged.unexpected.sort_by_key(|(at, failure)| (*at, failure.message.clone()));
+    judged.unexpected.sort_by_key(|(at, failure)| (*at, failure.message.to_string()));
     judged
 }
 
-fn failure(reason: String, message: String) -> CheckFailure {
+fn failure(reason: String, message: Message) -> CheckFailure {
     CheckFailure::new(&OUTAGE, FailureReason::named(reason), message)
 }
 

@@ -98,7 +98,7 @@ impl<'w> RealRun<'w> {
         let world = SimWorldQuery(&deployment.world);
         let failures = answers.into_iter().map(|answer| answer.failure);
         if evaluator.checks.read_brokers_stable_for(&deployment.history, &world).is_none() {
-            return failures.map(|failure| failure.message).collect();
+            return failures.map(|failure| failure.message.to_string()).collect();
         }
         self.runner.add_failures(failures.collect(), self.runner.now(), false);
         Vec::new()

@@ -5,6 +5,7 @@
 //! undetected. After that it is watched until the window closes or the next step is executed.
 
 use invariants::{CheckFailure, KnownCauses, Subject};
+use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap};
 use report::failure_id::FailureReason;
 use report::run::{Expectation, ExpectationKind, ExpectationStatus, Suspension};
@@ -206,13 +207,13 @@ impl Attempt {
     }
 }
 
-fn describe<'a>(shortfalls: impl IntoIterator<Item = &'a Shortfall>) -> String {
+fn describe<'a>(shortfalls: impl IntoIterator<Item = &'a Shortfall>) -> Message {
     let mut texts: Vec<_> = shortfalls.into_iter().map(|it| it.text.clone()).collect();
     if texts.len() > SHORTFALLS_MAX {
         let more = texts.split_off(SHORTFALLS_MAX).len();
-        texts.push(format!("and {more} more"));
+        texts.push(message!("and-more", "and {more} more"));
     }
-    texts.join("; ")
+    Message::join(texts, "; ")
 }
 
 fn violations(
@@ -233,7 +234,7 @@ fn violations(
     let failure = |(cause, shortfalls): (_, Vec<&Shortfall>)| {
         let reason = FailureReason::named(shortfalls[0].reason);
         let texts = describe(shortfalls);
-        let message = format!("not everything works again after {within}: {texts}");
+        let message = message!("not-recovered", "not recovered after {within}: {@texts}");
         (cause, CheckFailure::new(&RECOVERY, reason, message))
     };
     by_cause.into_iter().map(failure).collect()

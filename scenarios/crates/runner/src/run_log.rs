@@ -202,16 +202,13 @@ impl RunLog {
         let trail = self.timeline.lead_up(step, at.as_micros(), partition.as_deref(), TRAIL_LENGTH);
         let preceding_steps =
             trail.into_iter().map(|index| trail_line(&self.timeline[index])).collect();
-        let entry = TimelineEntry::new(
-            at.as_micros(),
-            TimelineKind::Violation,
-            check,
-            Message::verbatim(&message),
-        );
+        let entry =
+            TimelineEntry::new(at.as_micros(), TimelineKind::Violation, check, message.clone());
         self.timeline.add(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
         self.other_violations += usize::from(kind.known().is_none() && !is_accepted);
         let list = if is_accepted { &mut self.accepted } else { &mut self.violations };
         let at = duration(at.as_micros());
+        let message = message.to_string();
         let mut violation = Violation::new(check.to_owned(), rule.to_owned(), at, message, kind);
         violation.reason = reason;
         violation.preceding_steps = preceding_steps;
@@ -222,7 +219,7 @@ impl RunLog {
 /// The failure for a failed assertion of a node. Its reason is the place of the assertion.
 pub(crate) fn panic_failure(node: &str, panic: &Panic) -> CheckFailure {
     let reason = panic.place.clone().map(FailureReason::named).unwrap_or_default();
-    let message = format!("an assertion of {node} has failed: {panic}");
+    let message = message!("assertion-failed", "an assertion of {node} has failed: {panic}");
     CheckFailure::new(&check_list::PANIC, reason, message)
 }
 

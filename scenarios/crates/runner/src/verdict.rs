@@ -2,6 +2,7 @@
 //! losses, and the results of admin tools.
 
 use invariants::{CheckFailure, CheckSet};
+use locales::message;
 use report::failure_id::FailureReason;
 use report::run::{AllowedLoss, Expectation, ExpectationKind, ExpectationStatus};
 use scenario::action::ActionKind;
@@ -33,9 +34,11 @@ pub(crate) fn evaluate_losses(
             losses[index].records = losses[index].records.max(loss.records);
         } else if plan.application.as_ref().is_none_or(|it| !it.has_results_in(&loss.topic)) {
             let cause = loss.cause.keyword();
-            failure
-                .message
-                .push_str(&format!("; `allowed-losses` with rule {cause} would allow it"));
+            failure.message = message!(
+                "loss-not-allowed",
+                "{@failure}; `allowed-losses` with rule {cause} would allow it",
+                failure = failure.message
+            );
             log.add_violation(failure, loss.first_detected_at, false);
         }
     }
@@ -77,7 +80,7 @@ pub(crate) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Ve
             };
             if status == ExpectationStatus::Violated {
                 // The id of the step is left out: a generated id changes when steps are removed.
-                let message = format!("{condition}: {explanation}");
+                let message = message!("step-result-differs", "{condition}: {explanation}");
                 failed.push(CheckFailure::new(&EXPECT, FailureReason::named(what), message));
             }
             expectations.push(Expectation::new(

@@ -13,6 +13,7 @@
 //!
 //! Safety checks are always enabled and need no entry.
 
+use locales::{Phrase, phrase};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -147,16 +148,22 @@ impl LossCause {
         all.find(|(_, cause)| *cause == self).map_or("", |(keyword, _)| keyword)
     }
 
-    pub fn description(self) -> &'static str {
+    pub fn phrase(self) -> Phrase {
         match self {
-            Self::UncleanElection => "an unclean election",
-            Self::LostDiskData => "the new leader had lost data from its disk",
-            Self::LastReplica => "the only in-sync replica lost data from its disk",
-            Self::RetentionOrDeletion => "retention or deletion",
-            Self::ExternalDamage => {
-                "a corrupt disk, a duplicate broker id or ZooKeeper or KRaft without its data"
+            Self::UncleanElection => phrase!("loss-unclean-election", "an unclean election"),
+            Self::LostDiskData => {
+                phrase!("loss-disk", "the new leader had lost data from its disk")
             }
-            Self::AcksOne => "the producer did not wait for the followers",
+            Self::LastReplica => {
+                phrase!("loss-last-replica", "the only in-sync replica lost data from its disk")
+            }
+            Self::RetentionOrDeletion => phrase!("loss-retention", "retention or deletion"),
+            Self::ExternalDamage => {
+                phrase!("loss-external", "a corrupt disk, a duplicate broker id, or lost metadata")
+            }
+            Self::AcksOne => {
+                phrase!("loss-acks-one", "the producer did not wait for the followers")
+            }
         }
     }
 

@@ -324,7 +324,7 @@ fn loss_rule(keyword: &str) -> String {
     let cause = LossCause::ALL.into_iter().find(|(known, _)| *known == keyword);
     cause.map_or_else(
         || "which no rule of Kafka allows".to_owned(),
-        |(_, cause)| format!("allowed by {keyword}: {}", cause.description()),
+        |(_, cause)| format!("allowed by {keyword}: {}", cause.phrase()),
     )
 }
 

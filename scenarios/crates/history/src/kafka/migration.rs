@@ -9,6 +9,7 @@ use broker::zk::znode::{self, MigrationZnode, TopicPartitionState};
 use bytes::Bytes;
 use kafka_wire::id::{ControllerEpoch, Offset, TopicPartition};
 use kraft::metadata::{MetadataImage, ZkMigrationState};
+use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::cluster_query::MigrationPhase;
 use world::NodeId;
@@ -41,7 +42,7 @@ pub struct ObservedMigration {
     /// Whether the last takeover from a broker has found a `/migration` with a position.
     pub has_skipped_copy: bool,
     /// How the copy differed from the znodes, before any later record of the same commit.
-    pub copy_difference: Option<String>,
+    pub copy_difference: Option<Message>,
     /// The topics that KRaft has deleted while brokers were in ZooKeeper mode.
     pub hybrid_deletions: SortedSet<Arc<str>>,
     /// How often the disks of all controllers were emptied while ZooKeeper was in charge.
@@ -139,11 +140,14 @@ impl ObservedMigration {
     }
 
     /// The first difference between the znodes and the image.
-    pub fn difference(&self, image: &MetadataImage) -> Option<String> {
+    pub fn difference(&self, image: &MetadataImage) -> Option<Message> {
         let names = self.znodes.keys().filter_map(|path| path.strip_prefix("/brokers/topics/"));
         for name in names.filter(|name| !name.contains('/') && !image.topics.contains_key(*name)) {
             if !self.znodes.contains_key(&znode::delete_path(name)) {
-                return Some(format!("only ZooKeeper has the topic {name}"));
+                return Some(message!(
+                    "differs-only-zookeeper",
+                    "only ZooKeeper has the topic {name}"
+                ));
             }
         }
         for (name, topic) in &image.topics {
@@ -152,11 +156,17 @@ impl ObservedMigration {
                 topic.partitions.iter().map(|it| (it.partition_id, it.replicas.clone())).collect();
             let config = znode::config_from_json(self.data(&znode::config_path(name)));
             if znode::topic_id_from_json(json) != topic.id {
-                return Some(format!("only KRaft has the topic {name}"));
+                return Some(message!("differs-only-kraft", "only KRaft has the topic {name}"));
             } else if znode::topic_from_json(json) != Some(replicas) {
-                return Some(format!("{name} has other replicas in ZooKeeper than in KRaft"));
+                return Some(message!(
+                    "differs-replicas",
+                    "the replicas of {name} differ between ZooKeeper and KRaft"
+                ));
             } else if config.unwrap_or_default() != topic.config {
-                return Some(format!("{name} has another config in ZooKeeper than in KRaft"));
+                return Some(message!(
+                    "differs-config",
+                    "the config of {name} differs between ZooKeeper and KRaft"
+                ));
             }
         }
         for (topic, known) in image.partitions() {
@@ -164,14 +174,19 @@ impl ObservedMigration {
             let stored = self.stored_state(&name).map(|it| (it.leader, it.leader_epoch, it.isr));
             if stored.is_some_and(|it| it != (known.leader, known.leader_epoch, known.isr.clone()))
             {
-                return Some(format!(
-                    "{name} has another leader or ISR in ZooKeeper than in KRaft"
+                return Some(message!(
+                    "differs-leader",
+                    "the leader or ISR of {name} differs between ZooKeeper and KRaft"
                 ));
             }
         }
         let next_id =
             znode::next_producer_id_block_start(self.data(znode::LATEST_PRODUCER_ID_BLOCK));
-        (next_id.unwrap_or(0) < image.next_producer_id)
-            .then(|| "ZooKeeper lacks producer ids that KRaft has given out".to_owned())
+        (next_id.unwrap_or(0) < image.next_producer_id).then(|| {
+            message!(
+                "differs-producer-ids",
+                "ZooKeeper lacks producer ids that KRaft has allocated"
+            )
+        })
     }
 }

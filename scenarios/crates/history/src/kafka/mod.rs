@@ -347,9 +347,9 @@ impl KafkaState {
         self.partition(at.partition).replica(at.broker)
     }
 
-    /// `kafka-1 for orders-0`, for messages.
+    /// `kafka-1 (orders-0)`, for messages.
     pub fn describe_replica(&self, at: ReplicaKey) -> String {
-        format!("{} for {}", self.broker(at.broker).name, self.partition(at.partition).name)
+        format!("{} ({})", self.broker(at.broker).name, self.partition(at.partition).name)
     }
 
     /// The key of a partition. New partitions are added.

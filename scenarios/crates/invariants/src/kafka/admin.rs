@@ -12,6 +12,7 @@ use history::kafka::{
 use kafka_client::Command;
 use kafka_wire::id::{BrokerEpoch, ControllerEpoch, TopicPartition};
 use kraft::controller::BrokerIds;
+use locales::{Message, message};
 use machine::{Duration, SortedMap};
 
 use crate::anomaly::Anomaly;
@@ -99,7 +100,8 @@ impl Check for CommandEffects {
                 if cx.skips(who, started.skip.map(|reason| (true, reason)).as_slice()) {
                     return;
                 }
-                let message = format!("{who} has succeeded, but {what}");
+                let message =
+                    message!("command-without-effect", "{who} has succeeded, but {@what}");
                 match anomaly {
                     Some(anomaly) => cx.fail_with(anomaly, message),
                     None => cx.fail(message),
@@ -122,30 +124,36 @@ fn changed_topic(command: &Command) -> Option<&str> {
 }
 
 impl StartedCommand {
-    fn missing_effect(&self, kafka: &KafkaState) -> Option<(String, Option<Anomaly>)> {
+    fn missing_effect(&self, kafka: &KafkaState) -> Option<(Message, Option<Anomaly>)> {
         let topic = changed_topic(&self.command)?;
         let before = &self.before;
         let Some(now) = kafka.topics.get(topic).filter(|it| it.exists) else {
             let creates = matches!(*self.command, Command::CreateTopic { .. });
-            return creates.then(|| (format!("{topic} does not exist"), None));
+            return creates.then(|| (message!("topic-missing", "{topic} does not exist"), None));
         };
         if now.deletions > before.deletions || kafka.topics_to_be_deleted.contains(topic) {
             return None;
         }
         match &*self.command {
-            Command::DeleteTopic { .. } => {
-                before.exists.then(|| (format!("{topic} still exists"), None))
-            }
+            Command::DeleteTopic { .. } => before
+                .exists
+                .then(|| (message!("topic-still-exists", "{topic} still exists"), None)),
             Command::CreateTopic { assignment, .. } if !assignment.is_empty() => None,
             Command::CreateTopic { partitions, .. } | Command::AddPartitions { partitions, .. } => {
                 let count = now.assignment.len();
                 (count != usize::try_from(*partitions).ok()?).then(|| {
-                    (format!("{topic} has {count} partitions instead of {partitions}"), None)
+                    (
+                        message!(
+                            "wrong-partition-count",
+                            "{topic} has {count} partitions instead of {partitions}"
+                        ),
+                        None,
+                    )
                 })
             }
             Command::AlterConfig { config, .. } => config.iter().find_map(|(key, value)| {
                 (kafka.topic_config(topic, key) != Some(value.trim()))
-                    .then(|| (format!("{key} of {topic} is not {value}"), None))
+                    .then(|| (message!("config-not-set", "{key} of {topic} is not {value}"), None))
             }),
             Command::ReassignPartitions { replicas, .. } => {
                 replicas.iter().find_map(|(number, wanted)| {
@@ -155,7 +163,11 @@ impl StartedCommand {
                         None => is_cancelled(*number, before, now),
                     };
                     let name = TopicPartition::new(topic, *number);
-                    let what = format!("{name} is assigned to {}", BrokerIds(&target));
+                    let what = message!(
+                        "wrong-assignment",
+                        "{name} is assigned to {brokers}",
+                        brokers = BrokerIds(&target)
+                    );
                     (!is_done).then_some((what, Some(Anomaly::ReassignmentUnfinished(name))))
                 })
             }
@@ -217,9 +229,10 @@ impl Check for OperationCompletion {
                     let partition = TopicPartition::new(name.clone(), *number);
                     cx.fail_with(
                         Anomaly::ReassignmentUnfinished(partition),
-                        format!(
-                            "{name}-{number} is still being reassigned, although its new replicas \
-                         have been in sync for {limit}"
+                        message!(
+                            "reassignment-stuck",
+                            "{name}-{number} is still being reassigned, although its new \
+                                 replicas have been in sync for {limit}"
                         ),
                     );
                 }
@@ -233,8 +246,10 @@ impl Check for OperationCompletion {
                     kafka.broker_by_id(*id).is_some_and(|key| is_controlled(key, limit, cx))
                 });
                 if cx.has_exceeded((index, usize::MAX), name, limit, applies) {
-                    cx.fail(format!(
-                        "{name} is not deleted, although its brokers have been healthy for {limit}"
+                    cx.fail(message!(
+                        "deletion-stuck",
+                        "{name} is not deleted, although its brokers have been healthy for \
+                             {limit}"
                     ));
                 }
             }
@@ -397,12 +412,16 @@ impl Check for BrokerCleanup {
                 return false;
             }
             match it.partition {
-                Some(number) => {
-                    cx.fail(format!("{who} still has {topic}-{number}, which was moved away"))
-                }
+                Some(number) => cx.fail(message!(
+                    "moved-replica-kept",
+                    "{who} still has {topic}-{number}, which was moved away"
+                )),
                 None => cx.fail_with(
                     Anomaly::DeletedTopicStays(broker.node, topic.clone()),
-                    format!("{who} still tells clients of {topic}, which was deleted"),
+                    message!(
+                        "deleted-topic-listed",
+                        "{who} still lists the deleted topic {topic} in its metadata"
+                    ),
                 ),
             }
             false
@@ -470,7 +489,10 @@ impl Check for ConfigPropagation {
             {
                 let who = &kafka.broker(broker).name;
                 let name = &partition.name;
-                cx.fail(format!("{who} has used an outdated config for {name} for {limit}"));
+                cx.fail(message!(
+                    "stale-config",
+                    "{who} has used a stale config for {name} for {limit}"
+                ));
             }
         }
     }
@@ -543,8 +565,10 @@ impl Check for LeadershipHandover {
                         let other = &successor.name;
                         cx.fail_with(
                             Anomaly::NotHandedOver(name.clone()),
-                            format!(
-                                "{who} stops as the leader of {name}, although {other} is in sync"
+                            message!(
+                                "shutdown-without-handover",
+                                "{who} shuts down as the leader of {name}, although {other} \
+                                     is in sync"
                             ),
                         );
                     }

@@ -7,6 +7,7 @@ use history::kafka::{
 };
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::Offset;
+use locales::{message, phrase};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
 
@@ -53,16 +54,20 @@ impl Check for AckedOffset {
                     return;
                 }
                 let (who, number, at) = describe(batch, kafka);
-                let message = format!(
-                    "{who} is told that its batch {number} is at {at}, but no leader has \
-                     acknowledged it there"
+                let message = message!(
+                    "ack-without-leader",
+                    "{who} gets offset {at} for its batch {number}, but no leader has \
+                         acknowledged that offset"
                 );
                 let client = kafka.client(batch.client).node;
                 cx.fail_with(Anomaly::AckedWithoutAppend(client, partition.name.clone()), message);
             }
             StateChange::AckSent { at, base, last, is_in_log: false, .. } => {
                 let who = kafka.describe_replica(*at);
-                cx.fail(format!("{who} acknowledges {base}..{last}, which it does not have"));
+                cx.fail(message!(
+                    "ack-without-records",
+                    "{who} acknowledges {base}..{last}, which it does not have"
+                ));
             }
             _ => {}
         }
@@ -95,7 +100,10 @@ impl Check for ProducerOrder {
         cx.mark_evaluated();
         if let Some(later) = overtaken_by {
             let (who, number, at) = describe(batch, &cx.state.kafka);
-            cx.fail(format!("the batch {number} of {who} is at {at}, behind its batch {later}"));
+            cx.fail(message!(
+                "batch-reordered",
+                "batch {number} of {who} is at {at}, after its batch {later}"
+            ));
         }
     }
 }
@@ -126,10 +134,22 @@ impl Check for OnceInOrder {
         }
         let (who, number, at) = describe(batch, &cx.state.kafka);
         let (anomaly, what) = match copies {
-            2.. => (Anomaly::Duplicate(batch.id()), format!("in the log {copies} times")),
-            _ => (Anomaly::OutOfOrder(batch.id()), format!("out of order, at {at}")),
+            2.. => (
+                Anomaly::Duplicate(batch.id()),
+                message!("batch-duplicated", "in the log {copies} times"),
+            ),
+            _ => (
+                Anomaly::OutOfOrder(batch.id()),
+                message!("batch-out-of-order", "out of order, at {at}"),
+            ),
         };
-        cx.fail_with(anomaly, format!("{who} is idempotent, but its batch {number} is {what}"));
+        cx.fail_with(
+            anomaly,
+            message!(
+                "idempotence-violated",
+                "{who} is idempotent, but its batch {number} is {@what}"
+            ),
+        );
     }
 }
 
@@ -193,7 +213,10 @@ impl Check for RefusedBatches {
             ClientBatch { client, partition: by.partition, number, base: found.base_offset };
         let (who, number, at) = describe(&batch, &cx.state.kafka);
 
-        cx.fail(format!("{who} gets {error} for its batch {number}, which is at {at}"));
+        cx.fail(message!(
+            "error-for-stored-batch",
+            "{who} gets {error} for its batch {number}, which is at {at}"
+        ));
     }
 }
 
@@ -266,19 +289,23 @@ impl Check for RefusalReasons {
             ErrorCode::NOT_ENOUGH_REPLICAS | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND
                 if client.needs_only_leader =>
             {
-                "it does not ask for acks=all"
+                phrase!("acks-not-all", "it does not use acks=all")
             }
             ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_remembered() => {
                 may_have_expired = true;
-                "it repeats one of its last five batches"
+                phrase!("batch-is-retry", "it retries one of its last five batches")
             }
-            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_next() => "its batch is the next one",
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_next() => {
+                phrase!("batch-is-next", "its batch has the next sequence number")
+            }
             _ => return,
         };
         let who = &client.name;
         let leader = kafka.describe_replica(*by);
-        let mut detection =
-            Detection::new(format!("{who} gets {error} from {leader}, although {although}"));
+        let mut detection = Detection::new(message!(
+            "unfounded-error",
+            "{who} gets {error} from {leader}, although {@although}"
+        ));
         if may_have_expired {
             detection = detection.off_by(until_expiry, clocks, Instant::ZERO);
         }
@@ -310,11 +337,14 @@ impl Check for ReadBelowHighWatermark {
     fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
         let (client, partition, what, last) = match *change {
             StateChange::Consumed(ConsumedBatch { client, partition, last, .. }) => {
-                (client, partition, "gets", last)
+                (client, partition, phrase!("verb-consumes", "consumes"), last)
             }
-            StateChange::PositionSet { client, partition, offset } => {
-                (client, partition, "continues behind", Offset(offset.0 - 1))
-            }
+            StateChange::PositionSet { client, partition, offset } => (
+                client,
+                partition,
+                phrase!("verb-resumes-after", "resumes after"),
+                Offset(offset.0 - 1),
+            ),
             _ => return,
         };
         let partition = cx.state.kafka.partition(partition);
@@ -323,8 +353,10 @@ impl Check for ReadBelowHighWatermark {
         let committed = partition.max_high_watermark;
         if last >= committed {
             let who = &cx.state.kafka.client(client).name;
-            cx.fail(format!(
-                "{who} {what} {name}:{last}, but no high watermark was above {committed}"
+            cx.fail(message!(
+                "read-above-watermark",
+                "{who} {@what} {name}:{last}, but the high watermark never exceeded \
+                     {committed}"
             ));
         }
     }
@@ -353,7 +385,10 @@ impl Check for ConsumerOrder {
             let kafka = &cx.state.kafka;
             let who = &kafka.client(*client).name;
             let name = &kafka.partition(*partition).name;
-            cx.fail(format!("{who} gets {name}:{base}..{last}, although it was at {position}"));
+            cx.fail(message!(
+                "consumer-rewound",
+                "{who} consumes {name}:{base}..{last}, although its position was {position}"
+            ));
         }
     }
 }
@@ -382,7 +417,10 @@ impl Check for ConsumerGaps {
         let kafka = &cx.state.kafka;
         let who = &kafka.client(*client).name;
         let name = &kafka.partition(*partition).name;
-        cx.fail(format!("{who} gets {name}:{base} without {skipped}, which is committed"));
+        cx.fail(message!(
+            "consumer-skipped",
+            "{who} consumes {name}:{base} and skips the committed offset {skipped}"
+        ));
     }
 }
 
@@ -430,11 +468,17 @@ impl Check for ConsumerPositions {
         let name = &partition.name;
         let end = client.committed_at_start.get(&key).copied().unwrap_or_default();
         let detection = if is_rejected {
-            let message = format!("{who} must give up its position {name}:{offset}, which exists");
+            let message = message!(
+                "valid-position-reset",
+                "{who} has to reset its valid position {name}:{offset}"
+            );
             Detection::new(message).about([Subject::record(key, Offset(offset.0 - 1))])
         } else if offset < end && !kafka.topic_exists("__transaction_state") {
             // With transactions, the end may be the last stable offset.
-            let message = format!("{who} starts at {name}:{offset}, but the end was already {end}");
+            let message = message!(
+                "stale-end-offset",
+                "{who} starts at {name}:{offset}, but the end was already {end}"
+            );
             let skipped = Subject::Records { partition: key, offsets: offset..end };
             Detection::new(message).about([skipped])
         } else {
@@ -504,7 +548,10 @@ impl Check for FetchWait {
             && client.positions().all(|(of, offset)| offset >= kafka.partition(of).committed.end())
         {
             *since = state.now;
-            cx.fail(format!("{who} has had no answer from a healthy broker for {timeout}"));
+            cx.fail(message!(
+                "no-response",
+                "{who} has had no response from a healthy broker for {timeout}"
+            ));
         }
     }
 
@@ -555,12 +602,15 @@ impl Check for RepeatableReads {
             self.losses.add(&name.topic, cause, records, cx.state.now);
         } else {
             let who = &kafka.client(*client).name;
-            cx.fail(format!("{who} gets other records at {name}:{from} than were consumed before"));
+            cx.fail(message!(
+                "records-changed",
+                "{who} gets different records at {name}:{from} than were consumed before"
+            ));
         }
     }
 
     fn permissible_losses(&mut self) -> Vec<PermissibleLoss> {
-        self.losses.take("changed after they were consumed")
+        self.losses.take(phrase!("loss-after-consumed", "changed after they were consumed"))
     }
 }
 

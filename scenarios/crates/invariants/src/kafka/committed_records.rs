@@ -8,6 +8,7 @@ use history::kafka::{
     ReplicaRole, StateChange,
 };
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use locales::{Phrase, message, phrase};
 use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
 
@@ -27,12 +28,13 @@ impl PermissibleLosses {
     }
 
     /// `what` completes a sentence that starts with "3 records of orders".
-    pub(super) fn take(&mut self, what: &str) -> Vec<PermissibleLoss> {
+    pub(super) fn take(&mut self, what: Phrase) -> Vec<PermissibleLoss> {
         let losses = std::mem::take(&mut self.0).into_iter();
         let losses = losses.map(|((topic, cause), (records, first_detected_at))| {
             let id = cause.keyword();
-            let why = cause.description();
-            let message = format!("{records} records of {topic} {what} ({id}: {why})");
+            let why = cause.phrase();
+            let message =
+                message!("records-lost", "{records} records of {topic} {@what} ({id}: {@why})");
             PermissibleLoss { topic, cause, records, first_detected_at, message }
         });
         losses.collect()
@@ -86,9 +88,11 @@ impl Check for LeaderCompleteness {
                 let name = TopicPartition::new(topic.clone(), partition);
                 cx.fail_with(
                     Anomaly::LeaderLacksRecords(leader, name),
-                    format!(
-                        "broker {leader} leads {topic}-{partition} without {records} acknowledged \
-                     records (offsets {first}..{last}), and no exception applies"
+                    message!(
+                        "leader-lacks-records",
+                        "broker {leader} leads {topic}-{partition} without {records} \
+                             acknowledged records (offsets {first}..{last}), and no loss rule \
+                             explains it"
                     ),
                 );
             }
@@ -96,7 +100,7 @@ impl Check for LeaderCompleteness {
     }
 
     fn permissible_losses(&mut self) -> Vec<PermissibleLoss> {
-        self.losses.take("were lost after acks=all")
+        self.losses.take(phrase!("loss-after-acks-all", "were lost after acks=all"))
     }
 }
 
@@ -137,7 +141,7 @@ impl Check for AcksOne {
     }
 
     fn permissible_losses(&mut self) -> Vec<PermissibleLoss> {
-        self.losses.take("were lost after acks=1")
+        self.losses.take(phrase!("loss-after-acks-one", "were lost after acks=1"))
     }
 }
 
@@ -261,9 +265,10 @@ impl Check for CommittedAcks {
         let committed = replica.max_high_watermark;
         if last >= committed {
             let who = kafka.describe_replica(at);
-            cx.fail(format!(
+            cx.fail(message!(
+                "ack-above-watermark",
                 "{who} acknowledges {last} with acks=all, but its high watermark was at most \
-                 {committed}"
+                     {committed}"
             ));
         }
     }
@@ -314,11 +319,16 @@ impl Check for JoiningReplicas {
                 Anomaly::JoinsInOldEpoch(kafka.broker(joining).node, partition.name.clone());
             cx.fail_with(
                 anomaly,
-                format!("{who} in epoch {newest} adds {name} of epoch {epoch} to the ISR"),
+                message!(
+                    "isr-adds-stale-epoch",
+                    "{who} in epoch {newest} adds {name} of epoch {epoch} to the ISR"
+                ),
             );
         } else {
-            cx.fail(format!(
-                "{who} adds {name} to the ISR, which does not have all of {committed}"
+            cx.fail(message!(
+                "isr-adds-lagging",
+                "{who} adds {name} to the ISR, although that replica has not reached the \
+                     committed offset {committed}"
             ));
         }
     }
@@ -372,9 +382,15 @@ fn report_missing_records(
     let who = kafka.describe_replica(at);
     let name = &kafka.broker(member).name;
     let end = partition.replica(member).map_or(Offset::ZERO, |replica| replica.log.end());
-    let status = if partition.elr.contains(&member) { "an eligible leader" } else { "in sync" };
-    let message =
-        format!("{who} has high watermark {to}, but the log of {name}, {status}, ends at {end}");
+    let status = if partition.elr.contains(&member) {
+        phrase!("in-elr", "in the ELR")
+    } else {
+        phrase!("in-isr", "in the ISR")
+    };
+    let message = message!(
+        "watermark-above-replica",
+        "{who} has high watermark {to}, but the log of {name} ({@status}) ends at {end}"
+    );
     let anomaly =
         Anomaly::ElectableWithoutRecords(kafka.broker(member).node, partition.name.clone());
     let missing = Subject::MissingRecords { leader: at, on: member, end: to };
@@ -413,13 +429,19 @@ impl Check for HighWatermarkOrder {
         let epoch = replica.epoch;
         if to < start || to > end {
             let who = kafka.describe_replica(at);
-            cx.fail(format!("{who}: high watermark {to} is outside of the log ({start} to {end})"));
+            cx.fail(message!(
+                "watermark-outside-log",
+                "{who}: high watermark {to} is outside of the log ({start} to {end})"
+            ));
         }
         if let StateChange::HighWatermarkMoved { was, as_leader: true, .. } = *change
             && to < was
         {
             let who = kafka.describe_replica(at);
-            cx.fail(format!("{who}: high watermark goes back from {was} to {to} in epoch {epoch}"));
+            cx.fail(message!(
+                "watermark-decreased",
+                "{who}: high watermark goes back from {was} to {to} in epoch {epoch}"
+            ));
         }
     }
 }
@@ -460,8 +482,10 @@ impl Check for CommittedTruncation {
             && !skips_replica(at.broker, partition, lost_data, cx)
         {
             let who = kafka.describe_replica(*at);
-            cx.fail(format!(
-                "{who} is in sync and truncates from {was} to {to}, although {end} is committed"
+            cx.fail(message!(
+                "committed-truncated",
+                "{who} is in sync and truncates from {was} to {to}, although {end} is \
+                     committed"
             ));
         }
     }
@@ -505,7 +529,10 @@ impl Check for MaximalIsr {
             && !(kafka.metadata_owner() == MetadataOwner::KRaft && last.iter().all(|id| isr.contains(id)))
         {
             let who = kafka.describe_replica(*at);
-            cx.fail(format!("{who} was replaced, and uses an ISR that was never stored"));
+            cx.fail(message!(
+                "unstored-isr",
+                "{who} was replaced, and uses an ISR that was never stored"
+            ));
         }
         if partition.confirmed_leader != Some(at.broker) {
             return;
@@ -514,7 +541,10 @@ impl Check for MaximalIsr {
         if let Some(one) = partition.isr.iter().find(|one| !leader.isr_keys.contains(one)) {
             let who = kafka.describe_replica(*at);
             let name = &kafka.broker(*one).name;
-            cx.fail(format!("{who} leaves {name} out of its ISR, but the stored one does not"));
+            cx.fail(message!(
+                "isr-shrunk-locally",
+                "{who} has removed {name} from its ISR, but the stored ISR still has it"
+            ));
         }
     }
 }
@@ -567,9 +597,10 @@ impl Check for MinInSyncReplicas {
             && !skips_new_config(at, cx)
         {
             let who = kafka.describe_replica(at);
-            cx.fail(format!(
+            cx.fail(message!(
+                "ack-under-min-isr",
                 "{who} acknowledges {last} with acks=all and {in_sync} in-sync replicas, but \
-                 min.insync.replicas is {needed}"
+                     min.insync.replicas is {needed}"
             ));
         }
     }
@@ -599,7 +630,11 @@ impl Check for CommittedRetention {
         cx.mark_evaluated();
         if to > committed {
             let who = cx.state.kafka.describe_replica(at);
-            cx.fail(format!("{who} now starts at {to}, above the high watermark {committed}"));
+            cx.fail(message!(
+                "log-start-above-watermark",
+                "{who} moves its log start offset to {to}, above the high watermark \
+                     {committed}"
+            ));
         }
     }
 }
@@ -679,9 +714,10 @@ impl Check for RetentionTime {
                     && !skips_new_config(at, cx)
                 {
                     let who = kafka.describe_replica(at);
-                    let message = format!(
+                    let message = message!(
+                        "early-retention",
                         "{who} deletes records before {to} after {age}, but retention.ms is \
-                         {retention}"
+                             {retention}"
                     );
                     let early = retention.saturating_sub(age + APPEND_GROUPING);
                     let clocks: Vec<_> = clocks().collect();

@@ -10,6 +10,7 @@ use history::kafka::{
 use history::{History, MetadataOwner};
 use kafka_wire::id::{BrokerId, ControllerEpoch, TopicPartition};
 use kraft::controller::BrokerIds;
+use locales::{Message, Phrase, message, phrase};
 use machine::{Duration, SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
@@ -44,8 +45,10 @@ impl Check for OneControllerPerEpoch {
                 if first != *by {
                     let who = &broker(*by).name;
                     let first = &broker(first).name;
-                    cx.fail(format!(
-                        "{who} sends {api} as controller of epoch {epoch}, as {first} did before"
+                    cx.fail(message!(
+                        "two-controllers",
+                        "{who} sends {api} as controller of epoch {epoch}, as {first} did \
+                             before"
                     ));
                 }
             }
@@ -53,9 +56,10 @@ impl Check for OneControllerPerEpoch {
                 let sender = self.senders.get(epoch).map_or(BrokerId::NONE, |key| broker(*key).id);
                 if sender != *from && sender.is_some() {
                     let who = &broker(*by).name;
-                    cx.fail(format!(
-                        "{who} obeys {api} of controller {from} in epoch {epoch}, which belongs to \
-                         broker {sender}"
+                    cx.fail(message!(
+                        "wrong-controller-obeyed",
+                        "{who} accepts {api} from controller {from} in epoch {epoch}, which \
+                             belongs to broker {sender}"
                     ));
                 }
             }
@@ -98,7 +102,8 @@ impl Check for ControllerEpochs {
             let limit = kafka.limits.max_failover_time();
             let stable = cx.stability.stable_for(broker.node, state).is_some_and(|it| it > limit);
             if cx.has_exceeded((index, 0), who, limit, stable) {
-                cx.fail(format!(
+                cx.fail(message!(
+                    "stale-controller-acts",
                     "{who} was replaced, but still acts as controller of epoch {epoch}"
                 ));
             }
@@ -113,14 +118,24 @@ impl Check for ControllerEpochs {
                 Some((Some(was), now))
                     if was < now && elected.is_none() && cx.state.kafka.migration.is_some() => {}
                 Some((Some(was), now)) if *now != ControllerEpoch(was.0.saturating_add(1)) => {
-                    cx.fail(format!("/controller_epoch goes from {was} to {now}"));
+                    cx.fail(message!(
+                        "controller-epoch-jump",
+                        "/controller_epoch goes from {was} to {now}"
+                    ));
                 }
                 Some((Some(_), now)) if elected.is_none() => {
-                    cx.fail(format!("/controller_epoch goes to {now} without a new /controller"));
+                    cx.fail(message!(
+                        "controller-epoch-without-controller",
+                        "/controller_epoch goes to {now} without a new /controller"
+                    ));
                 }
                 Some(_) => {}
                 None => cx.fail(elected.map(|id| {
-                    format!("broker {id} takes /controller without incrementing /controller_epoch")
+                    message!(
+                        "controller-without-epoch",
+                        "broker {id} creates /controller without incrementing \
+                             /controller_epoch"
+                    )
                 })),
             },
             StateChange::PartitionStateChanged { partition, was, now } => {
@@ -131,8 +146,9 @@ impl Check for ControllerEpochs {
                 // A new KRaft leader also commits what its predecessor has left uncommitted.
                 if elects && epoch < newest && kafka.metadata_owner() == MetadataOwner::ZooKeeper {
                     let name = &kafka.partition(*partition).name;
-                    cx.fail(format!(
-                        "a controller of epoch {epoch} decides about {name} in epoch {newest}"
+                    cx.fail(message!(
+                        "stale-controller-writes",
+                        "a controller of epoch {epoch} changes {name} in epoch {newest}"
                     ));
                 }
             }
@@ -177,11 +193,15 @@ fn wrong_assignment(
     was: &Assignment,
     now: &Assignment,
     state: &History,
-) -> Option<String> {
+) -> Option<Message> {
     for (number, replicas) in now {
         let distinct: SortedSet<&BrokerId> = replicas.iter().collect();
         if replicas.is_empty() || distinct.len() != replicas.len() {
-            return Some(format!("{topic}-{number} is assigned to {replicas:?}"));
+            return Some(message!(
+                "invalid-assignment",
+                "{topic}-{number} is assigned to {replicas}",
+                replicas = format!("{replicas:?}")
+            ));
         }
     }
     if !was.is_empty() || state.kafka.manually_assigned_topics.contains(topic) {
@@ -194,13 +214,19 @@ fn wrong_assignment(
     let is_old = |since| state.now.duration_since(since) > METADATA_AGE_MAX;
     let recent = history.iter().rposition(|(since, _)| is_old(*since)).unwrap_or(0);
     let round_robin = history[recent..].iter().any(|(_, brokers)| is_round_robin(brokers, now));
-    (!round_robin).then(|| format!("{topic} is assigned to {:?}", now.values().collect::<Vec<_>>()))
+    (!round_robin).then(|| {
+        message!(
+            "assignment-not-round-robin",
+            "{topic} is assigned to {replicas}",
+            replicas = format!("{:?}", now.values().collect::<Vec<_>>())
+        )
+    })
 }
 
 /// KRaft shuffles the brokers after each round (`StripedReplicaPlacer`), so only the result can be
 /// judged: a partition is in as many racks as possible, and without racks, no broker is the
 /// preferred leader of more than its share.
-fn uneven_stripes(topic: &str, assignment: &Assignment, kafka: &KafkaState) -> Option<String> {
+fn uneven_stripes(topic: &str, assignment: &Assignment, kafka: &KafkaState) -> Option<Message> {
     let rack = |id: &BrokerId| kafka.metadata.brokers.get(id).map(|broker| &broker.rack);
     let racks = |ids: &[BrokerId]| ids.iter().map(rack).collect::<SortedSet<_>>().len();
     let active: SortedSet<_> = assignment.keys().flat_map(|it| kafka.isr(topic, *it)).collect();
@@ -209,7 +235,13 @@ fn uneven_stripes(topic: &str, assignment: &Assignment, kafka: &KafkaState) -> O
     let leads = |id: &BrokerId| assignment.values().filter(|replicas| replicas[0] == *id).count();
     let is_uneven = assignment.values().any(|ids| racks(ids) < racks(&active).min(ids.len()))
         || !has_racks && active.iter().any(|id| leads(id) > share);
-    is_uneven.then(|| format!("{topic} is assigned to {:?}", Vec::from_iter(assignment.values())))
+    is_uneven.then(|| {
+        message!(
+            "uneven-assignment",
+            "{topic} has the uneven assignment {replicas}",
+            replicas = format!("{:?}", Vec::from_iter(assignment.values()))
+        )
+    })
 }
 
 /// Whether any start index and shift result in this assignment (`AdminUtils`). If all brokers have
@@ -282,7 +314,13 @@ impl Check for PartitionGrowth {
             now: now.clone(),
         };
         if after < before {
-            cx.fail_with(anomaly(), format!("{topic} had {before} partitions and now has {after}"));
+            cx.fail_with(
+                anomaly(),
+                message!(
+                    "partition-count-changed",
+                    "{topic} had {before} partitions and now has {after}"
+                ),
+            );
         }
         let mut existing =
             was.iter().filter_map(|(number, old)| Some((number, old, now.get(number)?)));
@@ -294,7 +332,10 @@ impl Check for PartitionGrowth {
             existing.find(|(number, old, new)| old != new && !is_wanted(**number, new))
         {
             let [old, new] = [old, new].map(|ids| BrokerIds(ids));
-            cx.fail_with(anomaly(), format!("{topic}-{number} moves from {old} to {new}"));
+            cx.fail_with(
+                anomaly(),
+                message!("assignment-changed", "{topic}-{number} moves from {old} to {new}"),
+            );
         }
     }
 }
@@ -333,7 +374,10 @@ impl Check for TopicDeletion {
                 let who = &kafka.broker(*broker).name;
                 let anomaly =
                     Anomaly::DeletedTopicStays(kafka.broker(*broker).node, name.topic.clone());
-                cx.fail_with(anomaly, format!("{who} still has {name}, which was deleted"));
+                cx.fail_with(
+                    anomaly,
+                    message!("deleted-replica-kept", "{who} still has {name}, which was deleted"),
+                );
             }
         }
     }
@@ -344,7 +388,11 @@ impl Check for TopicDeletion {
             _ if kafka.metadata_owner() == MetadataOwner::KRaft => {}
             StateChange::TopicDeletionCompleted(topic) => cx.fail(leftovers(topic, kafka)),
             StateChange::RoleChanged(at, role) if !role.topic_exists => {
-                cx.fail(reappears(*at, "takes over", kafka));
+                cx.fail(reappears(
+                    *at,
+                    phrase!("verb-becomes-replica", "becomes a replica of"),
+                    kafka,
+                ));
             }
             StateChange::ReplicaOpened(at, opened)
                 if opened.disk_damage == DiskDamage::Undamaged
@@ -356,7 +404,8 @@ impl Check for TopicDeletion {
             {
                 let name = kafka.partition(at.partition).name.topic.clone();
                 let anomaly = Anomaly::DeletedTopicStays(kafka.broker(at.broker).node, name);
-                if let Some(message) = reappears(*at, "still has", kafka) {
+                if let Some(message) = reappears(*at, phrase!("verb-still-has", "still has"), kafka)
+                {
                     cx.fail_with(anomaly, message);
                 }
             }
@@ -376,9 +425,12 @@ fn was_assigned(name: &TopicPartition, broker: BrokerId, kafka: &KafkaState) -> 
     replicas.flatten().is_some_and(|replicas| replicas.contains(&broker))
 }
 
-fn leftovers(topic: &Arc<str>, kafka: &KafkaState) -> Option<String> {
+fn leftovers(topic: &Arc<str>, kafka: &KafkaState) -> Option<Message> {
     if deleted_topic(topic, kafka)?.config.is_some() {
-        return Some(format!("{topic} is deleted, but /config/topics/{topic} still exists"));
+        return Some(message!(
+            "deleted-config-kept",
+            "{topic} is deleted, but /config/topics/{topic} still exists"
+        ));
     }
     let partitions = kafka.partitions.iter().filter(|one| one.name.topic == *topic);
     let mut replicas = partitions.flat_map(|one| {
@@ -386,15 +438,19 @@ fn leftovers(topic: &Arc<str>, kafka: &KafkaState) -> Option<String> {
         existing.filter(|(broker, _)| was_assigned(&one.name, broker.id, kafka))
     });
     let name = &replicas.next()?.0.name;
-    Some(format!("{topic} is deleted, but {name} still has a replica"))
+    Some(message!(
+        "deleted-topic-has-replica",
+        "{topic} is deleted, but {name} still has a replica"
+    ))
 }
 
-fn reappears(at: ReplicaKey, what: &str, kafka: &KafkaState) -> Option<String> {
+fn reappears(at: ReplicaKey, what: Phrase, kafka: &KafkaState) -> Option<Message> {
     let name = &kafka.partition(at.partition).name;
     deleted_topic(&name.topic, kafka)?;
     let who = &kafka.broker(at.broker).name;
     let deleting = kafka.topics_to_be_deleted.contains(&name.topic);
-    (!deleting).then(|| format!("{who} {what} {name}, which was deleted"))
+    (!deleting)
+        .then(|| message!("deleted-topic-reappears", "{who} {@what} {name}, which was deleted"))
 }
 
 declare_check! {
@@ -446,7 +502,11 @@ impl Check for ReassignmentOrder {
             cx.mark_evaluated_if(!removing.is_empty());
             let removed = removing.iter().find(|id| !partition.assigned_replicas.contains(id));
             cx.fail(removed.map(|old| {
-                format!("{} leaves broker {old} before broker {new} is in sync", partition.name)
+                message!(
+                    "reassigned-too-early",
+                    "{partition} is removed from broker {old} before broker {new} is in sync",
+                    partition = partition.name
+                )
             }));
             removed.is_none()
         });

@@ -2,6 +2,7 @@
 
 use history::kafka::{KafkaState, ReplicaKey, StateChange};
 use kafka_wire::id::BrokerId;
+use locales::message;
 
 use crate::check::{Check, CheckContext, declare_check};
 
@@ -33,7 +34,10 @@ impl Check for ThrottledFollowers {
         cx.mark_evaluated();
         if is_in_sync {
             let who = cx.state.kafka.describe_replica(at);
-            cx.fail(format!("{who} throttles broker {follower}, which is in sync"));
+            cx.fail(message!(
+                "isr-member-throttled",
+                "{who} throttles broker {follower}, which is in sync"
+            ));
         }
     }
 }
@@ -60,7 +64,10 @@ impl Check for ReadReplicas {
         cx.mark_evaluated();
         if !is_in_sync {
             let who = cx.state.kafka.describe_replica(at);
-            cx.fail(format!("{who} sends a consumer to broker {follower}, which is out of sync"));
+            cx.fail(message!(
+                "read-replica-out-of-sync",
+                "{who} redirects a consumer to broker {follower}, which is out of sync"
+            ));
         }
     }
 }

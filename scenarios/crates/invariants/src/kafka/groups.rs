@@ -8,6 +8,7 @@ use history::kafka::{
     BrokerKey, ClientKey, ObservedPartition, PartitionKey, ReplicaRole, StateChange,
 };
 use kafka_wire::id::{Offset, TopicPartition};
+use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use report::run::Symptom;
 
@@ -70,8 +71,10 @@ impl Check for GroupProgress {
                     && durable_partition(group, cx).is_some()
                 {
                     let who = &kafka.broker(*by).name;
-                    cx.fail(format!(
-                        "group {group} has committed {name}:{lowest}, but {who} answers {found}"
+                    cx.fail(message!(
+                        "stale-offset-returned",
+                        "group {group} has committed {name}:{lowest}, but {who} returns \
+                             {found}"
                     ));
                 }
             }
@@ -88,9 +91,12 @@ impl Check for GroupProgress {
                         && durable_partition(group, cx).is_some_and(|it| it.name == loaded.name)
                     {
                         let who = &kafka.broker(at.broker).name;
-                        let found = found.map_or("nothing".to_owned(), |it| it.to_string());
-                        let message = format!(
-                            "group {group} has committed {name}:{lowest}, but {who} loads {found}"
+                        let found =
+                            found.map_or(message!("no-offset", "no offset"), Message::verbatim);
+                        let message = message!(
+                            "stale-offset-loaded",
+                            "group {group} has committed {name}:{lowest}, but {who} loads \
+                                 {@found}"
                         );
                         cx.report(Detection::new(message).about(Subject::group(group, kafka)));
                     }
@@ -107,7 +113,6 @@ impl Check for GroupProgress {
                 let member = kafka.client(*client);
                 cx.mark_evaluated();
                 let one = &member.name;
-                let when = format!("in generation {generation} of {group}");
                 for ((id, of, partition), (owner, started_at)) in &self.owners {
                     let other = &kafka.client(*owner).name;
                     let name = &kafka.partition(*partition).name;
@@ -118,7 +123,11 @@ impl Check for GroupProgress {
                     match (owner == client, partitions.contains(partition)) {
                         _ if (id, of) != (group, generation) => {}
                         (false, true) => {
-                            let message = format!("{one} and {other} both get {name} {when}");
+                            let message = message!(
+                                "assigned-twice",
+                                "{one} and {other} are both assigned {name} in generation \
+                                     {generation} of {group}"
+                            );
                             cx.report(Detection::new(message).about(state));
                         }
                         // A new process is a new member. It gets the epoch of the last assignment
@@ -127,7 +136,11 @@ impl Check for GroupProgress {
                             if (member.has_consumer_protocol || !member.is_static)
                                 && *started_at != member.started_at => {}
                         (true, false) => {
-                            let message = format!("{one} loses {name} to nobody {when}");
+                            let message = message!(
+                                "assignment-dropped",
+                                "{name} is revoked from {one} and not reassigned in \
+                                     generation {generation} of {group}"
+                            );
                             cx.report(Detection::new(message).about(state));
                         }
                         _ => {}
@@ -209,11 +222,16 @@ impl Check for GenerationFencing {
             _ if !is_current => {}
             GroupEvent::Stable { generation } => *stored = generation,
             GroupEvent::GenerationStarted { generation, .. } if generation <= *stored => {
-                cx.fail(format!("{who} starts generation {generation} of {group} after {stored}"));
+                cx.fail(message!(
+                    "generation-reused",
+                    "{who} starts generation {generation} of {group} after {stored}"
+                ));
             }
             GroupEvent::CommitAccepted { generation, .. } if (0..*stored).contains(&generation) => {
-                cx.fail(format!(
-                    "{who} accepts a commit from generation {generation} of {group} in {stored}"
+                cx.fail(message!(
+                    "stale-commit-accepted",
+                    "{who} accepts a commit from generation {generation} of {group} in \
+                         generation {stored}"
                 ));
             }
             _ => {}
@@ -256,7 +274,10 @@ impl Check for CoordinatorLeads {
                 if partition.replica(*by).is_none_or(|it| it.role != ReplicaRole::Leading) {
                     let who = &kafka.broker(*by).name;
                     let name = &partition.name;
-                    cx.fail(format!("{who} coordinates group {group} but does not lead {name}"));
+                    cx.fail(message!(
+                        "coordinator-not-leader",
+                        "{who} coordinates group {group} but does not lead {name}"
+                    ));
                 }
             }
             _ => {}
@@ -320,15 +341,20 @@ impl Check for OffsetRetention {
             // Offsets that a transaction commits later belong to a new group without a history.
             GroupEvent::Removed => _ = self.changed_at.remove(&(*by, group.clone())),
             GroupEvent::OffsetsRemoved { have_expired: true, .. } if *known > 0 => {
-                cx.fail(format!("offsets of group {group} expire although it has members"));
+                cx.fail(message!(
+                    "active-offsets-expired",
+                    "offsets of group {group} expire although it has members"
+                ));
             }
             GroupEvent::OffsetsRemoved { have_expired: true, .. } => {
                 let Some(&since) = self.changed_at.get(&(*by, group.clone())) else { return };
                 let kafka = &cx.state.kafka;
                 let early = (since + kafka.limits.offsets_retention).duration_since(cx.state.now);
                 if early > TIMESTAMP_PRECISION {
-                    let message =
-                        format!("offsets of group {group} expire {early} before their time");
+                    let message = message!(
+                        "offsets-expired-early",
+                        "offsets of group {group} expire {early} too early"
+                    );
                     cx.report(Detection::new(message).off_by(
                         early,
                         [kafka.broker(*by).node],
@@ -399,8 +425,10 @@ impl Check for MemberSessions {
                 let silence = clock.duration_since(heard_at);
                 let timeout = Duration::from_millis(timeout_ms.unsigned_abs().into());
                 if silence < timeout {
-                    cx.fail(format!(
-                        "{who} removes {member} from {group} after {silence} instead of {timeout}"
+                    cx.fail(message!(
+                        "member-expired-early",
+                        "{who} removes {member} from {group} after {silence} instead of \
+                             {timeout}"
                     ));
                 }
             }
@@ -412,7 +440,10 @@ impl Check for MemberSessions {
         for ((by, group), known) in &mut self.groups {
             if known.unbalanced_since.take_if(|since| *since < cx.state.now).is_some() {
                 let who = &cx.state.kafka.broker(*by).name;
-                cx.fail(format!("{who} has removed a member of {group} without a rebalance"));
+                cx.fail(message!(
+                    "removal-without-rebalance",
+                    "{who} has removed a member of {group} without a rebalance"
+                ));
             }
         }
     }
@@ -481,8 +512,9 @@ impl Check for JoinResponses {
                 && cx.has_exceeded(key, group, Duration::from_secs(1), true)
             {
                 let who = &broker.name;
-                cx.fail(format!(
-                    "{who} no longer rebalances {group}, but leaves JoinGroup unanswered"
+                cx.fail(message!(
+                    "join-without-response",
+                    "{who} has ended the rebalance of {group} without responding to JoinGroup"
                 ));
             }
         }
@@ -571,7 +603,7 @@ impl AllPartitionsAssigned {
         &mut self,
         client: ClientKey,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let state = cx.state;
         let group = state.kafka.client(client).group.as_ref()?;
         let Generation { number, size, members } = self.generations.get_mut(group)?;
@@ -593,9 +625,10 @@ impl AllPartitionsAssigned {
             return None;
         }
         members.clear();
-        Some(format!(
-            "the members of {group} know {found} partitions, but stay in generation {number} with \
-             {assigned}"
+        Some(message!(
+            "partitions-unassigned",
+            "the members of {group} see {found} partitions, but generation {number} still \
+                 assigns only {assigned}"
         ))
     }
 }
@@ -648,8 +681,10 @@ impl Check for OffsetsGoWithTopic {
                         && self.deleted.remove(&(*by, group.clone(), name.clone())) =>
                 {
                     let who = &cx.state.kafka.broker(*by).name;
-                    cx.fail(format!(
-                        "{who} tells group {group} of {name}:{offset}, from before its deletion"
+                    cx.fail(message!(
+                        "deleted-offset-returned",
+                        "{who} returns {name}:{offset} to group {group}, an offset from \
+                             before the topic was deleted"
                     ));
                 }
                 _ => {}
@@ -694,9 +729,12 @@ impl Check for GroupGaps {
             cx.mark_evaluated();
             for (partition, offsets) in kafka.skipped_retained_records(group) {
                 let name = &kafka.partition(partition).name;
-                let message = format!(
-                    "group {} has skipped {name} from {} to {}, which is committed",
-                    group.name, offsets.start, offsets.end
+                let message = message!(
+                    "group-skipped",
+                    "group {group} has skipped the committed offsets {from} to {to} of {name}",
+                    group = group.name,
+                    from = offsets.start,
+                    to = offsets.end
                 );
                 let subjects = [
                     Subject::Records { partition, offsets },

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use history::kafka::{BrokerKey, StateChange, ZkState};
 use kafka_wire::id::BrokerId;
 use kafka_wire::partition_map::PartitionMap;
+use locales::message;
 use machine::{Duration, Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
@@ -103,7 +104,10 @@ impl Check for MetadataPropagation {
                     let name = &partition.name;
                     cx.fail_with(
                         Anomaly::OutdatedMetadata(broker.node, name.clone()),
-                        format!("{who} still does not know the leader and the ISR of {name}"),
+                        message!(
+                            "stale-metadata",
+                            "{who} still does not know the leader and the ISR of {name}"
+                        ),
                     );
                 }
                 self.outdated.insert((*key, index), (truth.clone(), since));

@@ -6,6 +6,7 @@ use history::kafka::StateChange;
 use kafka_wire::id::{Offset, TopicPartition};
 use kraft::controller::BrokerIds;
 use kraft::metadata::{MetadataRecord, ZkMigrationState};
+use locales::message;
 use machine::Duration;
 use scenario::cluster_query::MigrationPhase;
 
@@ -32,13 +33,17 @@ impl Check for MetadataCopy {
         cx.mark_evaluated_if(matches!(change, StateChange::OwnerChanged));
         let problem = match (change, kafka.metadata_owner()) {
             (StateChange::OwnerChanged, _) => migration.copy_difference.clone(),
-            (StateChange::TopicRemoved(topic), MetadataOwner::ZooKeeper) => {
-                Some(format!("it deletes {topic} from ZooKeeper, without a copy"))
-            }
+            (StateChange::TopicRemoved(topic), MetadataOwner::ZooKeeper) => Some(message!(
+                "differs-deleted",
+                "it deletes {topic} from ZooKeeper without having copied it"
+            )),
             _ => None,
         };
         if let Some(problem) = problem {
-            cx.fail_with(Anomaly::CopyDiffers, format!("KRaft takes over, and {problem}"));
+            cx.fail_with(
+                Anomaly::CopyDiffers,
+                message!("migration-differs", "KRaft takes over, and {@problem}"),
+            );
         }
     }
 }
@@ -80,7 +85,10 @@ impl Check for DualWrite {
             if !do_both_quorums_work(cx) {
                 cx.pause(condition, &"ZooKeeper");
             } else if cx.has_exceeded(condition, &"ZooKeeper", limit, true) {
-                let message = format!("ZooKeeper has got no change for {limit}, though it works");
+                let message = message!(
+                    "dual-write-stalled",
+                    "ZooKeeper is healthy but has received no change for {limit}"
+                );
                 cx.fail_with(Anomaly::DualWriteBehind, message);
             }
         }
@@ -100,7 +108,7 @@ impl Check for DualWrite {
             {
                 cx.fail_with(
                     Anomaly::DualWriteBehind,
-                    format!("/migration is up to date, but {difference}"),
+                    message!("dual-write-differs", "/migration is up to date, but {@difference}"),
                 );
             }
         }
@@ -144,7 +152,10 @@ impl Check for Finalization {
                 let ids = BrokerIds(&left);
                 cx.fail_with(
                     Anomaly::FinalizedEarly,
-                    format!("it is finalized while brokers {ids} are in ZooKeeper mode"),
+                    message!(
+                        "finalized-too-early",
+                        "the migration is finalized while brokers {ids} are in ZooKeeper mode"
+                    ),
                 );
             }
         }
@@ -177,14 +188,17 @@ impl Check for Rollback {
             (epoch > own).then_some((name, epoch))
         });
         if let Some((name, epoch)) = ahead {
-            let message =
-                format!("the controller of epoch {own} cannot elect for {name}, which has {epoch}");
+            let message = message!(
+                "rollback-epoch-behind",
+                "the controller of epoch {own} cannot elect a leader for {name}, whose \
+                         controller epoch is {epoch}"
+            );
             cx.fail_with(Anomaly::NoLeader(name), message);
         }
         if let Some(difference) = migration.difference(&kafka.metadata) {
             cx.fail_with(
                 Anomaly::RollbackDiffers,
-                format!("ZooKeeper takes over again, and {difference}"),
+                message!("rollback-differs", "ZooKeeper takes over again, and {@difference}"),
             );
         }
     }

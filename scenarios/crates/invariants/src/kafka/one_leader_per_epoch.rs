@@ -6,6 +6,7 @@ use history::kafka::{
     BrokerKey, ControlRequest, KafkaState, PartitionKey, ReplicaKey, ReplicaRole, StateChange,
 };
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset};
+use locales::{Message, message};
 use machine::{Instant, SortedMap, SortedSet};
 
 use super::committed_records::skips_replica;
@@ -37,9 +38,12 @@ impl Check for LeaderInIsr {
         let isr = &now.isr;
         let leader = now.leader;
         if isr.is_empty() && !cx.state.kafka.metadata.is_elr_enabled() {
-            cx.fail(format!("{name} has an empty ISR"));
+            cx.fail(message!("empty-isr", "{name} has an empty ISR"));
         } else if leader.is_some() && !isr.contains(&leader) {
-            cx.fail(format!("{name} is led by broker {leader}, which is not in the ISR"));
+            cx.fail(message!(
+                "leader-outside-isr",
+                "{name} is led by broker {leader}, which is not in the ISR"
+            ));
         }
         let assigned = &partition.assigned_replicas;
         // Several changes may have been committed together.
@@ -47,7 +51,10 @@ impl Check for LeaderInIsr {
         if let Some(stranger) = latest.find(|member| !assigned.contains(member))
             && !assigned.is_empty()
         {
-            cx.fail(format!("{name} has broker {stranger} in its ISR, which is not a replica"));
+            cx.fail(message!(
+                "isr-member-not-replica",
+                "{name} has broker {stranger} in its ISR, which is not a replica"
+            ));
         }
     }
 }
@@ -98,12 +105,13 @@ impl OneLeaderPerEpoch {
         at: ReplicaKey,
         batch: &BatchInfo,
         kafka: &KafkaState,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let epoch = batch.epoch;
         let replica = kafka.replica(at)?;
         if replica.role != ReplicaRole::Leading || replica.epoch != epoch {
             let who = kafka.describe_replica(at);
-            return Some(format!(
+            return Some(message!(
+                "append-without-leadership",
                 "{who} appends as leader of epoch {epoch}, which it does not lead"
             ));
         }
@@ -122,7 +130,10 @@ impl OneLeaderPerEpoch {
         };
         let who = kafka.describe_replica(at);
         let other = &kafka.broker(*other).name;
-        Some(format!("{who} appends as leader of epoch {epoch}, as {other} did before"))
+        Some(message!(
+            "two-leaders-append",
+            "{who} appends as leader of epoch {epoch}, as {other} did before"
+        ))
     }
 }
 
@@ -157,20 +168,29 @@ impl Check for EpochFencing {
                 let old = was.leader_epoch;
                 let new = now.leader_epoch;
                 if new < old {
-                    cx.fail(format!("{name} goes back from epoch {old} to {new}"));
+                    cx.fail(message!(
+                        "leader-epoch-decreased",
+                        "{name} goes back from epoch {old} to {new}"
+                    ));
                 }
                 let old = was.controller_epoch;
                 let new = now.controller_epoch;
                 // In a migration, it is that of either quorum.
                 if new < old && kafka.migration.is_none() {
-                    cx.fail(format!("{name} goes back from controller epoch {old} to {new}"));
+                    cx.fail(message!(
+                        "controller-epoch-decreased",
+                        "{name} goes back from controller epoch {old} to {new}"
+                    ));
                 }
             }
             StateChange::RoleChanged(at, role) if role.epoch < role.previous_epoch => {
                 let who = kafka.describe_replica(*at);
                 let was = role.previous_epoch;
                 let now = role.epoch;
-                cx.fail(format!("{who} goes back from epoch {was} to {now}"));
+                cx.fail(message!(
+                    "replica-epoch-decreased",
+                    "{who} goes back from epoch {was} to {now}"
+                ));
             }
             StateChange::ControlSent { epoch, to, .. } => {
                 self.sent.insert((*epoch, *to), cx.state.now);
@@ -190,21 +210,26 @@ impl EpochFencing {
         &self,
         request: &ControlRequest,
         kafka: &KafkaState,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let ControlRequest { by, from, epoch, previous_epoch, broker_epoch, api } = *request;
         let broker = kafka.broker(by);
         let name = &broker.name;
         let sent = *self.sent.get(&(epoch, broker.id))?;
         if epoch < previous_epoch && sent > broker.last_controller_epoch_at {
-            return Some(format!(
-                "{name} obeys {api} of controller {from} in epoch {epoch} after epoch \
-                 {previous_epoch}"
+            return Some(message!(
+                "stale-controller-obeyed",
+                "{name} accepts {api} from controller {from} in epoch {epoch} after epoch \
+                     {previous_epoch}"
             ));
         }
         let current = broker.broker_epoch?;
         let outdated = broker_epoch != BrokerEpoch::UNKNOWN && broker_epoch < current;
         (outdated && sent > broker.registered_at).then(|| {
-            format!("{name} obeys {api} for its registration {broker_epoch}, but now has {current}")
+            message!(
+                "stale-broker-epoch-obeyed",
+                "{name} accepts {api} for broker epoch {broker_epoch}, but its broker epoch \
+                     is {current}"
+            )
         })
     }
 }
@@ -247,12 +272,18 @@ impl Check for NewLeaderEpochs {
             return;
         }
         if was.leader != now.leader {
-            cx.fail(format!("{name} changes its leader within epoch {epoch}"));
+            cx.fail(message!(
+                "leader-changed-in-epoch",
+                "{name} changes its leader within epoch {epoch}"
+            ));
         } else if now.isr.len() < was.isr.len()
             && kafka.metadata_owner() == MetadataOwner::ZooKeeper
             && !self.shrinking.contains(&(*partition, epoch))
         {
-            cx.fail(format!("the controller shrinks the ISR of {name} within epoch {epoch}"));
+            cx.fail(message!(
+                "isr-shrunk-in-epoch",
+                "the controller shrinks the ISR of {name} within epoch {epoch}"
+            ));
         }
     }
 }
@@ -299,7 +330,7 @@ impl Check for StaleLeader {
     }
 }
 
-fn second_leader(at: ReplicaKey, kafka: &KafkaState) -> Option<String> {
+fn second_leader(at: ReplicaKey, kafka: &KafkaState) -> Option<Message> {
     let epoch = kafka.replica(at)?.epoch;
     let mut replicas = kafka.partition(at.partition).replicas.iter().enumerate();
     let (other, _) = replicas.find(|(index, replica)| {
@@ -308,10 +339,10 @@ fn second_leader(at: ReplicaKey, kafka: &KafkaState) -> Option<String> {
     })?;
     let who = kafka.describe_replica(at);
     let other = &kafka.brokers[other].name;
-    Some(format!("{who} leads in epoch {epoch}, and so does {other}"))
+    Some(message!("two-leaders", "{who} leads in epoch {epoch}, and so does {other}"))
 }
 
-fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &mut CheckContext<'_>) -> Option<String> {
+fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &mut CheckContext<'_>) -> Option<Message> {
     let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
     let leader = partition.replica(at.broker)?;
@@ -332,9 +363,10 @@ fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &mut CheckContext<'_>) -> 
     let member = partition.isr.iter().find(lacks)?;
     let who = kafka.describe_replica(at);
     let member = &kafka.broker(*member).name;
-    Some(format!(
-        "{who} still leads in epoch {epoch} and commits up to {to}, although epoch {newest} has \
-         begun and {member}, which is in sync, does not have as much"
+    Some(message!(
+        "stale-leader-commits",
+        "{who} still leads in epoch {epoch} and commits up to {to}, although epoch {newest} \
+             has started and the in-sync replica {member} lacks these records"
     ))
 }
 
@@ -369,7 +401,10 @@ impl Check for LeaderFromIsr {
         if is_election && !cx.state.kafka.allows_unclean_election(name) {
             let isr: Vec<_> = was.isr.iter().map(ToString::to_string).collect();
             let isr = isr.join(", ");
-            cx.fail(format!("broker {leader} is elected for {name}, but the ISR was {isr}"));
+            cx.fail(message!(
+                "elected-outside-isr",
+                "broker {leader} is elected for {name}, but the ISR was {isr}"
+            ));
         }
     }
 }

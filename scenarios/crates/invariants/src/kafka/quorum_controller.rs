@@ -8,6 +8,7 @@ use kraft::controller::{BrokerIds, ControllerEvent};
 use kraft::metadata::{
     MetadataDelta, MetadataImage, MetadataRecord, PartitionChangeRecord, PartitionRegistration,
 };
+use locales::message;
 use machine::{Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
@@ -71,7 +72,8 @@ impl Check for ActiveIsrMembers {
             let name = format_args!("{topic}-{partition_id}");
             for id in isr.iter().filter(|id| !kafka.metadata.is_active(**id)) {
                 if !cx.skips(&name, &[(self.fenced_in_copy.contains(id), SkipReason::CopiedIsr)]) {
-                    cx.fail(format!(
+                    cx.fail(message!(
+                        "fenced-in-isr",
                         "broker {id} is fenced or shutting down, but in the ISR of {name}"
                     ));
                     break;
@@ -110,7 +112,10 @@ impl Check for EligibleReplicas {
             if elr.iter().any(|id| can_commit || isr.contains(id)) {
                 let isr = BrokerIds(isr);
                 let elr = BrokerIds(elr);
-                cx.fail(format!("{topic}-{partition_id} has the ELR {elr} beside the ISR {isr}"));
+                cx.fail(message!(
+                    "invalid-elr",
+                    "{topic}-{partition_id} has the ELR {elr} with the ISR {isr}"
+                ));
             }
         }
         match change {
@@ -126,7 +131,8 @@ impl Check for EligibleReplicas {
                     && !broker.was_shutdown_clean
                 {
                     let who = &broker.name;
-                    cx.fail(format!(
+                    cx.fail(message!(
+                        "unclean-in-elr",
                         "{who} has stayed in the ELR of {name} after an unclean shutdown"
                     ));
                 }
@@ -172,11 +178,15 @@ impl Check for BrokerEpochs {
                     let previous = self.incarnations.insert(id, broker.incarnation_id);
                     let is_new = previous != Some(broker.incarnation_id);
                     if is_new && !(self.changes_from.0..=offset.0).contains(&epoch.0) {
-                        cx.fail(format!(
+                        cx.fail(message!(
+                            "wrong-broker-epoch",
                             "broker {id} registers at offset {offset} with epoch {epoch}"
                         ));
                     } else if is_new && !broker.fenced {
-                        cx.fail(format!("broker {id} registers without being fenced"));
+                        cx.fail(message!(
+                            "registered-unfenced",
+                            "broker {id} registers without being fenced"
+                        ));
                     }
                 }
                 MetadataRecord::BrokerRegistrationChange(change) if change.fenced < 0 => {
@@ -193,7 +203,11 @@ impl Check for BrokerEpochs {
                     && self.incarnations.contains_key(&broker.id)
                     && unfenced.is_none_or(|(offset, epoch)| offset.0 < epoch.0)
                 {
-                    cx.fail(format!("{} serves clients before it is unfenced", broker.name));
+                    cx.fail(message!(
+                        "serves-while-fenced",
+                        "{broker} serves clients before it is unfenced",
+                        broker = broker.name
+                    ));
                 }
             }
             _ => {}
@@ -247,7 +261,10 @@ impl Check for BrokerSessions {
                 let who = &controller.name;
                 let timeout = controller.session_timeout;
                 if silence < timeout {
-                    cx.fail(format!("{who} fences broker {broker} after {silence}, not {timeout}"));
+                    cx.fail(message!(
+                        "fenced-early",
+                        "{who} fences broker {broker} after {silence} instead of {timeout}"
+                    ));
                 }
             }
             _ => {}
@@ -278,7 +295,10 @@ impl Check for CommittedResponses {
         let committed = cx.state.raft.replica(controller.node).and_then(|it| it.high_watermark);
         if committed.is_some_and(|committed| committed <= offset) {
             let who = &controller.name;
-            cx.fail(format!("{who} answers {api} before its record at {offset} is committed"));
+            cx.fail(message!(
+                "response-before-commit",
+                "{who} responds to {api} before its record at {offset} is committed"
+            ));
         }
     }
 }
@@ -309,10 +329,13 @@ impl Check for BootstrapRecords {
             _ => false,
         };
         match (is_first, begins) {
-            (true, false) => cx.fail("the metadata log has no bootstrap records".to_owned()),
-            (false, true) => {
-                cx.fail(format!("the bootstrap records are repeated at offset {offset}"))
+            (true, false) => {
+                cx.fail(message!("bootstrap-missing", "the metadata log has no bootstrap records"))
             }
+            (false, true) => cx.fail(message!(
+                "bootstrap-duplicated",
+                "the bootstrap records are duplicated at offset {offset}"
+            )),
             _ => {}
         }
     }
@@ -381,8 +404,11 @@ impl Check for LastingEligibility {
             && self.image.is_elr_enabled()
             && let Some((id, name)) = self.dropped_replica(change, cx)
         {
-            let message =
-                format!("broker {id} has all committed records of {name}, but may not lead it");
+            let message = message!(
+                "eligible-replica-dropped",
+                "broker {id} has all committed records of {name}, but is not eligible to \
+                         lead it"
+            );
             cx.fail_with(Anomaly::EligibilityLost(name), message);
         }
         self.image.replay(record, &mut MetadataDelta::default());
@@ -418,7 +444,12 @@ impl Check for PartitionEpochFencing {
             && let Some(latest) = kafka.metadata.partition(partition).map(|it| it.partition_epoch)
             && *partition_epoch < latest
         {
-            cx.fail(format!("{} {event}, although that is {latest} by now", controller.name));
+            cx.fail(message!(
+                "stale-isr-accepted",
+                "{who} accepts an ISR for {partition} in partition epoch {partition_epoch}, \
+                     although the current one is {latest}",
+                who = controller.name
+            ));
         }
     }
 }

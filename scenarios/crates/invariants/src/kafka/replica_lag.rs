@@ -4,6 +4,7 @@ use std::cell::LazyCell;
 
 use history::kafka::{ObservedReplica, ReplicaKey, StateChange};
 use kafka_wire::id::Offset;
+use locales::message;
 use machine::{Duration, Instant, SortedSet};
 
 use crate::check::{Check, CheckContext, declare_check};
@@ -117,8 +118,10 @@ impl Check for ReplicaLag {
                 let progress = self.progress_of(at).take_if(|progress| progress.leader == at);
                 if progress.as_ref().is_some_and(|it| it.is_fully_replicated(cx)) {
                     let who = kafka.describe_replica(at);
-                    return cx
-                        .fail(format!("{who} shrinks its ISR, whose members have all records"));
+                    return cx.fail(message!(
+                        "isr-shrunk-without-lag",
+                        "{who} shrinks its ISR, although all members have all records"
+                    ));
                 }
                 let Some(since) = progress.and_then(|it| it.caught_up_at) else { return };
                 cx.mark_evaluated();
@@ -127,8 +130,10 @@ impl Check for ReplicaLag {
                 let leader = [kafka.broker(at.broker).node];
                 if lag < limit {
                     let who = kafka.describe_replica(at);
-                    let message =
-                        format!("{who} shrinks its ISR after {lag}, but may only after {limit}");
+                    let message = message!(
+                        "isr-shrunk-early",
+                        "{who} shrinks its ISR after {lag} instead of {limit}"
+                    );
                     cx.report(Detection::new(message).off_by(
                         limit.saturating_sub(lag),
                         leader,
@@ -181,8 +186,10 @@ impl Check for ReplicaLag {
                     continue;
                 }
                 let who = kafka.describe_replica(at);
-                let message =
-                    format!("{who} keeps a follower in its ISR that has lagged for {limit}");
+                let message = message!(
+                    "isr-not-shrunk",
+                    "{who} keeps a follower in its ISR that has lagged for {limit}"
+                );
                 let detection = Detection::new(message).about([Subject::whole_log(at.partition)]);
                 let detection = detection.off_by(late, [broker.node], Instant::ZERO);
                 if !cx.report(detection.with_age(WrongAge::TooLow)) {

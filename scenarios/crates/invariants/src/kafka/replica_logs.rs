@@ -8,6 +8,7 @@ use history::kafka::{
     PartitionKey, ReplicaKey, ReplicaRole, StateChange,
 };
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
+use locales::{Message, message, phrase};
 use machine::{Instant, SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
@@ -72,7 +73,10 @@ impl Check for ReplicaAgreement {
             let anomaly = Anomaly::RecordsDiffer(partition.name.clone(), *from);
             cx.fail_with(
                 anomaly,
-                format!("{who} differs from the committed records, starting at {from}"),
+                message!(
+                    "replica-diverged",
+                    "{who} diverges from the committed records at offset {from}"
+                ),
             );
         }
     }
@@ -114,8 +118,10 @@ impl Check for LogMatching {
             let name = &partition.name;
             cx.fail_with(
                 Anomaly::RecordsDiffer(name.clone(), base),
-                format!(
-                    "{who} and {other} have different batches of epoch {epoch} at {name}:{base}"
+                message!(
+                    "batches-differ",
+                    "{who} and {other} have different batches of epoch {epoch} at \
+                         {name}:{base}"
                 ),
             );
         }
@@ -151,7 +157,10 @@ impl Check for LeaderEpochOrder {
             }
             StateChange::Truncated { at, to, last_epoch_start: Some(start), .. } if start >= to => {
                 let who = cx.state.kafka.describe_replica(*at);
-                cx.fail(format!("{who} truncates to {to}, but keeps an epoch from {start} on"));
+                cx.fail(message!(
+                    "epoch-cache-not-truncated",
+                    "{who} truncates to {to}, but keeps an epoch that starts at {start}"
+                ));
             }
             StateChange::ReplicaOpened(at, opened) => {
                 let message = epoch_cache_mismatch(*at, opened, cx);
@@ -162,7 +171,7 @@ impl Check for LeaderEpochOrder {
     }
 }
 
-fn epoch_decreases(at: ReplicaKey, cx: &mut CheckContext<'_>) -> Option<String> {
+fn epoch_decreases(at: ReplicaKey, cx: &mut CheckContext<'_>) -> Option<Message> {
     let kafka = &cx.state.kafka;
     let log = &kafka.replica(at)?.log;
     let before = log.get(log.len().checked_sub(2)?)?;
@@ -177,7 +186,10 @@ fn epoch_decreases(at: ReplicaKey, cx: &mut CheckContext<'_>) -> Option<String> 
     let reasons = [(corrupt(last) || corrupt(before), SkipReason::CorruptEpoch)];
     (!cx.skips(&kafka.partition(at.partition).name, &reasons)).then(|| {
         let who = kafka.describe_replica(at);
-        format!("{who} appends a batch of epoch {now} at {base}, after one of epoch {was}")
+        message!(
+            "batch-epoch-decreased",
+            "{who} appends a batch of epoch {now} at {base}, after one of epoch {was}"
+        )
     })
 }
 
@@ -185,7 +197,7 @@ fn epoch_cache_mismatch(
     at: ReplicaKey,
     opened: &OpenedReplica,
     cx: &mut CheckContext<'_>,
-) -> Option<String> {
+) -> Option<Message> {
     let kafka = &cx.state.kafka;
     let cache = &opened.recovered.epochs;
     let ascends = cache.is_sorted_by(|one, next| one.0 < next.0 && one.1 < next.1);
@@ -199,9 +211,17 @@ fn epoch_cache_mismatch(
     });
     let who = kafka.describe_replica(at);
     let message = match wrong {
-        _ if !ascends => format!("{who}: the epoch cache does not ascend: {cache:?}"),
+        _ if !ascends => message!(
+            "epoch-cache-unsorted",
+            "{who}: the epoch cache is not ascending: {cache}",
+            cache = format!("{cache:?}")
+        ),
         Some((_, (epoch, start))) => {
-            format!("{who}: epoch {epoch} starts at {start}, but the epoch cache says {cache:?}")
+            message!(
+                "epoch-cache-wrong",
+                "{who}: epoch {epoch} starts at {start}, but the epoch cache is {cache}",
+                cache = format!("{cache:?}")
+            )
         }
         None => return None,
     };
@@ -259,12 +279,12 @@ impl Check for LogRecovery {
             && !cx.skips(name, &[(is_damaged, SkipReason::LostData)])
         {
             let who = cx.state.kafka.describe_replica(*at);
-            cx.fail(format!("{who} {what}"));
+            cx.fail(message!("replica-violation", "{who} {@what}"));
         }
     }
 }
 
-fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<String> {
+fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<Message> {
     let was = opened.previous_log_end;
     let now = opened.recovered.end;
     let most = opened.max_log_end;
@@ -272,18 +292,28 @@ fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<String> {
         return None;
     }
     if opened.disk_damage == DiskDamage::Undamaged || opened.clean_shutdown {
-        let how = if opened.clean_shutdown { "shut down cleanly" } else { "was only killed" };
-        return (now != was)
-            .then(|| format!("{how}: its log ended at {was} and now ends at {now}"));
+        let how = if opened.clean_shutdown {
+            phrase!("after-clean-shutdown", "shut down cleanly")
+        } else {
+            phrase!("after-kill", "was killed without a power loss")
+        };
+        return (now != was).then(|| {
+            message!("log-end-changed", "{@how}: its log ended at {was} and now ends at {now}")
+        });
     }
     let flushed = flushed.min(was);
     if now > was.max(most) {
-        Some(format!("recovers up to {now}, but never had more than {most}"))
+        Some(message!("recovered-too-much", "recovers up to {now}, but never had more than {most}"))
     } else if now < flushed {
-        Some(format!("recovers only up to {now}, but had flushed up to {flushed}"))
+        Some(message!(
+            "recovered-too-little",
+            "recovers only up to {now}, but had flushed up to {flushed}"
+        ))
     } else {
         let inside = !opened.ends_at_batch_boundary;
-        inside.then(|| format!("recovers up to {now}, which is inside a batch"))
+        inside.then(|| {
+            message!("recovered-mid-batch", "recovers up to {now}, which is inside a batch")
+        })
     }
 }
 
@@ -373,16 +403,24 @@ impl Check for Checkpoints {
             cx.mark_evaluated();
             let (what, limit) = match kind {
                 CheckpointKind::HighWatermark if deleted.contains(&name) => {
-                    ("high watermark", partition.max_high_watermark)
+                    (phrase!("high-watermark", "high watermark"), partition.max_high_watermark)
                 }
-                CheckpointKind::HighWatermark => ("high watermark", replica.max_high_watermark),
-                CheckpointKind::RecoveryPoint => ("recovery point", replica.max_log_end),
-                CheckpointKind::LogStart => ("log start", replica.log_start),
+                CheckpointKind::HighWatermark => {
+                    (phrase!("high-watermark", "high watermark"), replica.max_high_watermark)
+                }
+                CheckpointKind::RecoveryPoint => {
+                    (phrase!("recovery-point", "recovery point"), replica.max_log_end)
+                }
+                CheckpointKind::LogStart => {
+                    (phrase!("log-start-offset", "log start offset"), replica.log_start)
+                }
             };
             if *offset > limit {
                 let who = &kafka.broker(*by).name;
-                cx.fail(format!(
-                    "{who} writes {what} {offset} for {name}, but it is at most {limit}"
+                cx.fail(message!(
+                    "checkpoint-too-high",
+                    "{who} checkpoints the {@what} {offset} for {name}, but it is at most \
+                         {limit}"
                 ));
             } else if *kind == CheckpointKind::RecoveryPoint
                 && !truncated.contains(&name)
@@ -405,16 +443,17 @@ fn unsynced_segment(
     recovery_point: Offset,
     replica: &ObservedReplica,
     cx: &CheckContext<'_>,
-) -> Option<String> {
+) -> Option<Message> {
     let broker = cx.state.kafka.broker(by);
     let mut complete = replica.segments.windows(2).filter(|pair| pair[1] <= recovery_point);
     let [base, end] = *complete.next_back()? else { return None };
     // A new log start also moves the recovery point (`Log.updateLogStartOffset`).
     (end > replica.log_start && is_unsynced(by, name, base, cx)).then(|| {
         let who = &broker.name;
-        format!(
-            "{who} writes recovery point {recovery_point} for {name}, but {base} to {end} are not \
-             synced"
+        message!(
+            "checkpoint-not-synced",
+            "{who} checkpoints the recovery point {recovery_point} for {name}, but {base} to \
+                 {end} are not synced"
         )
     })
 }
@@ -445,7 +484,7 @@ declare_check! {
 #[derive(Default)]
 pub struct FlushBeforeAck {
     /// Disks are seen as they are after a step, which may also have appended the next batch.
-    suspected: Vec<(ReplicaKey, Instant, String)>,
+    suspected: Vec<(ReplicaKey, Instant, Message)>,
 }
 
 impl Check for FlushBeforeAck {
@@ -476,7 +515,10 @@ impl Check for FlushBeforeAck {
             {
                 let who = kafka.describe_replica(at);
                 let name = &kafka.broker(*member).name;
-                let message = format!("{who} acknowledges {last} before {name} has synced it");
+                let message = message!(
+                    "ack-before-flush",
+                    "{who} acknowledges {last} before {name} has synced it"
+                );
                 self.suspected.push((ReplicaKey { broker: *member, ..at }, cx.state.now, message));
             }
         }
@@ -515,9 +557,10 @@ impl Check for RecoveredHighWatermark {
         let high_watermark = log.high_watermark;
         if high_watermark < start || high_watermark > end {
             let who = cx.state.kafka.describe_replica(*at);
-            cx.fail(format!(
-                "{who} starts with high watermark {high_watermark} outside of its log ({start} to \
-                 {end})"
+            cx.fail(message!(
+                "recovered-watermark-outside-log",
+                "{who} starts with high watermark {high_watermark} outside of its log \
+                     ({start} to {end})"
             ));
         }
     }
@@ -549,7 +592,8 @@ impl Check for RecordChecksums {
         let kafka = &cx.state.kafka;
         let who = &kafka.client(*client).name;
         let name = &kafka.partition(*partition).name;
-        let message = format!("{who} gets a corrupt batch at {name}:{base}");
+        let message =
+            message!("corrupt-batch-consumed", "{who} gets a corrupt batch at {name}:{base}");
         // The offset in a corrupt batch may be wrong as well.
         let position = kafka.client(*client).positions().find(|(key, _)| key == partition);
         let offset = position.map_or(*base, |(_, position)| position.min(*base));
@@ -597,7 +641,10 @@ impl Check for LogDeletion {
             && !kafka.topics_to_be_deleted.contains(&name.topic)
             && !cx.skips(name, &reasons)
         {
-            cx.fail(format!("{who} deletes its log of {name}, which is still assigned to it"));
+            cx.fail(message!(
+                "assigned-log-deleted",
+                "{who} deletes its log of {name}, which is still assigned to it"
+            ));
         }
     }
 }

@@ -12,6 +12,7 @@ use history::kafka::{
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::TransactionResult::Commit;
 use kafka_wire::id::{Offset, ProducerIdAndEpoch};
+use locales::{message, phrase};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::expect::LossCause;
 use world::NodeId;
@@ -92,13 +93,23 @@ impl Check for ReadCommitted {
         let (what, skip) = match (outcome, is_dropped) {
             (BatchOutcome::Open, _) => {
                 let is_of_deleted_topic = !partition.is_of_this_topic(batch.1, batch.2);
-                ("whose transaction is open", Some((is_of_deleted_topic, SkipReason::DeletedTopic)))
+                (
+                    phrase!("transaction-is-open", "whose transaction is open"),
+                    Some((is_of_deleted_topic, SkipReason::DeletedTopic)),
+                )
             }
-            (BatchOutcome::Aborted, false) => ("whose transaction was aborted", None),
-            (BatchOutcome::Marker, false) => ("which is a marker", None),
+            (BatchOutcome::Aborted, false) => {
+                (phrase!("transaction-was-aborted", "whose transaction was aborted"), None)
+            }
+            (BatchOutcome::Marker, false) => {
+                (phrase!("batch-is-marker", "which is a marker"), None)
+            }
             (BatchOutcome::Committed, true) => {
                 let is_cleaned = batch.1 < partition.cleaned_before;
-                ("which is committed", Some((is_cleaned, SkipReason::RemovedRecords)))
+                (
+                    phrase!("batch-is-committed", "which is committed"),
+                    Some((is_cleaned, SkipReason::RemovedRecords)),
+                )
             }
             _ => return,
         };
@@ -106,8 +117,16 @@ impl Check for ReadCommitted {
             return;
         }
         let who = &kafka.client(client).name;
-        let does = if is_dropped { "drops" } else { "gets" };
-        let message = format!("{who} {does} {}, {what}", describe(batch, kafka));
+        let does = if is_dropped {
+            phrase!("verb-drops", "drops")
+        } else {
+            phrase!("verb-consumes", "consumes")
+        };
+        let message = message!(
+            "isolation-violated",
+            "{who} {@does} {batch}, {@what}",
+            batch = describe(batch, kafka)
+        );
         let marker = kafka.transactions.marker_after(batch);
         let anomaly = marker.map(|offset| Anomaly::MarkerIgnored(partition.name.clone(), offset));
         let records = Subject::records_from(batch.0, batch.1);
@@ -145,13 +164,26 @@ impl Check for Atomicity {
         let at = |batch| describe(batch, kafka);
         let message = match (known.committed, known.aborted) {
             (Some(one), Some(other)) => {
-                format!("a transaction of {who} commits {} and aborts {}", at(one), at(other))
+                message!(
+                    "transaction-not-atomic",
+                    "a transaction of {who} commits {one} and aborts {other}",
+                    one = at(one),
+                    other = at(other)
+                )
             }
             (Some(batch), _) if known.requested != Some(Commit) => {
-                format!("{} is committed, but {who} has not asked for that", at(batch))
+                message!(
+                    "unrequested-commit",
+                    "{batch} is committed, but {who} has not requested a commit",
+                    batch = at(batch)
+                )
             }
             (_, Some(batch)) if known.requested == Some(Commit) && known.is_confirmed => {
-                format!("{} is aborted, but {who} was told that it is committed", at(batch))
+                message!(
+                    "acknowledged-commit-aborted",
+                    "{batch} is aborted, but the commit of {who} succeeded",
+                    batch = at(batch)
+                )
             }
             _ => return,
         };
@@ -209,8 +241,10 @@ impl Check for ZombieFencing {
             ];
             if !cx.skips(&partition.name, &reasons) {
                 let who = kafka.describe_replica(at);
-                let message =
-                    format!("{who} accepts {producer}, which is fenced at offset {marker}");
+                let message = message!(
+                    "fenced-producer-writes",
+                    "{who} accepts {producer}, which is fenced at offset {marker}"
+                );
                 let detection =
                     Detection::new(message).about([Subject::records_from(at.partition, marker)]);
                 let logs = Subject::all_transactional_ids(kafka).filter_map(|log| log.partition());
@@ -225,7 +259,11 @@ impl Check for ZombieFencing {
             (known.fenced_by, known.requested, known.is_confirmed)
         {
             let client = kafka.client(known.client);
-            let message = format!("{} commits, although it is fenced by {later}", client.name);
+            let message = message!(
+                "fenced-producer-commits",
+                "{producer} commits, although it is fenced by {later}",
+                producer = client.name
+            );
             cx.report(Detection::new(message).about(state_of(client, kafka)));
         }
     }
@@ -256,7 +294,8 @@ impl Check for ProducerEpochs {
             let loss = &cx.state.kafka.losses()[index];
             if *loss.topic == *TRANSACTION_STATE && loss.cause == Some(LossCause::AcksOne) {
                 let who = loss.leader;
-                cx.fail(format!(
+                cx.fail(message!(
+                    "transaction-states-lost",
                     "broker {who} lacks {records} transaction states that were in effect"
                 ));
             }
@@ -266,7 +305,10 @@ impl Check for ProducerEpochs {
         let is_later =
             if was.id == now.id { now.epoch > was.epoch } else { was.epoch >= i16::MAX - 1 };
         if !is_later {
-            cx.fail(format!("the coordinator of {id} has {now}, after {was}"));
+            cx.fail(message!(
+                "producer-epoch-decreased",
+                "the coordinator of {id} has {now}, after {was}"
+            ));
         }
     }
 }
@@ -311,7 +353,10 @@ impl Check for TransactionCompletion {
                 + kafka.limits.max_failover_time();
             let late = cx.timers().held_for(condition, state.now).saturating_sub(limit);
             if cx.has_exceeded(condition, id, limit, late > Duration::ZERO) {
-                let message = format!("the transaction of {id} is open {limit} after its timeout");
+                let message = message!(
+                    "transaction-hangs",
+                    "the transaction of {id} is still open {limit} after its timeout"
+                );
                 let detection = Detection::new(message)
                     .with(known.producer.map(|producer| Anomaly::TransactionOpen(producer.id)))
                     .about(Subject::transactional_id(id, kafka))
@@ -351,7 +396,10 @@ impl Check for UniqueProducerIds {
         if let Some(first) = self.generated_by.insert(id, by) {
             let who = &kafka.broker(by).name;
             let first = &kafka.broker(first).name;
-            cx.fail(format!("{who} hands out the producer id {id}, as {first} did before"));
+            cx.fail(message!(
+                "producer-id-reused",
+                "{who} allocates the producer id {id}, as {first} did before"
+            ));
         }
     }
 }
@@ -416,8 +464,11 @@ impl Check for MarkersBeforeCompletion {
                     {
                         let who = &kafka.broker(stored.by).name;
                         let name = &partition.name;
-                        let message =
-                            format!("{who} ends the transaction of {id}, which is open in {name}");
+                        let message = message!(
+                            "marker-missing",
+                            "{who} completes the transaction of {id}, which is still \
+                                     open in {name}"
+                        );
                         let detection = Detection::new(message)
                             .about([Subject::Log { partition: key, since: added.at }]);
                         cx.report(detection.about(Subject::transactional_id(id, kafka)));
@@ -467,14 +518,20 @@ impl Check for CoordinatorAborts {
         let timeout = stored.timeout;
         let age = cx.state.now.duration_since(*idle_at);
         if *epoch <= stored.producer.epoch {
-            cx.fail(format!("{who} aborts the transaction of {id} without fencing its producer"));
+            cx.fail(message!(
+                "abort-without-fencing",
+                "{who} aborts the transaction of {id} without fencing its producer"
+            ));
         } else if *has_timed_out && age < timeout {
             let kafka = &cx.state.kafka;
             let is_own = *idle_at > Instant::ZERO;
             let clocks =
                 if is_own { vec![kafka.broker(*by).node] } else { coordinators(id, kafka) };
-            let message =
-                format!("{who} aborts the transaction of {id} within {age}, not after {timeout}");
+            let message = message!(
+                "aborted-early",
+                "{who} aborts the transaction of {id} within {age}, but its timeout is \
+                         {timeout}"
+            );
             cx.report(Detection::new(message).off_by(
                 timeout.saturating_sub(age),
                 clocks,
@@ -543,8 +600,11 @@ impl Check for FatalProducerErrors {
         let has_reason = is_fenced || code == ErrorCode::INVALID_TXN_STATE && has_other_outcome;
         let reasons = [(has_replaced_coordinator(id, kafka), SkipReason::ReplacedCoordinator)];
         if !has_reason && !cx.skips(id, &reasons) {
-            let message =
-                format!("{} gets {code}, although it is the producer of {id}", client.name);
+            let message = message!(
+                "current-producer-fenced",
+                "{producer} gets {code}, although it is the current producer of {id}",
+                producer = client.name
+            );
             let detection = Detection::new(message).about(state_of(client, kafka));
             cx.report(detection.with(Anomaly::ProducerFailed(client.node)));
         }

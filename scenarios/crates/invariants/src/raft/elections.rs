@@ -3,6 +3,7 @@
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
 use kraft::mechanism::PreVote;
 use kraft::raft::{OffsetAndEpoch, RaftEvent, RaftRole, ReplicaKey};
+use locales::{Message, message};
 use machine::{SortedMap, SortedSet};
 
 use crate::check::{CheckContext, RaftCheck, RaftReplicaEvent, declare_check};
@@ -36,7 +37,7 @@ impl RaftCheck for SingleQuorumLeader {
         &mut self,
         event: RaftReplicaEvent<'_>,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let RaftEvent::Transitioned { .. } = event.kind else { return None };
         let replica = event.replica;
         let id = event.replica.id;
@@ -47,11 +48,19 @@ impl RaftCheck for SingleQuorumLeader {
         }
         cx.mark_evaluated();
         if let Some(first) = self.leaders.insert(epoch, id) {
-            return Some(format!("leads epoch {epoch}, which node {first} has led before"));
+            return Some(message!(
+                "raft-two-leaders",
+                "leads epoch {epoch}, which node {first} has led before"
+            ));
         }
         let raft = &cx.state.raft;
         (!raft.is_majority(&replica.voters, &|_, it| self.votes.contains(&(epoch, id, it.id))))
-            .then(|| format!("leads epoch {epoch} without the votes of a majority"))
+            .then(|| {
+                message!(
+                    "raft-leader-without-votes",
+                    "leads epoch {epoch} without the votes of a majority"
+                )
+            })
     }
 }
 
@@ -76,11 +85,15 @@ impl RaftCheck for DurableElectionState {
         &mut self,
         event: RaftReplicaEvent<'_>,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let RaftReplicaEvent { before, replica, kind } = event;
         if let RaftEvent::VoteGranted { candidate, epoch } = *kind {
-            return ((replica.epoch, replica.voted) != (epoch, Some(candidate)))
-                .then(|| format!("grants {candidate} a vote in epoch {epoch} that is not stored"));
+            return ((replica.epoch, replica.voted) != (epoch, Some(candidate))).then(|| {
+                message!(
+                    "raft-vote-not-stored",
+                    "grants {candidate} a vote in epoch {epoch} that is not stored"
+                )
+            });
         }
         let RaftEvent::Transitioned { role, .. } = kind else { return None };
         cx.mark_evaluated();
@@ -88,16 +101,28 @@ impl RaftCheck for DurableElectionState {
         let has_found_leader = replica.voted.is_none() && replica.leader != before.leader;
         let stands = matches!(role, RaftRole::Prospective | RaftRole::Candidate);
         if stands && !replica.is_one_of(&replica.voters) {
-            return Some("stands for election although it is not a voter".to_owned());
+            return Some(message!(
+                "raft-candidate-not-voter",
+                "becomes a candidate although it is not a voter"
+            ));
         }
         let violation = if replica.epoch < before.epoch {
-            format!("went back from epoch {} to {}", before.epoch, replica.epoch)
+            message!(
+                "raft-epoch-decreased",
+                "went back from epoch {old} to {new}",
+                old = before.epoch,
+                new = replica.epoch
+            )
         } else {
             let voted = before.voted.filter(|_| replica.epoch == before.epoch)?;
             if replica.voted == Some(voted) || has_found_leader {
                 return None;
             }
-            format!("has forgotten its vote for {voted} in epoch {}", replica.epoch)
+            message!(
+                "raft-vote-lost",
+                "has lost its vote for {voted} in epoch {epoch}",
+                epoch = replica.epoch
+            )
         };
         let has_lost_state = replica.is_damaged && before.state.is_none();
         let node = format_args!("node {}", replica.id);
@@ -132,7 +157,7 @@ impl RaftCheck for SingleVoterChanges {
         &mut self,
         event: RaftReplicaEvent<'_>,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let replica = event.replica;
         match event.kind {
             RaftEvent::VotersChanged { voters, appended_at: Some(offset) } => {
@@ -144,12 +169,18 @@ impl RaftCheck for SingleVoterChanges {
                 let raft = &cx.state.raft;
                 let log = replica.end();
                 let (end, last) = self.written.iter().rfind(|(end, _)| raft.contains(log, *end))?;
-                (voters != last).then(|| format!("does not use the voters in its log at {end}"))
+                (voters != last).then(|| {
+                    message!("raft-voters-ignored", "does not use the voters in its log at {end}")
+                })
             }
             RaftEvent::VoterChangeAcknowledged => {
                 let offset = *self.last_changes.get(&replica.epoch)?;
-                (replica.high_watermark <= Some(offset))
-                    .then(|| format!("acknowledges the uncommitted voters at offset {offset}"))
+                (replica.high_watermark <= Some(offset)).then(|| {
+                    message!(
+                        "raft-voters-acknowledged-early",
+                        "acknowledges the uncommitted voter change at offset {offset}"
+                    )
+                })
             }
             _ => None,
         }
@@ -157,16 +188,20 @@ impl RaftCheck for SingleVoterChanges {
 }
 
 impl SingleVoterChanges {
-    fn change_violation(&mut self, event: RaftReplicaEvent<'_>, offset: Offset) -> Option<String> {
+    fn change_violation(&mut self, event: RaftReplicaEvent<'_>, offset: Offset) -> Option<Message> {
         let leader = event.replica;
         let voters = &event.replica.voters;
         let old = &event.before.voters;
         let shared = voters.iter().filter(|voter| old.contains(voter)).count();
         if leader.high_watermark <= self.last_changes.insert(leader.epoch, offset) {
-            return Some(format!("changes uncommitted voters at offset {offset}"));
+            return Some(message!(
+                "raft-voter-changes-overlap",
+                "changes the voters at offset {offset} before the previous change is committed"
+            ));
         }
-        (voters.len() + old.len() - 2 * shared > 1)
-            .then(|| format!("changes several voters at offset {offset}"))
+        (voters.len() + old.len() - 2 * shared > 1).then(|| {
+            message!("raft-several-voters-changed", "changes several voters at offset {offset}")
+        })
     }
 }
 
@@ -203,7 +238,7 @@ impl RaftCheck for PreVoteMajority {
         &mut self,
         event: RaftReplicaEvent<'_>,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let RaftReplicaEvent { before, replica, kind } = event;
         if let RaftEvent::PreVoteGranted { candidate, epoch } = kind {
             self.pre_votes.insert((*epoch, *candidate, replica.id));
@@ -214,8 +249,13 @@ impl RaftCheck for PreVoteMajority {
             && !cx.state.raft.is_majority(&replica.voters, &|_, it| {
                 it.id == replica.id || self.pre_votes.contains(&(before.epoch, replica.id, it.id))
             });
-        is_premature
-            .then(|| format!("begins epoch {} without the pre-votes of a majority", replica.epoch))
+        is_premature.then(|| {
+            message!(
+                "raft-epoch-without-pre-votes",
+                "starts epoch {epoch} without the pre-votes of a majority",
+                epoch = replica.epoch
+            )
+        })
     }
 }
 
@@ -240,7 +280,7 @@ impl RaftCheck for StableLeadership {
         &mut self,
         event: RaftReplicaEvent<'_>,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let before = event.before;
         let stands = stands_after_pre_vote(event, cx);
         cx.mark_evaluated_if(stands && before.epoch > LeaderEpoch(0));
@@ -248,7 +288,12 @@ impl RaftCheck for StableLeadership {
             && cx.state.raft.is_majority(&before.voters, &|_, it| {
                 it.appends_since.is_some_and(|since| since < before.state_since)
             });
-        is_disruptive
-            .then(|| format!("ends epoch {}, whose leader still has a majority", before.epoch))
+        is_disruptive.then(|| {
+            message!(
+                "raft-leader-disrupted",
+                "ends epoch {epoch}, whose leader still has a majority",
+                epoch = before.epoch
+            )
+        })
     }
 }

@@ -3,6 +3,7 @@
 
 use history::raft::RaftReplica;
 use kraft::raft::RaftRole;
+use locales::message;
 use machine::Duration;
 
 use crate::check::{Check, CheckContext, declare_check};
@@ -50,7 +51,11 @@ impl Check for IsolatedQuorumLeader {
                 + Duration::from_secs(5);
             let progress = (node.0 as usize, leader.high_watermark.unwrap_or_default().0 as usize);
             if cx.has_exceeded(progress, &format_args!("node {}", leader.id), limit, true) {
-                cx.fail(format!("node {} still leads after {limit} without a majority", leader.id));
+                cx.fail(message!(
+                    "raft-leader-without-majority",
+                    "node {id} still leads after {limit} without a majority",
+                    id = leader.id
+                ));
             }
         }
     }
@@ -107,7 +112,10 @@ impl Check for QuorumProgress {
         if !can_progress {
             cx.pause(progress, &"the quorum");
         } else if cx.has_exceeded(progress, &"the quorum", limit, true) {
-            cx.fail(format!("a healthy majority of the voters has committed nothing for {limit}"));
+            cx.fail(message!(
+                "raft-no-commits",
+                "a healthy majority of the voters has committed nothing for {limit}"
+            ));
         }
     }
 }
@@ -145,7 +153,11 @@ impl Check for VoterCatchUp {
                 && voter.end() == leading.end()
                 && voter.voters != leading.voters
             {
-                cx.fail(format!("node {} has the leader's log, but other voters", voter.id));
+                cx.fail(message!(
+                    "raft-voters-differ",
+                    "node {id} has the leader's log, but a different voter set",
+                    id = voter.id
+                ));
                 return;
             }
             let lags = (1..raft.high_watermark().0).contains(&voter.log_end.0)
@@ -163,7 +175,10 @@ impl Check for VoterCatchUp {
             if !can_copy {
                 cx.pause(progress, &who);
             } else if cx.has_exceeded(progress, &who, limit, true) {
-                cx.fail(format!("{who} reaches the leader, but copied nothing for {limit}"));
+                cx.fail(message!(
+                    "raft-follower-stuck",
+                    "{who} can reach the leader, but has replicated nothing for {limit}"
+                ));
             }
         }
     }

@@ -6,6 +6,7 @@ use kafka_wire::id::{BrokerId, Offset};
 use kraft::controller::ControllerEvent;
 use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord};
 use kraft::raft::{RaftEvent, RaftRole};
+use locales::{Message, message};
 use machine::{SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
@@ -42,23 +43,32 @@ impl Check for QuorumLeaderCompleteness {
             RaftEvent::Transitioned { role: RaftRole::Leader, .. }
                 if epoch > committed.epoch && !raft.contains(end, committed) =>
             {
-                format!("leads epoch {epoch} with a log up to {end}, but {committed} is committed")
+                message!(
+                    "raft-leader-incomplete",
+                    "leads epoch {epoch} with a log up to {end}, but {committed} is committed"
+                )
             }
             RaftEvent::HighWatermarkMoved(_) if raft.has_lost_metadata() => {
-                format!("replaces committed metadata in epoch {epoch}")
+                message!("raft-committed-replaced", "replaces committed metadata in epoch {epoch}")
             }
             RaftEvent::Recovered(_) if raft.has_lost_metadata() => {
                 let id = leader.id;
-                let message =
-                    format!("node {id} recovers up to {end}, but had committed {committed}");
+                let message = message!(
+                    "raft-committed-not-recovered",
+                    "node {id} recovers up to {end}, but had committed {committed}"
+                );
                 return cx.fail_with(Anomaly::UnflushedCommitLost, message);
             }
             _ => return,
         };
         if let Some((_, damaged)) = raft.controllers().find(|(_, it)| it.is_damaged) {
-            message += &format!("; node {} had lost data from its disk", damaged.id);
+            message = message!(
+                "raft-after-disk-loss",
+                "{@message}; node {id} had lost data from its disk",
+                id = damaged.id
+            );
         }
-        cx.fail(format!("node {} {message}", leader.id));
+        cx.fail(message!("node-violation", "node {id} {@what}", id = leader.id, what = message));
     }
 }
 
@@ -83,7 +93,7 @@ impl RaftCheck for MajorityReachedHighWatermark {
         &mut self,
         event: RaftReplicaEvent<'_>,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let raft = &cx.state.raft;
         let leader = event.replica;
         let (RaftEvent::HighWatermarkMoved(offset), true) = (event.kind, leader.leads()) else {
@@ -100,8 +110,12 @@ impl RaftCheck for MajorityReachedHighWatermark {
         }
         let may_have_been_durable =
             raft.is_majority(&leader.voters, &|_, voter| voter.is_damaged || has_flushed(voter));
-        (!cx.skips(&"the quorum", &[(may_have_been_durable, SkipReason::LostData)]))
-            .then(|| format!("commits {committed}, which no majority has flushed"))
+        (!cx.skips(&"the quorum", &[(may_have_been_durable, SkipReason::LostData)])).then(|| {
+            message!(
+                "raft-commit-not-flushed",
+                "commits {committed}, which no majority has flushed"
+            )
+        })
     }
 }
 
@@ -126,7 +140,7 @@ impl RaftCheck for MonotonicHighWatermark {
         &mut self,
         event: RaftReplicaEvent<'_>,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let RaftEvent::HighWatermarkMoved(offset) = *event.kind else { return None };
         let replica = event.replica;
         cx.mark_evaluated();
@@ -134,10 +148,17 @@ impl RaftCheck for MonotonicHighWatermark {
         let end = replica.end();
         let epoch = replica.epoch;
         if !(old..=end.offset).contains(&offset) {
-            return Some(format!("moves its high watermark from {old} to {offset}, with {end}"));
+            return Some(message!(
+                "raft-watermark-invalid",
+                "moves its high watermark from {old} to {offset}, with a log up to {end}"
+            ));
         }
-        (replica.leads() && cx.state.raft.prefix(end, offset).epoch != epoch)
-            .then(|| format!("commits offset {offset} without a record of its epoch {epoch}"))
+        (replica.leads() && cx.state.raft.prefix(end, offset).epoch != epoch).then(|| {
+            message!(
+                "raft-commit-of-old-epoch",
+                "commits offset {offset} without a record of its epoch {epoch}"
+            )
+        })
     }
 }
 
@@ -162,17 +183,21 @@ impl RaftCheck for MetadataLogMatching {
         &mut self,
         event: RaftReplicaEvent<'_>,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let raft = &cx.state.raft;
         let before = event.before.end();
         cx.mark_evaluated_if(matches!(event.kind, RaftEvent::AppendedAsFollower { .. }));
         match *event.kind {
             RaftEvent::AppendedAsFollower { end, crc } => (raft.written_batch(end)
                 != Some((before, crc)))
-            .then(|| format!("has another log than its leader: {end} follows {before}")),
+            .then(|| {
+                message!("raft-log-diverged", "diverges from its leader: {end} follows {before}")
+            }),
             RaftEvent::HighWatermarkMoved(offset) => {
                 let applied = raft.prefix(before, offset);
-                (!raft.is_committed(applied)).then(|| format!("applies the uncommitted {applied}"))
+                (!raft.is_committed(applied)).then(|| {
+                    message!("raft-uncommitted-applied", "applies the uncommitted {applied}")
+                })
             }
             _ => None,
         }
@@ -200,7 +225,7 @@ impl RaftCheck for CommittedMetadataStays {
         &mut self,
         event: RaftReplicaEvent<'_>,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let before = event.before;
         let end = event.replica.log_end;
         let kept = match event.kind {
@@ -211,8 +236,12 @@ impl RaftCheck for CommittedMetadataStays {
         let has_lost_data = before.is_damaged && matches!(event.kind, RaftEvent::Recovered(_));
         cx.mark_evaluated_if(!has_lost_data);
         let node = format_args!("node {}", before.id);
-        (end < kept && !cx.skips(&node, &[(has_lost_data, SkipReason::LostData)]))
-            .then(|| format!("has lost the committed offsets from {end} to {kept}"))
+        (end < kept && !cx.skips(&node, &[(has_lost_data, SkipReason::LostData)])).then(|| {
+            message!(
+                "raft-committed-truncated",
+                "has lost the committed offsets from {end} to {kept}"
+            )
+        })
     }
 }
 
@@ -241,7 +270,7 @@ impl RaftCheck for SnapshotAtLogStart {
         &mut self,
         event: RaftReplicaEvent<'_>,
         cx: &mut CheckContext<'_>,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let before = event.before;
         let node = event.replica.id;
         match event.kind {
@@ -256,14 +285,15 @@ impl RaftCheck for SnapshotAtLogStart {
             RaftEvent::SnapshotCreated(id) | RaftEvent::SnapshotFetched(id) => {
                 cx.mark_evaluated();
                 self.snapshots.insert((node, id.offset));
-                (!cx.state.raft.is_committed(*id))
-                    .then(|| format!("has a snapshot at the uncommitted {id}"))
+                (!cx.state.raft.is_committed(*id)).then(|| {
+                    message!("raft-snapshot-uncommitted", "has a snapshot at the uncommitted {id}")
+                })
             }
-            RaftEvent::SnapshotLoaded(id) if self.is_active.get(&node) == Some(&true) => {
-                Some(format!("loads the snapshot at {id} while it leads"))
-            }
+            RaftEvent::SnapshotLoaded(id) if self.is_active.get(&node) == Some(&true) => Some(
+                message!("raft-leader-loads-snapshot", "loads the snapshot at {id} while it leads"),
+            ),
             RaftEvent::LogStartMoved(start) if !self.snapshots.contains(&(node, *start)) => {
-                Some(format!("has no snapshot at its log start {start}"))
+                Some(message!("raft-snapshot-missing", "has no snapshot at its log start {start}"))
             }
             _ => None,
         }
@@ -323,7 +353,10 @@ impl Check for StateMachineSafety {
                 if let Some(id) = raft.replica(*node).map(|replica| replica.id)
                     && self.image_at(*end).checksum() != *checksum
                 {
-                    cx.fail(format!("node {id} has other metadata than the log at offset {end}"));
+                    cx.fail(message!(
+                        "raft-image-differs",
+                        "the metadata image of node {id} differs from the log at offset {end}"
+                    ));
                 }
             }
             StateChange::ControllerActed { by, event } => {
@@ -334,7 +367,10 @@ impl Check for StateMachineSafety {
                     && raft.prefix(replica.end(), Offset(next.0 + 1)).epoch < epoch
                 {
                     let who = &controller.name;
-                    cx.fail(format!("{who} is active before it has applied offset {next}"));
+                    cx.fail(message!(
+                        "raft-active-too-early",
+                        "{who} is active before it has applied offset {next}"
+                    ));
                 }
             }
             _ => {}

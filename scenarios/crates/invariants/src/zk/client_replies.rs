@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use history::ObservedZkServer;
 use history::committed_state::{CommittedState, ZnodeVersion};
+use locales::{Message, message};
 use machine::{Duration, SortedMap, SortedSet};
 use world::NodeId;
 use zookeeper::error_code;
@@ -64,12 +65,17 @@ impl Check for LinearizableWrites {
         *last = (*last).max(zxid);
         let min = min_zxids[ensemble];
         let state = cx.state;
-        let mut fail = |what: String| cx.fail(format!("{what} ({})", reply.describe()));
+        let mut fail = |what: Message| {
+            cx.fail(message!("reply-violation", "{@what} ({reply})", reply = reply.describe()))
+        };
         if zxid <= min {
-            fail(format!("requested after the answer to {min}, but ordered before it"));
+            fail(message!(
+                "reply-reordered",
+                "requested after the reply at {min}, but ordered before it"
+            ));
         }
         let Some(record) = committed.record(zxid) else {
-            return fail("answered before it was committed".to_owned());
+            return fail(message!("reply-before-commit", "acknowledged before it was committed"));
         };
         match reply.outcome {
             OperationOutcome::Succeeded { .. } => {
@@ -87,16 +93,19 @@ impl Check for LinearizableWrites {
                 if !voters.is_quorum(holders.iter().copied()) {
                     let count = holders.len();
                     let all = voters.len();
-                    fail(format!("acknowledged when only {count} of {all} servers had it"));
+                    fail(message!(
+                        "reply-before-quorum",
+                        "acknowledged when only {count} of {all} servers had it"
+                    ));
                 }
                 let operation = (record.digest, reply.node, reply.op);
                 self.acknowledged.insert((ensemble, zxid), operation);
             }
             OperationOutcome::ServerError(code) => {
                 if txn_error(&record.txn) != Some(*code) {
-                    fail("refused, but committed".to_owned());
+                    fail(message!("rejected-but-committed", "rejected, but committed"));
                 } else if is_wrong_error(reply.operation, *code, committed, zxid) {
-                    fail("refused without a reason".to_owned());
+                    fail(message!("rejected-without-reason", "rejected without a reason"));
                 }
             }
             _ => {}
@@ -114,46 +123,64 @@ impl Check for LinearizableWrites {
             if let Some(((_, zxid), (_, client, op))) = lost {
                 let client = cx.state.clients.get(client).map_or("?", |client| &client.name);
                 let name = &leader.name;
-                cx.fail(format!("{name} leads without {zxid}, which answered #{op} of {client}"));
+                cx.fail(message!(
+                    "acknowledged-write-lost",
+                    "{name} leads without {zxid}, the acknowledged request #{op} of {client}"
+                ));
             }
         }
     }
 }
 
 /// The difference between an acknowledged write and its transaction, given the state before it.
-fn wrong_success(reply: &ClientReply<'_>, record: &TxnLogEntry) -> Option<String> {
+fn wrong_success(reply: &ClientReply<'_>, record: &TxnLogEntry) -> Option<Message> {
     let OperationOutcome::Succeeded { path, version } = reply.outcome else { return None };
     if record.header.session != reply.session {
-        return Some(format!("the transaction belongs to session {}", record.header.session));
+        return Some(message!(
+            "reply-of-other-session",
+            "the transaction belongs to session {session}",
+            session = record.header.session
+        ));
     }
     if !matches_operation(&record.txn, reply.operation) {
-        return Some("the transaction does something else".to_owned());
+        return Some(message!(
+            "reply-of-other-operation",
+            "the transaction has a different operation"
+        ));
     }
     let before = |path: &str| reply.committed.znode_at(path, zxid_before(reply.zxid));
     match (&record.txn, reply.operation) {
         (Txn::Create { path: created, .. }, _) => {
             if path.as_ref() != Some(created) {
-                Some(format!("the created znode is {created}"))
+                Some(message!("reply-wrong-path", "the created znode is {created}"))
             } else if before(created).is_some() {
-                Some(format!("{created} existed before"))
+                Some(message!("created-twice", "{created} already existed"))
             } else {
                 let orphan = before(parent_path(created)).is_none();
-                orphan.then(|| format!("{created} had no parent"))
+                orphan.then(|| message!("created-without-parent", "{created} had no parent"))
             }
         }
         (Txn::SetData { path, version: now, .. }, _) => {
             let was = before(path).map(|znode| znode.version);
             if *version != Some(*now) {
-                return Some(format!("the version is {now}"));
+                return Some(message!("reply-wrong-version", "the version is {now}"));
             }
             let next = was.map(|was| was.wrapping_add(1));
-            let was = || was.map_or("no znode".to_owned(), |was| format!("version {was}"));
-            (next != Some(*now)).then(|| format!("version {now} does not follow {}", was()))
+            let was = || {
+                was.map_or(message!("no-znode", "no znode"), |was| {
+                    message!("znode-version", "version {was}")
+                })
+            };
+            (next != Some(*now)).then(|| {
+                message!("version-skipped", "version {now} does not follow {@was}", was = was())
+            })
         }
         (Txn::Delete { path }, Operation::Delete { version, .. }) => {
             let was = before(path).map(|znode| znode.version);
             let fits = was.is_some_and(|was| *version == -1 || was == *version);
-            (!fits).then(|| format!("the version was {was:?}"))
+            (!fits).then(|| {
+                message!("version-check-ignored", "the version was {was}", was = format!("{was:?}"))
+            })
         }
         _ => None,
     }
@@ -252,10 +279,18 @@ impl Check for SessionOrder {
         let Some((session, op, zxid)) = self.last.insert(reply.node, now) else { return };
         cx.mark_evaluated_if(session == reply.session);
         if session == reply.session && reply.op <= op {
-            cx.fail(format!("answered after #{op} ({})", reply.describe()));
+            cx.fail(message!(
+                "replies-out-of-order",
+                "completed after #{op} ({reply})",
+                reply = reply.describe()
+            ));
         }
         if session == reply.session && reply.zxid < zxid {
-            cx.fail(format!("this session has already seen {zxid} ({})", reply.describe()));
+            cx.fail(message!(
+                "session-went-back",
+                "this session has already seen {zxid} ({reply})",
+                reply = reply.describe()
+            ));
         }
     }
 }
@@ -290,22 +325,30 @@ impl Check for ConsistentReads {
             && *session == reply.session
             && reply.zxid < *written
         {
-            cx.fail(format!("older than the session's own write {written} ({})", reply.describe()));
+            cx.fail(message!(
+                "own-write-not-read",
+                "older than the session's own write {written} ({reply})",
+                reply = reply.describe()
+            ));
         }
         cx.mark_evaluated();
         let is_transaction = reply.zxid.counter() != 0;
         if is_transaction && reply.committed.digest(reply.zxid).is_none() {
-            cx.fail(format!("shows a transaction never committed ({})", reply.describe()));
+            cx.fail(message!(
+                "uncommitted-read",
+                "shows a transaction that was never committed ({reply})",
+                reply = reply.describe()
+            ));
         } else if !shows_closed_ephemeral(reply)
-            && let Some(truth) = wrong_read(reply)
+            && let Some(what) = wrong_read(reply)
         {
-            cx.fail(format!("{truth} ({})", reply.describe()));
+            cx.fail(message!("reply-violation", "{@what} ({reply})", reply = reply.describe()));
         }
     }
 }
 
 /// The expected reply, if the actual one is wrong.
-fn wrong_read(reply: &ClientReply<'_>) -> Option<String> {
+fn wrong_read(reply: &ClientReply<'_>) -> Option<Message> {
     let (Operation::GetData { path, .. }
     | Operation::Exists { path, .. }
     | Operation::GetChildren { path, .. }) = reply.operation
@@ -328,14 +371,25 @@ fn wrong_read(reply: &ClientReply<'_>) -> Option<String> {
             names.sort();
             let children = reply.committed.children_at(path, reply.zxid);
             let differs = names != children;
-            return differs.then(|| format!("the children were {}", children.join(" ")));
+            return differs.then(|| {
+                message!(
+                    "actual-children",
+                    "the children were {children}",
+                    children = children.join(" ")
+                )
+            });
         }
         OperationOutcome::Children(_) => false,
         _ => true,
     };
     (!right).then(|| match znode {
-        None => "the znode did not exist".to_owned(),
-        Some(znode) => format!("the znode had version {} since {}", znode.version, znode.mzxid),
+        None => message!("actual-no-znode", "the znode did not exist"),
+        Some(znode) => message!(
+            "actual-version",
+            "the znode had version {version} since {zxid}",
+            version = znode.version,
+            zxid = znode.mzxid
+        ),
     })
 }
 
@@ -374,7 +428,11 @@ impl Check for Syncs {
         let succeeded = matches!(reply.outcome, OperationOutcome::Succeeded { .. });
         cx.mark_evaluated_if(succeeded);
         if succeeded && reply.zxid < committed && reply.zxid.epoch() == committed.epoch() {
-            cx.fail(format!("{committed} was committed before ({})", reply.describe()));
+            cx.fail(message!(
+                "stale-after-sync",
+                "{committed} was committed before ({reply})",
+                reply = reply.describe()
+            ));
         }
     }
 }
@@ -408,7 +466,11 @@ impl Check for SequentialZnodes {
         };
         let suffix = created.strip_prefix(&**path).and_then(|suffix| suffix.parse::<i64>().ok());
         let Some(suffix) = suffix else {
-            return cx.fail(format!("the name has no number ({})", reply.describe()));
+            return cx.fail(message!(
+                "sequence-missing",
+                "the name has no sequence number ({reply})",
+                reply = reply.describe()
+            ));
         };
         // Replies may arrive in any order, so each is compared with its neighbours by zxid.
         let parent = (reply.ensemble, parent_path(created).into());
@@ -418,7 +480,11 @@ impl Check for SequentialZnodes {
         cx.mark_evaluated_if(earlier.is_some());
         let wrong = earlier.filter(|(_, number)| **number >= suffix);
         for (zxid, number) in wrong.into_iter().chain(later.filter(|(_, one)| **one <= suffix)) {
-            cx.fail(format!("number {number} was given at {zxid} ({})", reply.describe()));
+            cx.fail(message!(
+                "sequence-reused",
+                "sequence number {number} was already used at {zxid} ({reply})",
+                reply = reply.describe()
+            ));
         }
         given.insert(reply.zxid, suffix);
     }
@@ -449,7 +515,8 @@ impl Check for MultiAtomicity {
             let name = &event.server.name;
             let zxid = record.header.zxid;
             let session = record.header.session;
-            cx.fail(format!(
+            cx.fail(message!(
+                "failed-multi-applied",
                 "{name} applies {done} of {all} parts of a failed multi ({zxid} of {session})"
             ));
         }
@@ -463,7 +530,10 @@ impl Check for MultiAtomicity {
         let committed = applied_parts(&record.txn);
         if committed != expected {
             let reply = reply.describe();
-            cx.fail(format!("{committed} of its parts are committed, not {expected} ({reply})"));
+            cx.fail(message!(
+                "multi-not-atomic",
+                "{committed} of its parts are committed, not {expected} ({reply})"
+            ));
         }
     }
 }
@@ -500,9 +570,10 @@ impl Check for ReadOnlyZnodes {
             && !(acl.iter().all(|it| requested.contains(it))
                 && requested.iter().all(|it| acl.contains(it)))
         {
-            cx.fail(format!(
-                "created with other permissions than requested ({})",
-                reply.describe()
+            cx.fail(message!(
+                "wrong-acl",
+                "created with a different ACL than requested ({reply})",
+                reply = reply.describe()
             ));
         }
     }
@@ -519,7 +590,11 @@ impl Check for ReadOnlyZnodes {
             }
             Txn::Delete { path } => _ = self.read_only.remove(&key(path)),
             Txn::SetData { path, .. } if self.read_only.contains(&key(path)) => {
-                cx.fail(format!("{} changes {path}, which nobody may write", event.server.name));
+                cx.fail(message!(
+                    "acl-ignored",
+                    "{server} changes {path}, whose ACL allows no writes",
+                    server = event.server.name
+                ));
             }
             _ => {}
         }
@@ -555,8 +630,10 @@ impl Check for TransactionTimes {
         {
             let name = &event.server.name;
             let TxnHeader { zxid, time_ms, .. } = record.header;
-            let message =
-                format!("{name} gives {zxid} the time {time_ms}, but its clock shows {now}");
+            let message = message!(
+                "wrong-timestamp",
+                "{name} gives {zxid} the time {time_ms}, but its clock shows {now}"
+            );
             let error = Duration::from_millis(now.abs_diff(time_ms) - PROPOSAL_DELAY_MS);
             let since = cx.state.now - Duration::from_millis(PROPOSAL_DELAY_MS);
             cx.report(Detection::new(message).off_by(error, [event.node], since));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use history::zk_server::TxnEntry;
 use history::{History, ObservedZkServer, WorldQuery};
+use locales::{Message, message};
 use machine::{SortedMap, SortedSet};
 use world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
@@ -75,7 +76,7 @@ impl Durability {
         zxid: Zxid,
         leader: &ObservedZkServer,
         state: &History,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let ensemble = leader.ensemble;
         self.committed.insert((ensemble, zxid.epoch()), zxid);
         let holders = self.holders.remove(&(ensemble, zxid)).unwrap_or_default();
@@ -92,17 +93,19 @@ impl Durability {
         let needed = majority_of(voters.len());
         let names: Vec<&str> = holders.iter().map(|node| server_name(state, *node)).collect();
         let on = match names.as_slice() {
-            [] => "no disk".to_owned(),
-            names => format!("the disk of {} only", names.join(", ")),
+            [] => message!("on-no-disk", "no disk"),
+            names => message!("on-disks", "the disk of {servers} only", servers = names.join(", ")),
         };
         let name = &leader.name;
-        Some(format!(
-            "{name} commits {zxid}, which was on {on} when it was acknowledged: {needed} are needed"
+        Some(message!(
+            "commit-not-durable",
+            "{name} commits {zxid}, which was on {@on} when it was acknowledged: {needed} \
+                 are needed"
         ))
     }
 }
 
-fn missing_committed(leader: &ObservedZkServer, state: &History) -> Option<String> {
+fn missing_committed(leader: &ObservedZkServer, state: &History) -> Option<Message> {
     let truth = state.committed_state(leader);
     if leader.history.fingerprint_at(truth.last_zxid()) == truth.fingerprint() {
         return None;
@@ -110,21 +113,28 @@ fn missing_committed(leader: &ObservedZkServer, state: &History) -> Option<Strin
     let has = |zxid, digest| leader.entry(zxid).is_some_and(|entry| entry.digest == digest);
     let mut missing = truth.txns.iter().filter(|(zxid, digest)| !has(*zxid, *digest));
     let (first, _) = missing.next()?;
-    let more = match missing.count() {
-        0 => String::new(),
-        more => format!(" and {more} more"),
+    let missing = match missing.count() {
+        0 => Message::verbatim(first),
+        more => message!("first-and-more", "{first} and {more} more"),
     };
     let name = &leader.name;
     let last = leader.last_zxid();
-    Some(format!("{name} leads with a history up to {last} that lacks the committed {first}{more}"))
+    Some(message!(
+        "zab-leader-incomplete",
+        "{name} leads with a history up to {last} that lacks the committed {@missing}"
+    ))
 }
 
 /// Trees do not show such a gap if later writes have replaced the missing ones.
-fn gap_in_history(follower: &ObservedZkServer, state: &History) -> Option<String> {
+fn gap_in_history(follower: &ObservedZkServer, state: &History) -> Option<Message> {
     let committed = state.committed_state(follower).txns.iter().map(|(zxid, _)| *zxid);
     let mut delivered = committed.take_while(|zxid| *zxid <= follower.last_processed);
     let missing = delivered.find(|zxid| follower.entry(*zxid).is_none())?;
-    Some(format!("{} follows with a history that lacks the committed {missing}", follower.name))
+    Some(message!(
+        "zab-follower-incomplete",
+        "{server} follows with a history that lacks the committed {missing}",
+        server = follower.name
+    ))
 }
 
 declare_check! {
@@ -158,7 +168,10 @@ impl Check for Integrity {
         } else if self.proposed.contains(&key) {
             cx.mark_evaluated();
         } else {
-            cx.fail(format!("{name} delivers {zxid} with a content that was never proposed"));
+            cx.fail(message!(
+                "unproposed-applied",
+                "{name} applies {zxid} with content that was never proposed"
+            ));
         }
     }
 }
@@ -214,15 +227,20 @@ impl Check for SyncBeforeAck {
                 self.snapshots.push((event.node, *zxid, Some(file.clone())));
             }
             QuorumPeerEvent::NewLeaderAcked { .. } if event.server.has_unsaved_snapshot() => {
-                cx.fail(format!(
-                    "{name} acknowledges the tree of its leader without having saved it"
+                cx.fail(message!(
+                    "snapshot-not-saved",
+                    "{name} acknowledges the leader's snapshot before it has saved it"
                 ));
             }
             QuorumPeerEvent::NewLeaderAcked { .. } | QuorumPeerEvent::LookingForLeader { .. } => {
                 if event.server.ensemble_config.syncs_history
                     && let Some(zxid) = self.first_unsynced(event, cx.world)
                 {
-                    cx.fail(format!("{name} {} before {zxid} is on disk", event.kind));
+                    cx.fail(message!(
+                        "history-not-synced",
+                        "{name} {@event} before {zxid} is on disk",
+                        event = event.kind
+                    ));
                 }
             }
             _ => {}
@@ -230,17 +248,26 @@ impl Check for SyncBeforeAck {
         let QuorumPeerEvent::Acknowledged { zxid } = event.kind else { return };
         cx.mark_evaluated();
         let Some(entry) = event.server.entry(*zxid) else {
-            return cx.fail(format!("{name} acknowledges {zxid}, which it does not have"));
+            return cx.fail(message!(
+                "missing-transaction-acknowledged",
+                "{name} acknowledges {zxid}, which it does not have"
+            ));
         };
         if !is_durable(entry, event.node, cx.world) {
             let place = match &entry.log_position {
                 Some((file, end)) => {
                     let durable = cx.world.durable_len(event.node, file).unwrap_or_default();
-                    format!("it ends at byte {end} of {file}, of which {durable} are on disk")
+                    message!(
+                        "entry-not-synced",
+                        "it ends at byte {end} of {file}, of which {durable} are on disk"
+                    )
                 }
-                None => "it is in no log".to_owned(),
+                None => message!("entry-not-logged", "it is in no log"),
             };
-            cx.fail(format!("{name} acknowledges {zxid} before it is on disk: {place}"));
+            cx.fail(message!(
+                "ack-before-sync",
+                "{name} acknowledges {zxid} before it is on disk: {@place}"
+            ));
         }
     }
 }
@@ -283,9 +310,10 @@ impl Check for HistoryRecovery {
                     && server.last_zxid() > to
                 {
                     let name = &server.name;
-                    cx.fail(format!(
+                    cx.fail(message!(
+                        "truncation-undone",
                         "{name} had truncated its log to {to} and recovers a history up to \
-                         {last_zxid}"
+                             {last_zxid}"
                     ));
                 }
                 cx.mark_evaluated_if(server.history_before_recovery.last_zxid() > Zxid::ZERO);
@@ -313,16 +341,30 @@ fn compare_with_history(node: NodeId, server: &ObservedZkServer, cx: &mut CheckC
     match gap {
         Some(entry) => cx.fail_with(
             Anomaly::HistoryGap(node, entry.zxid),
-            format!("{name} recovers a history up to {last} without {}", entry.zxid),
+            message!(
+                "history-has-gap",
+                "{name} recovers a history up to {last} without {zxid}",
+                zxid = entry.zxid
+            ),
         ),
-        None => cx.fail(format!("{name} recovers a history up to {last} that it never had")),
+        None => cx.fail(message!(
+            "history-invented",
+            "{name} recovers a history up to {last} that it never had"
+        )),
     }
 }
 
-fn lost_durable(server: &ObservedZkServer, node: NodeId, world: &dyn WorldQuery) -> Option<String> {
+fn lost_durable(
+    server: &ObservedZkServer,
+    node: NodeId,
+    world: &dyn WorldQuery,
+) -> Option<Message> {
     let name = &server.name;
     let last = server.history.last_zxid();
     let mut beyond = server.history_before_recovery.iter().filter(|entry| entry.zxid > last);
     let zxid = beyond.find(|entry| is_durable(entry, node, world))?.zxid;
-    Some(format!("{name} recovers a history up to {last}, although {zxid} is on its disk"))
+    Some(message!(
+        "history-too-short",
+        "{name} recovers a history up to {last}, although {zxid} is on its disk"
+    ))
 }

@@ -2,6 +2,7 @@
 //! epoch could assign the same zxid to different transactions.
 
 use history::{History, ObservedServerState, ObservedZkServer};
+use locales::{Message, message};
 use machine::{SortedMap, SortedSet};
 use world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
@@ -38,7 +39,10 @@ impl Check for OneLeaderAtATime {
             {
                 let name = &event.server.name;
                 let other = &other.name;
-                cx.fail(format!("{name} and {other} both lead in epoch {epoch}"));
+                cx.fail(message!(
+                    "zab-two-leaders",
+                    "{name} and {other} both lead in epoch {epoch}"
+                ));
             }
         }
     }
@@ -68,10 +72,16 @@ impl Check for OneLeaderEver {
         cx.mark_evaluated();
         if let Some(first) = self.leaders.insert((event.server.ensemble, *epoch), event.node) {
             cx.fail(if first == event.node {
-                format!("{name} becomes leader of epoch {epoch} for the second time")
+                message!(
+                    "zab-epoch-led-twice",
+                    "{name} becomes leader of epoch {epoch} for the second time"
+                )
             } else {
                 let first = server_name(cx.state, first);
-                format!("{name} becomes leader of epoch {epoch}, which {first} has led before")
+                message!(
+                    "zab-epoch-reused",
+                    "{name} becomes leader of epoch {epoch}, which {first} has led before"
+                )
             });
         }
     }
@@ -130,7 +140,10 @@ impl Check for EpochOrder {
                 let last = server.last_zxid();
                 let current = server.current_epoch;
                 if last.epoch() > current {
-                    cx.fail(format!("{name} serves in epoch {current}, but has {last}"));
+                    cx.fail(message!(
+                        "zab-epoch-behind-history",
+                        "{name} serves in epoch {current}, but has {last}"
+                    ));
                 }
             }
             QuorumPeerEvent::Recovered { .. } => {
@@ -167,14 +180,20 @@ impl EpochOrder {
             let was = before.accepted;
             cx.fail_with(
                 Anomaly::EpochForgotten(node, was),
-                format!("{name} had accepted epoch {was} and recovers epoch {accepted}"),
+                message!(
+                    "zab-accepted-epoch-lost",
+                    "{name} had accepted epoch {was} and recovers epoch {accepted}"
+                ),
             );
         }
         if current < before.current {
             let was = before.current;
             cx.fail_with(
                 Anomaly::EpochForgotten(node, was),
-                format!("{name} was in epoch {was} and recovers epoch {current}"),
+                message!(
+                    "zab-current-epoch-lost",
+                    "{name} was in epoch {was} and recovers epoch {current}"
+                ),
             );
         }
         before.accepted = accepted;
@@ -195,10 +214,14 @@ impl EpochOrder {
         {
             let name = &server.name;
             let last = server.last_zxid();
-            cx.fail_with(Anomaly::EpochWithoutHistory(node, epoch, *first), format!(
-                "{name} recovers epoch {epoch} with a history up to {last}, which differs from the \
-                 one up to {first} that the epoch began with"
-            ));
+            cx.fail_with(
+                Anomaly::EpochWithoutHistory(node, epoch, *first),
+                message!(
+                    "zab-epoch-without-history",
+                    "{name} recovers epoch {epoch} with a history up to {last}, but that epoch \
+                     started with a history up to {first}"
+                ),
+            );
         }
     }
 
@@ -209,10 +232,16 @@ impl EpochOrder {
         let current = server.current_epoch;
         cx.mark_evaluated();
         if accepted < before.accepted || current < before.current {
-            cx.fail(format!("{name} goes back to accepted epoch {accepted}, current {current}"));
+            cx.fail(message!(
+                "zab-epoch-decreased",
+                "{name} goes back to accepted epoch {accepted}, current {current}"
+            ));
         }
         if current > accepted {
-            cx.fail(format!("{name} is in epoch {current}, but has only accepted {accepted}"));
+            cx.fail(message!(
+                "zab-epoch-not-accepted",
+                "{name} is in epoch {current}, but has only accepted {accepted}"
+            ));
         }
         before.accepted = accepted;
         before.current = current;
@@ -249,9 +278,15 @@ impl Check for EpochPromises {
             QuorumPeerEvent::EpochPromised { epoch } => {
                 cx.mark_evaluated();
                 if accepted < epoch {
-                    cx.fail(format!("{name} promises epoch {epoch}, but has {accepted} on disk"));
+                    cx.fail(message!(
+                        "zab-accepted-epoch-not-stored",
+                        "{name} acknowledges epoch {epoch}, but has {accepted} on disk"
+                    ));
                 } else if !self.promised.insert((node, server.wipe_count, epoch)) {
-                    cx.fail(format!("{name} promises epoch {epoch} for the second time"));
+                    cx.fail(message!(
+                        "zab-epoch-accepted-twice",
+                        "{name} acknowledges epoch {epoch} for the second time"
+                    ));
                 }
             }
             QuorumPeerEvent::CurrentEpochPersisted { epoch } => {
@@ -263,12 +298,18 @@ impl Check for EpochPromises {
                 let members = cx.state.members(server.ensemble);
                 let entered = members.filter(|(other, _)| self.entered.contains(&(*other, epoch)));
                 if !cx.state.voters(server.ensemble).is_quorum(entered.map(|(_, one)| one.sid)) {
-                    cx.fail(format!("{name} serves before a quorum has entered epoch {epoch}"));
+                    cx.fail(message!(
+                        "zab-serves-too-early",
+                        "{name} serves before a quorum has entered epoch {epoch}"
+                    ));
                 }
             }
             QuorumPeerEvent::NewLeaderAcked { epoch, .. } if server.current_epoch < epoch => {
                 let stored = server.current_epoch;
-                cx.fail(format!("{name} enters epoch {epoch}, but has {stored} on disk"));
+                cx.fail(message!(
+                    "zab-current-epoch-not-stored",
+                    "{name} enters epoch {epoch}, but has {stored} on disk"
+                ));
             }
             _ => {}
         }
@@ -321,7 +362,7 @@ impl PrimaryIntegrity {
         epoch: Epoch,
         leader: &ObservedZkServer,
         state: &History,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let older = (leader.ensemble, Zxid::ZERO)..(leader.ensemble, Zxid::new(epoch, 0));
         let mut missing = self.delivered.range(older).filter(|((_, zxid), (digest, _))| {
             leader.entry(*zxid).is_none_or(|entry| entry.digest != *digest)
@@ -330,9 +371,10 @@ impl PrimaryIntegrity {
         let name = &leader.name;
         let by = server_name(state, *by);
         let last = leader.last_zxid();
-        Some(format!(
-            "{name} starts to propose in epoch {epoch} with a history up to {last} that lacks \
-             {zxid}, which {by} has delivered"
+        Some(message!(
+            "zab-proposes-with-gap",
+            "{name} starts to propose in epoch {epoch} with a history up to {last} that \
+                 lacks {zxid}, which {by} has applied"
         ))
     }
 }

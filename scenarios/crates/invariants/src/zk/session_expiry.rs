@@ -2,6 +2,7 @@
 //! Locks and group membership rely on this.
 
 use history::{History, ObservedServerState, ObservedZkServer};
+use locales::{message, phrase};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use world::NodeId;
 use zookeeper::error_code;
@@ -55,16 +56,21 @@ impl Check for Ephemerals {
         cx.mark_evaluated_if(all > 0);
         if all != *ephemerals_removed {
             let name = &event.server.name;
-            cx.fail(format!(
-                "{name} closes session {session} and deletes {ephemerals_removed} of its {all} \
-                 ephemerals"
+            cx.fail(message!(
+                "ephemerals-kept",
+                "{name} closes session {session} and deletes {ephemerals_removed} of its \
+                     {all} ephemerals"
             ));
         }
     }
 
     fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
         if shows_closed_ephemeral(reply) {
-            cx.fail(format!("shows an ephemeral of a closed session ({})", reply.describe()));
+            cx.fail(message!(
+                "closed-ephemeral-read",
+                "shows an ephemeral of a closed session ({reply})",
+                reply = reply.describe()
+            ));
         }
     }
 }
@@ -180,9 +186,10 @@ impl Check for SessionExpiry {
                 if server.is_serving()
                     && !state.committed_state(server).closing_sessions.contains(&session)
                 {
-                    cx.fail(format!(
-                        "{} does not close the expired session {session}",
-                        server.name
+                    cx.fail(message!(
+                        "expired-session-open",
+                        "{server} does not close the expired session {session}",
+                        server = server.name
                     ));
                 }
             }
@@ -209,7 +216,8 @@ impl Check for SessionExpiry {
                     && leader.is_false_heartbeat(*session, now, server, cx.state)
                 {
                     let name = &server.name;
-                    cx.fail(format!(
+                    cx.fail(message!(
+                        "dead-session-kept",
                         "{name} keeps session {session} alive, but its client is dead"
                     ));
                 }
@@ -226,7 +234,10 @@ impl Check for SessionExpiry {
                 );
                 let leader = if leads { self.leaders.get_mut(&node) } else { None };
                 let Some(leader) = leader else {
-                    return cx.fail(format!("{name} expires session {session} but does not lead"));
+                    return cx.fail(message!(
+                        "follower-expires-session",
+                        "{name} expires session {session} but is not the leader"
+                    ));
                 };
                 let mut owners = cx.state.clients.iter().filter(|(_, it)| it.session == *session);
                 let timeout = Duration::from_millis(timeout_ms);
@@ -238,8 +249,10 @@ impl Check for SessionExpiry {
                     && timeout >= server.ensemble_config.tick_time + HEARTBEAT_DELAY
                 {
                     let client = &client.name;
-                    let message =
-                        format!("{name} expires the session of {client}, which is connected");
+                    let message = message!(
+                        "connected-session-expired",
+                        "{name} expires the session of {client}, which is connected"
+                    );
                     let error = timeout.divided_by(3);
                     cx.report(Detection::new(message).off_by(error, [node, *owner], calm_since));
                 }
@@ -251,10 +264,15 @@ impl Check for SessionExpiry {
                 let late = watched.saturating_sub(limit + EXPIRY_SLACK);
                 let is_late = late > Duration::ZERO;
                 if is_late || idle.as_micros() < timeout_ms * 990 {
-                    let since = if heard.is_some() { "hearing from it" } else { "becoming leader" };
-                    let mut detection = Detection::new(format!(
-                        "{name} expires session {session} {idle} after {since}: its timeout is \
-                         {timeout_ms} ms"
+                    let since = if heard.is_some() {
+                        phrase!("since-heartbeat", "its last heartbeat")
+                    } else {
+                        phrase!("since-election", "becoming leader")
+                    };
+                    let mut detection = Detection::new(message!(
+                        "session-expired-early",
+                        "{name} expires session {session} {idle} after {@since}: its timeout \
+                             is {timeout_ms} ms"
                     ));
                     if is_late {
                         detection = detection.off_by(late, [node], Instant::ZERO);
@@ -325,14 +343,20 @@ impl ExpiredReplies {
         }
         let elsewhere = cx.state.ensembles.iter().any(|one| one.sessions.contains_key(&session));
         let why = if committed.sessions.contains_key(&session) {
-            "nobody has closed it"
+            phrase!("session-is-open", "it is still open")
         } else if elsewhere {
-            "it belongs to another ensemble, unknown to this server"
+            phrase!(
+                "session-of-other-ensemble",
+                "it belongs to another ensemble, unknown to this server"
+            )
         } else {
-            "there was no such session"
+            phrase!("session-unknown", "there was no such session")
         };
         let name = &server.name;
-        cx.fail(format!("{name} answers that session {session} has expired, but {why}"));
+        cx.fail(message!(
+            "wrong-expiry-reported",
+            "{name} reports that session {session} has expired, but {@why}"
+        ));
     }
 }
 
@@ -366,7 +390,11 @@ impl Check for SessionFencing {
         if let Some((_, Some(closed))) = reply.committed.sessions.get(&reply.session)
             && *closed <= reply.zxid
         {
-            cx.fail(format!("answered in a session closed at {closed} ({})", reply.describe()));
+            cx.fail(message!(
+                "reply-in-closed-session",
+                "completed in a session that was closed at {closed} ({reply})",
+                reply = reply.describe()
+            ));
         }
     }
 
@@ -389,9 +417,15 @@ impl Check for SessionFencing {
         cx.mark_evaluated();
         let last = self.last_cxids.insert(key, cxid);
         if last == Some(CLOSED) || has_closed(event.server, session, cx.state) {
-            cx.fail(format!("{name} proposes a write of session {session}, which is closed"));
+            cx.fail(message!(
+                "closed-session-writes",
+                "{name} proposes a write of session {session}, which is closed"
+            ));
         } else if let Some(last) = last.filter(|last| *last >= cxid) {
-            cx.fail(format!("{name} proposes request {cxid} of session {session} after {last}"));
+            cx.fail(message!(
+                "requests-reordered",
+                "{name} proposes request {cxid} of session {session} after {last}"
+            ));
         }
     }
 
@@ -408,7 +442,10 @@ impl Check for SessionFencing {
                 }
             }
             ClientCnxnEvent::Connected { session, .. } if self.closed.contains(&key) => {
-                cx.fail(format!("{name} continues session {session}, which is closed"));
+                cx.fail(message!(
+                    "closed-session-resumed",
+                    "{name} resumes session {session}, which is closed"
+                ));
             }
             _ => {}
         }
@@ -453,7 +490,10 @@ impl Check for SessionOwnership {
             QuorumPeerEvent::SessionCreated { session, .. }
                 if cx.state.committed_state(event.server).sessions.contains_key(&session) =>
             {
-                let message = format!("{name} opens session {session} for the second time");
+                let message = message!(
+                    "session-id-reused",
+                    "{name} opens session {session} for the second time"
+                );
                 cx.report(Detection::new(message).off_by(
                     RESTART_TIME_MIN,
                     [event.node],
@@ -466,7 +506,10 @@ impl Check for SessionOwnership {
             QuorumPeerEvent::MovedSessionRejected { session, server }
                 if self.owners.get(&key(session)) == Some(&server) =>
             {
-                cx.fail(format!("{name} refuses session {session} on its new server {server}"));
+                cx.fail(message!(
+                    "moved-session-rejected",
+                    "{name} rejects session {session} on its new server {server}"
+                ));
             }
             _ => {}
         }

@@ -2,6 +2,7 @@
 //! can read from any server, so the trees must not differ at the same zxid.
 
 use history::{History, ObservedZkServer};
+use locales::{Message, message};
 use machine::SortedMap;
 use world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
@@ -94,9 +95,15 @@ impl Check for PrefixConsistency {
             cx.mark_evaluated_if(first.by != node);
             let other = server_name(cx.state, first.by);
             if first.digest != digest {
-                cx.fail(format!("{name} and {other} deliver different transactions as {zxid}"));
+                cx.fail(message!(
+                    "transactions-differ",
+                    "{name} and {other} apply different transactions as {zxid}"
+                ));
             } else if first.tree != tree {
-                cx.fail(format!("{name} and {other} have different trees after {zxid}"));
+                cx.fail(message!(
+                    "trees-differ",
+                    "{name} and {other} have different trees after {zxid}"
+                ));
             }
             return;
         }
@@ -105,9 +112,10 @@ impl Check for PrefixConsistency {
         let (first, by) = *self.trees.entry(history).or_insert((tree, node));
         if first != tree {
             let other = server_name(cx.state, by);
-            cx.fail(format!(
-                "{name} loads another tree than {other} had after the same transactions up to \
-                 {last}"
+            cx.fail(message!(
+                "loaded-tree-differs",
+                "{name} loads a tree that differs from that of {other} after the same \
+                     transactions up to {last}"
             ));
         }
     }
@@ -160,11 +168,15 @@ impl Check for TotalOrder {
 }
 
 /// Recovery applies the whole log. Synchronisation must undo what was never committed.
-fn uncommitted_in_tree(follower: &ObservedZkServer, state: &History) -> Option<String> {
+fn uncommitted_in_tree(follower: &ObservedZkServer, state: &History) -> Option<Message> {
     let history = follower.history.iter().map(|entry| entry.zxid);
     let mut applied = history.take_while(|zxid| *zxid <= follower.last_processed);
     let zxid = applied.find(|zxid| state.committed_state(follower).digest(*zxid).is_none())?;
-    Some(format!("{} serves a tree with {zxid}, which was never committed", follower.name))
+    Some(message!(
+        "uncommitted-in-tree",
+        "{server} serves a tree with {zxid}, which was never committed",
+        server = follower.name
+    ))
 }
 
 fn delivery_error(
@@ -172,27 +184,36 @@ fn delivery_error(
     position: AppliedPosition,
     server: &ObservedZkServer,
     state: &History,
-) -> Option<String> {
+) -> Option<Message> {
     let name = &server.name;
     let zxid = record.header.zxid;
     let before = position.last;
     if zxid <= before {
-        return Some(format!("{name} delivers {zxid} after {before}"));
+        return Some(message!("applied-out-of-order", "{name} applies {zxid} after {before}"));
     }
     let truth = state.committed_state(server);
     if server.is_serving() {
         match truth.digest(zxid) {
-            None => return Some(format!("{name} delivers {zxid}, which was never committed")),
+            None => {
+                return Some(message!(
+                    "uncommitted-applied",
+                    "{name} applies {zxid}, which was never committed"
+                ));
+            }
             Some(digest) if digest != record.digest => {
-                return Some(format!("{name} delivers another transaction {zxid} than committed"));
+                return Some(message!(
+                    "wrong-transaction-applied",
+                    "{name} applies a transaction {zxid} that differs from the committed one"
+                ));
             }
             Some(_) => {}
         }
     }
     let next = truth.txns.partition_point(|(committed, _)| *committed <= before);
     let (next, _) = truth.txns.get(next)?;
-    (*next < zxid && !position.may_be_further)
-        .then(|| format!("{name} delivers {zxid} after {before} and skips {next}"))
+    (*next < zxid && !position.may_be_further).then(|| {
+        message!("transaction-skipped", "{name} applies {zxid} after {before} and skips {next}")
+    })
 }
 
 declare_check! {
@@ -231,8 +252,14 @@ impl Check for PrimaryOrder {
                 cx.mark_evaluated();
                 match self.proposed.insert(node, zxid) {
                     Some(before) if before.next() == Some(zxid) => {}
-                    Some(before) => cx.fail(format!("{name} proposes {zxid} after {before}")),
-                    None => cx.fail(format!("{name} proposes {zxid} although it does not lead")),
+                    Some(before) => cx.fail(message!(
+                        "proposed-out-of-order",
+                        "{name} proposes {zxid} after {before}"
+                    )),
+                    None => cx.fail(message!(
+                        "follower-proposes",
+                        "{name} proposes {zxid} although it is not the leader"
+                    )),
                 }
             }
             QuorumPeerEvent::Recovered { last_zxid, .. } => {
@@ -242,7 +269,10 @@ impl Check for PrimaryOrder {
                 let zxid = record.header.zxid;
                 let before = self.delivered.insert(node, zxid).unwrap_or_default();
                 if zxid.epoch() < before.epoch() {
-                    cx.fail(format!("{name} delivers {zxid} after {before} of a later epoch"));
+                    cx.fail(message!(
+                        "applied-after-later-epoch",
+                        "{name} applies {zxid} after {before} of a later epoch"
+                    ));
                 }
             }
             _ => {}

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use history::{CommittedState, ObservedZkClient};
+use locales::message;
 use machine::{Duration, Instant, SortedMap};
 use world::NodeId;
 use zookeeper::error_code;
@@ -83,12 +84,17 @@ impl Check for Watches {
                 if let Some(server) = server.and_then(|server| cx.state.servers.get(&server))
                     && watches.is_unchanged(*event_type, path, cx.state.committed_state(server))
                 {
-                    cx.fail(format!("{path}: notified without such a change ({})", event.kind));
+                    cx.fail(message!(
+                        "watch-without-change",
+                        "{path}: notified without such a change ({event})",
+                        event = event.kind
+                    ));
                 }
                 if !watches.fired(*event_type, path) {
                     let event = event.kind;
-                    cx.fail(format!(
-                        "{path}: notified without a watch, or once too often ({event})"
+                    cx.fail(message!(
+                        "watch-not-set",
+                        "{path}: notified without a watch, or twice for one ({event})"
                     ));
                 }
             }
@@ -170,7 +176,10 @@ impl SessionWatches {
             let missed = watch.missed_change(*table, path, reply.committed, reply.zxid);
             if let Some(zxid) = missed {
                 let reply = reply.describe();
-                cx.fail(format!("not notified that {path} changed at {zxid} ({reply})"));
+                cx.fail(message!(
+                    "read-before-watch",
+                    "not notified that {path} changed at {zxid} ({reply})"
+                ));
             } else if watch.reregistered {
                 watch.registered_at = watch.registered_at.max(reply.zxid);
                 watch.reregistered = false;
@@ -230,7 +239,10 @@ impl SessionWatches {
             let overdue = cx.state.now.duration_since(since) > limit;
             if overdue {
                 let name = &client.name;
-                cx.fail(format!("{name} is not notified that {path} changed at {zxid}"));
+                cx.fail(message!(
+                    "watch-missed",
+                    "{name} is not notified that {path} changed at {zxid}"
+                ));
             }
             !overdue
         });
