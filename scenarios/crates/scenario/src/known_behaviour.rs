@@ -579,7 +579,7 @@ known_behaviours! {
         affects: "all releases",
         releases: Releases::All,
         triggers: &[Fault],
-        source: "ProducerStateManager.writeSnapshot",
+        source: "KAFKA-12207, ProducerStateManager.writeSnapshot",
         avoided_by: "max.in.flight.requests.per.connection=1.",
         evidence: Evidence::Seen(&["3.9.2", "4.4.0"]),
     }
@@ -631,8 +631,9 @@ known_behaviours! {
         releases: Releases::All,
         triggers: &[Fault],
         source: "KIP-664, TransactionStateManager.loadTransactionMetadata",
-        avoided_by: "Replicas that do not lose power together. `kafka-transactions.sh \
-            find-hanging` and `abort` repair it.",
+        avoided_by: "Restart no transaction coordinator while one of its followers lags, and keep \
+            replicas from losing power together. `kafka-transactions.sh find-hanging` and `abort` \
+            repair it.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
     ProducerEpochReused {
