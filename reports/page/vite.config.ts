@@ -1,12 +1,22 @@
 // Builds the page into one file with its code and styles inside, which Rust embeds.
 
 import { readFileSync } from "node:fs";
+import { FluentResource } from "@fluent/bundle";
 import { defineConfig, type Plugin } from "vite";
 
+/** The catalogues of a language. Fluent would skip a malformed message silently. */
+function checkedCatalogue(language: string): string {
+  const read = (name: string) => readFileSync(`../locales/${language}/${name}.ftl`, "utf8");
+  const text = read("page") + read("simulator");
+  const parsed = new Set(new FluentResource(text).body.map(({ id }) => id));
+  const malformed = text.match(/^[\w-]+(?= =)/gm)!.filter((id) => !parsed.has(id));
+  if (malformed.length > 0) throw new Error(`malformed in locales/${language}: ${malformed}`);
+  return text;
+}
+
+checkedCatalogue("en");
 /** It is not part of the code, so that a report can leave it out. */
-const KOREAN = ["page", "simulator"]
-  .map((name) => readFileSync(`../locales/ko/${name}.ftl`, "utf8"))
-  .join("");
+const KOREAN = checkedCatalogue("ko");
 
 const oneFile: Plugin = {
   name: "one-file",

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fluent_syntax::ast::{Entry, Expression, InlineExpression, Pattern, PatternElement};
 use locales::Message;
 use report::recording;
 use tests::{assert_generated, root, run_scenario, scenarios, stem};
@@ -12,33 +11,18 @@ use crate::tidy::{files, read};
 /// The variables of each message, by id.
 type Catalogue = BTreeMap<String, BTreeSet<String>>;
 
+/// Finds only ids and variables. The build of the page checks the syntax with Fluent's parser.
 fn catalogue(language: &str, name: &str) -> Catalogue {
-    let path = root().join(format!("reports/locales/{language}/{name}.ftl"));
-    let resource = fluent_syntax::parser::parse(read(&path))
-        .unwrap_or_else(|(_, errors)| panic!("{}: {errors:?}", path.display()));
+    let text = read(&root().join(format!("reports/locales/{language}/{name}.ftl")));
     let mut catalogue = Catalogue::new();
-    for entry in resource.body {
-        let Entry::Message(message) = entry else { continue };
-        let variables = message.value.iter().flat_map(variables).collect();
-        let id = message.id.name;
-        assert!(catalogue.insert(id.clone(), variables).is_none(), "{language} repeats {id}");
+    // An indented line continues a message.
+    for line in text.replace("\n ", " ").lines().filter(|line| !line.starts_with('#')) {
+        let Some((id, pattern)) = line.split_once(" =") else { continue };
+        let variables = pattern.split("{ $").skip(1).filter_map(|rest| rest.split(' ').next());
+        let variables = variables.map(str::to_owned).collect();
+        assert!(catalogue.insert(id.to_owned(), variables).is_none(), "{language} repeats {id}");
     }
     catalogue
-}
-
-fn variables(pattern: &Pattern<String>) -> Vec<String> {
-    let mut names = Vec::new();
-    for element in &pattern.elements {
-        let PatternElement::Placeable { expression } = element else { continue };
-        let (Expression::Inline(value) | Expression::Select { selector: value, .. }) = expression;
-        if let InlineExpression::VariableReference { id } = value {
-            names.push(id.name.clone());
-        }
-        if let Expression::Select { variants, .. } = expression {
-            names.extend(variants.iter().flat_map(|variant| variables(&variant.value)));
-        }
-    }
-    names
 }
 
 /// The value of the first string literal in `source`, and the text after it.
