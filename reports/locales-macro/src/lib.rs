@@ -3,7 +3,7 @@
 
 use proc_macro::{Delimiter, Group, Ident, TokenStream, TokenTree};
 
-/// Expands a string literal to a `Vec` with the name and the value of each placeholder.
+/// Expands a string literal to an array with the name and the value of each placeholder.
 ///
 /// `{name}` is formatted with `Display`. `{@name}` is a nested message, from `name.message()`.
 #[proc_macro]
@@ -30,22 +30,17 @@ pub fn arguments(input: TokenStream) -> TokenStream {
         names.push(name);
         // With the span of the literal, the name refers to a variable of the caller.
         let variable = TokenTree::from(Ident::new(name, literal.span()));
-        let mut pair = code(&format!("{name:?},"));
-        if placeholder.starts_with('@') {
-            pair.extend([variable]);
-            pair.extend(code(".message()"));
-        } else {
-            let mut reference = code("&");
-            reference.extend([variable]);
-            pair.extend(code("::locales::Message::verbatim"));
-            pair.extend([TokenTree::from(Group::new(Delimiter::Parenthesis, reference))]);
-        }
+        let is_nested = placeholder.starts_with('@');
+        let mut value = code("&");
+        value.extend([variable]);
+        value.extend(is_nested.then(|| code(".message()")));
+        let variant = if is_nested { "Nested" } else { "Plain" };
+        let mut pair = code(&format!("{name:?}, ::locales::Argument::{variant}"));
+        pair.extend([TokenTree::from(Group::new(Delimiter::Parenthesis, value))]);
         pairs.extend([TokenTree::from(Group::new(Delimiter::Parenthesis, pair))]);
         pairs.extend(code(","));
     }
-    let mut list = code("::std::vec!");
-    list.extend([TokenTree::from(Group::new(Delimiter::Bracket, pairs))]);
-    list
+    TokenTree::from(Group::new(Delimiter::Bracket, pairs)).into()
 }
 
 fn code(source: &str) -> TokenStream {

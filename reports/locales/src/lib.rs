@@ -25,7 +25,7 @@ use serde::ser::{Serialize, SerializeMap, Serializer};
 macro_rules! message {
     ($id:tt, $english:tt $(, $name:ident = $value:expr)* $(,)?) => {{
         $(let $name = &$value;)*
-        $crate::Message::Template($crate::phrase!($id, $english), $crate::arguments!($english))
+        $crate::Message::new($crate::phrase!($id, $english), &$crate::arguments!($english))
     }};
 }
 
@@ -84,7 +84,25 @@ pub enum Message {
     Sequence(Vec<Message>),
 }
 
+/// The value of a placeholder.
+pub enum Argument<'a> {
+    /// `{name}`
+    Plain(&'a dyn fmt::Display),
+    /// `{@name}`
+    Nested(&'a Message),
+}
+
 impl Message {
+    /// Use [`message!`]. Its hundreds of calls share this code, which keeps the binaries small.
+    #[inline(never)]
+    pub fn new(phrase: Phrase, arguments: &[(&'static str, Argument<'_>)]) -> Self {
+        let values = arguments.iter().map(|(name, argument)| match argument {
+            Argument::Plain(value) => (*name, Self::verbatim(value)),
+            Argument::Nested(message) => (*name, Self::clone(message)),
+        });
+        Self::Template(phrase, values.collect())
+    }
+
     /// A value that is not translated.
     pub fn verbatim(value: impl fmt::Display) -> Self {
         Self::Verbatim(value.to_string())
