@@ -1,4 +1,4 @@
-//! Compiles this crate a second time, as the shared object that the first one embeds.
+//! Compiles this crate a second time, as the shared object that the regular build embeds.
 
 use std::env;
 use std::process::Command;
@@ -6,7 +6,7 @@ use std::process::Command;
 fn main() {
     println!("cargo::rerun-if-changed=src");
     println!("cargo::rustc-check-cfg=cfg(shared_object)");
-    let variable = |name| env::var(name).expect("cargo sets it");
+    let variable = |name| env::var(name).expect("Cargo sets the variable");
     let target = variable("TARGET");
     if target != "x86_64-unknown-linux-gnu" {
         return;

@@ -1,11 +1,12 @@
 //! Guests: a user's own async code, run inside the simulation with madsim's tokio-compatible API.
 //!
-//! The world and madsim share one clock. Guests run until all of them are waiting. Then time
-//! advances to the next timer of a guest or the next event of the world, whichever is earlier. What
-//! a guest requests happens at its current time, rounded up to µs. Guests reach simulated listeners
-//! over the world's own network.
+//! The simulator and madsim share one clock. Guests run until all of them are blocked. Time then
+//! advances to the next guest timer or the next simulator event, whichever comes first. A guest's
+//! requests take effect at its current time, rounded up to the microsecond. Guests connect to
+//! simulated listeners over the simulated network.
 //!
-//! madsim simulates only with `--cfg madsim`. Without the feature `madsim` this crate is empty.
+//! madsim only simulates when built with `--cfg madsim`. This crate is empty unless the `madsim`
+//! feature is enabled.
 
 #[cfg(feature = "madsim")]
 mod network;
@@ -23,5 +24,5 @@ pub use {
 compile_error!(
     "guests need `--cfg madsim`. Add this line to .cargo/config.toml:
     target.'cfg(all())'.rustflags = [\"--cfg\", \"madsim\"]
-If it is there: the environment variable RUSTFLAGS replaces it, so unset RUSTFLAGS."
+If the line is already there, unset the RUSTFLAGS environment variable, which overrides it."
 );

@@ -1,8 +1,8 @@
-//! Connects async guests to the simulated network: a machine in the world on one side, streams with
-//! `AsyncRead + AsyncWrite` on the other, and the endpoint that they share.
+//! Connects async guests to the simulated network. A simulated node and the guest's async streams
+//! (`AsyncRead + AsyncWrite`) communicate through a shared endpoint.
 //!
-//! A guest has a host of its own, so names, latency, cuts and power loss apply to it as to any
-//! node.
+//! Each guest has its own host, so name resolution, latency, network partitions and power loss
+//! apply to it as to any other node.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
@@ -15,21 +15,20 @@ use bytes::{Buf, Bytes};
 use machine::{CloseReason, Conn, Context, Event, Input};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// The most bytes that one write of a guest accepts.
+/// The maximum number of bytes that a single guest write accepts.
 const WRITE_MAX: usize = 64 * 1024;
 
-/// The world's side: a node that performs what its guest requests.
+/// The simulator's side of the endpoint: a node that executes its guest's requests.
 #[derive(Clone)]
 pub struct GuestMachine(pub(crate) SharedEndpoint);
 
-/// The guest's side. Clones belong to the same node.
+/// The guest's side of the endpoint. Clones belong to the same node.
 #[derive(Clone, Debug)]
 pub struct GuestNetwork(pub(crate) SharedEndpoint);
 
-/// A guest's connection to a listener in the world. Dropping it closes it.
+/// A guest's connection to a simulated listener. Closed on drop.
 ///
-/// As for machines, a connection ends in both directions at once: after `shutdown` nothing more is
-/// read.
+/// As for any simulated node, there is no half-close: nothing more can be read after `shutdown`.
 #[derive(Debug)]
 pub struct GuestStream {
     endpoint: SharedEndpoint,
@@ -42,7 +41,7 @@ pub(crate) struct SharedEndpoint(Arc<Mutex<Endpoint>>);
 #[derive(Debug, Default)]
 pub(crate) struct Endpoint {
     requests: VecDeque<Request>,
-    /// The world was asked to wake the machine, which has not run since: it may be paused or dead.
+    /// A wake-up was requested, but the machine has not run since. It may be paused or dead.
     wake_pending: bool,
     streams: BTreeMap<u64, StreamState>,
     last_id: u64,
@@ -76,14 +75,16 @@ struct StreamState {
 
 impl SharedEndpoint {
     pub(crate) fn lock(&self) -> MutexGuard<'_, Endpoint> {
-        // A panic while the lock is held ends the run, so a poisoned state is only cleaned up.
+        // A panic while the lock is held ends the run, so poisoned state is only accessed during
+        // cleanup.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Resets the endpoint. Streams that the guest still holds no longer work.
     pub(crate) fn clear(&self) {
         let endpoint = std::mem::take(&mut *self.lock());
-        // A waker may own the last reference to its guest, which owns streams, whose `drop` locks.
+        // Drop outside the lock: a waker may hold the last reference to its guest, and dropping the
+        // guest's streams takes the lock.
         drop(endpoint);
     }
 }
@@ -113,7 +114,7 @@ impl Endpoint {
         self.exit.take()
     }
 
-    /// Whether the runtime has something to do for this guest.
+    /// Whether the runtime has work to do for this guest.
     pub(crate) fn needs_runtime(&self) -> bool {
         self.exit.is_some() || self.needs_wake()
     }
@@ -122,7 +123,8 @@ impl Endpoint {
         !self.requests.is_empty() && !self.wake_pending
     }
 
-    /// Whether the machine must be woken to perform requests; `true` once until it has run.
+    /// Whether the machine must be woken to execute requests. Returns `true` only once until the
+    /// machine has run.
     pub(crate) fn take_wake(&mut self) -> bool {
         let needs_wake = self.needs_wake();
         self.wake_pending |= needs_wake;
@@ -184,8 +186,8 @@ impl StreamState {
 }
 
 impl GuestMachine {
-    /// Handles an input; call it where the guest is one variant of a larger machine. `log_event`
-    /// turns a line that the guest logs into an event.
+    /// Handles an input. Call this when the guest is one variant of an enum that implements
+    /// `Machine`. `log_event` converts a guest log line into an event.
     pub fn handle<E: Event>(
         &mut self,
         input: Input,
@@ -221,7 +223,7 @@ impl GuestNetwork {
     /// Connects to `host:port`, resolved on the guest's own host.
     ///
     /// # Errors
-    /// As a socket would: refused, no such name, timed out, reset.
+    /// Fails like a socket: connection refused, unknown host, timeout or connection reset.
     pub async fn connect(&self, address: &str) -> io::Result<GuestStream> {
         let stream = {
             let mut endpoint = self.0.lock();

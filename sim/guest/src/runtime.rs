@@ -1,5 +1,5 @@
-//! Runs guests and the world on one clock. A guest's program starts with each process of its node,
-//! pauses with it, and is dropped when the process ends.
+//! Runs guests and the simulation on a shared clock. A guest's program starts whenever its node
+//! boots, pauses when the node is paused, and is dropped when the node's process exits.
 //!
 //! ```text
 //!            node boots              node is paused
@@ -23,24 +23,24 @@ use world::{NodeId, World};
 
 use crate::network::{GuestMachine, GuestNetwork, SharedEndpoint};
 
-/// What a guest does in one process.
+/// The future that a guest runs from the start of its node's process until that process exits.
 pub type GuestFuture = Pin<Box<dyn Future<Output = Result<(), String>> + Send>>;
 
 /// Creates the program for each new process of a guest.
 pub type GuestProgram = Arc<dyn Fn(GuestNetwork) -> GuestFuture + Send + Sync>;
 
-/// Steps the world while guests run.
+/// Advances the simulation while guests run.
 pub trait GuestDriver {
-    /// The world's machines.
+    /// The state machine type of the simulated nodes.
     type Node: Machine;
 
     /// The world.
     fn world(&mut self) -> &mut World<Self::Node>;
 
-    /// Nothing happens before this time.
+    /// The earliest time at which anything can happen.
     fn next_at(&self) -> Option<Instant>;
 
-    /// Steps the world until nothing more is due at `until`. Returning `false` ends
+    /// Handles all simulation events that are due by `until`. Returning `false` ends
     /// [`GuestRuntime::run`].
     fn run_until(&mut self, until: Instant) -> bool;
 
@@ -48,7 +48,7 @@ pub trait GuestDriver {
     fn guest_exited(&mut self, guest: NodeId, result: Result<(), String>);
 }
 
-/// The guests of one world.
+/// The guests in one simulation.
 pub struct GuestRuntime {
     runtime: Runtime,
     guests: Vec<Guest>,
@@ -75,7 +75,8 @@ impl GuestRuntime {
         Self { runtime, guests: Vec::new(), clock: None }
     }
 
-    /// Adds a guest. `add_node` puts its machine into the world as a node, not yet booted.
+    /// Adds a guest. `add_node` must add the guest's state machine to the simulation as a node,
+    /// without booting it.
     pub fn add_guest(
         &mut self,
         program: GuestProgram,
@@ -86,16 +87,15 @@ impl GuestRuntime {
         self.guests.push(Guest { node, endpoint, program, state: GuestState::Stopped });
     }
 
-    /// Runs the world and its guests until the driver ends it.
+    /// Runs the simulation and its guests until the driver stops the run.
     ///
     /// # Panics
-    /// If a task that a guest has spawned panics. A panic of the guest itself is reported to the
-    /// driver.
+    /// If a task spawned by a guest panics. A panic in the guest itself is reported to the driver.
     pub fn run(&mut self, driver: &mut impl GuestDriver) {
         let Self { runtime, guests, clock } = self;
         runtime.block_on(async {
             let clock = clock.get_or_insert_with(|| SharedClock::new(driver.world().now()));
-            // A new sleep lasts at least 1 ms; one that is reset is exact.
+            // A new madsim sleep takes at least 1 ms, whereas a reset sleep is exact.
             let mut sleep = pin!(clock.time.sleep(Duration::ZERO));
             let mut requested_at = None;
             loop {
@@ -112,7 +112,7 @@ impl GuestRuntime {
                         perform_requests(driver, guests, next);
                     }
                     guests.iter_mut().for_each(|guest| guest.follow_node(driver.world()));
-                    // Guests that have received something run before the time advances.
+                    // Let guests with pending input run before time advances.
                     madsim::task::yield_now().await;
                 } else {
                     if let Some(next) = next {
@@ -227,7 +227,7 @@ impl Guest {
     }
 }
 
-/// Converts between the world's time and madsim's clock, which started at the same moment.
+/// Converts between simulated time and madsim's clock, which started at the same moment.
 struct SharedClock {
     time: TimeHandle,
     started_at: Duration,
@@ -235,7 +235,7 @@ struct SharedClock {
 }
 
 impl SharedClock {
-    /// Both clocks start now. Call it only inside a runtime.
+    /// Starts both clocks now. Must be called inside a runtime.
     fn new(world_start: Instant) -> Self {
         let time = TimeHandle::current();
         let started_at = time.elapsed();
@@ -254,7 +254,7 @@ impl SharedClock {
         self.time.elapsed() - self.started_at
     }
 
-    /// The same moment on madsim's clock, but never before the current time.
+    /// Converts `at` to madsim's clock, clamped so that it is never in the past.
     fn madsim_instant(&self, at: Instant) -> std::time::Instant {
         let since_start = at.as_micros().saturating_sub(self.world_start.as_micros());
         let remaining = Duration::from_micros(since_start).saturating_sub(self.elapsed());

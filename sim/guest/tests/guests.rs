@@ -1,4 +1,4 @@
-//! Async guests that talk to a simulated machine, on the world's time.
+//! Tests async guests that talk to a simulated node in simulated time.
 #![cfg(feature = "madsim")]
 
 use std::future::Future;
@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use world::{Fault, HostId, HostSpec, NodeId, World};
 
 enum Node {
-    /// Listens on port 1000 and sends back what it receives.
+    /// Listens on port 1000 and echoes what it receives.
     Echo,
     Guest(GuestMachine),
 }
@@ -38,7 +38,7 @@ impl Machine for Node {
     fn view(&self) {}
 }
 
-/// `zk-1` with an echo, and a guest on a host of its own.
+/// A world with an echo server on `zk-1` and a guest on a separate host.
 struct EchoWorld {
     world: World<Node>,
     hosts: [HostId; 2],
@@ -111,12 +111,12 @@ impl GuestDriver for EchoWorld {
 async fn echo(stream: &mut GuestStream, word: &[u8]) {
     stream.write_all(word).await.expect("the connection is open");
     let mut answer = vec![0; word.len()];
-    stream.read_exact(&mut answer).await.expect("the echo answers");
+    stream.read_exact(&mut answer).await.expect("the echo server responds");
     assert_eq!(answer, word);
 }
 
 #[test]
-fn a_connection_survives_a_short_cut() {
+fn a_connection_survives_a_short_partition() {
     async fn talk(network: GuestNetwork) {
         let mut stream = network.connect("zk-1:1000").await.expect("zk-1 listens");
         for word in ["before", "cut"] {
@@ -125,7 +125,7 @@ fn a_connection_survives_a_short_cut() {
             network.log(word);
         }
         stream.shutdown().await.expect("a connection can be closed");
-        let refused = network.connect("zk-1:1001").await.expect_err("nobody listens there");
+        let refused = network.connect("zk-1:1001").await.expect_err("the port has no listener");
         let unknown = network.connect("nobody:1000").await.expect_err("no such host");
         assert_eq!(
             (refused.kind(), unknown.kind()),
@@ -148,12 +148,12 @@ fn a_connection_survives_a_short_cut() {
         assert_eq!(world.log.len(), 2);
         (world.log, world.world.fingerprint())
     };
-    assert_eq!(run(1), run(1), "the same seed, the same run");
-    assert_ne!(run(1).1, run(2).1, "another seed has other latencies");
+    assert_eq!(run(1), run(1), "the same seed gives the same run");
+    assert_ne!(run(1).1, run(2).1, "a different seed gives different latencies");
 }
 
 #[test]
-fn a_full_connection_makes_the_guest_wait() {
+fn a_full_connection_blocks_the_guest() {
     async fn fill(network: GuestNetwork) {
         const TOTAL: usize = 3_000_000;
         let stream = network.connect("zk-1:1000").await.expect("zk-1 listens");
@@ -163,7 +163,7 @@ fn a_full_connection_makes_the_guest_wait() {
             writer
         });
         let mut buffer = vec![0; TOTAL];
-        reader.read_exact(&mut buffer).await.expect("the echo answers");
+        reader.read_exact(&mut buffer).await.expect("the echo server responds");
         drop(writing.await.expect("the writer is done"));
         assert!(buffer.iter().all(|byte| *byte == 7));
     }

@@ -1,8 +1,8 @@
 //! Resolves names to socket addresses: a table of mapped names first, then the operating system's
 //! resolver.
 //!
-//! So `zk-1:2181` can stand for `127.0.0.1:40001`, both for the node that listens there and for all
-//! that connect to it, while their configuration keeps the addresses of the real cluster.
+//! For example, `zk-1:2181` can map to `127.0.0.1:40001` for both the listening node and its
+//! clients, while their configuration keeps the addresses of the real cluster.
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -26,7 +26,7 @@ impl AddressMap {
         self.lock().get(&(host.to_owned(), port)).copied()
     }
 
-    /// The mapped address of `host` as seen by a node whose host names are `own`.
+    /// The mapped address of `host`, as seen from a node whose host names are `own`.
     fn get_from(&self, own: &[String], host: &str, port: u16) -> Option<SocketAddr> {
         if is_unspecified(host) || is_loopback(host) {
             own.iter().find_map(|own| self.get(own, port))
@@ -35,7 +35,7 @@ impl AddressMap {
         }
     }
 
-    /// Where a node whose host names are `own` listens for `address`.
+    /// Resolves the bind address for a listener on `address`. `own` lists the node's host names.
     pub(super) fn resolve_listener(
         &self,
         own: &[String],
@@ -53,7 +53,8 @@ impl AddressMap {
         found.ok_or(ListenError::AddressNotAvailable)
     }
 
-    /// The addresses that a node whose host names are `own` tries when it connects to `address`.
+    /// Resolves `address` to the socket addresses to try when connecting. `own` lists the node's
+    /// host names.
     pub(super) async fn resolve(
         &self,
         own: &[String],
@@ -71,7 +72,7 @@ impl AddressMap {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<(String, u16), SocketAddr>> {
-        // The map is always consistent, so a panic elsewhere does no harm.
+        // The map is always consistent, so a poisoned lock is safe to use.
         self.addresses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,7 +1,9 @@
-//! The files of a live node: ordinary file calls below one folder, with syncs on other threads.
+//! The disk of a live node: ordinary file operations under one directory, with syncs on background
+//! threads.
 //!
-//! A path with `..` is refused. Calls act at once, on the operating system's page cache. Only on a
-//! slow disk do changes return [`DiskError::WouldBlock`]; they succeed when they are repeated.
+//! Paths that contain `..` are rejected. Calls take effect immediately in the operating system's
+//! page cache. Writes return [`DiskError::WouldBlock`] only on a slow disk, and succeed when
+//! retried.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
@@ -20,19 +22,20 @@ pub(super) struct LiveDisk {
     inbox: Sender<Input>,
     last_ticket: u64,
     faults: FaultReceiver,
-    /// Whether the machine may be repeating calls that have waited for a slow disk.
+    /// Whether the machine may be retrying calls that blocked on a slow disk.
     has_waited: bool,
-    /// Whether changes block during the current input.
+    /// Whether writes block during the current input.
     is_slow: bool,
 }
 
 impl LiveDisk {
-    /// The files below `root`; `inbox` receives the answers to syncs.
+    /// Creates a disk rooted at `root`. Sync completions are sent to `inbox`.
     pub(super) fn new(root: PathBuf, inbox: Sender<Input>, faults: FaultReceiver) -> Self {
         Self { root, inbox, last_ticket: 0, faults, has_waited: false, is_slow: false }
     }
 
-    /// Machines continue their work when the disk answers, or ask to be woken for it.
+    /// Tracks whether this input may retry blocked calls. Machines retry either when the disk
+    /// responds or in a wake-up that follows.
     pub(super) fn begin_input(&mut self, input: &Input) {
         self.has_waited = match input {
             Input::DiskReady { .. } | Input::Synced { .. } => true,
@@ -47,7 +50,8 @@ impl LiveDisk {
         Ticket(self.last_ticket)
     }
 
-    /// Sends the machine an input when it is ready, and later if the disk is slow.
+    /// Sends the machine the input that `answer` resolves to, with an added delay if the disk is
+    /// slow.
     fn spawn_answer(&self, answer: impl Future<Output = Input> + 'static) {
         let inbox = self.inbox.clone();
         let faults = self.faults.clone();
@@ -56,7 +60,7 @@ impl LiveDisk {
             let input = answer.await;
             if !delay.is_zero() {
                 let healed = faults.wait_while(|faults| faults.disk_delay >= delay);
-                // Whichever comes first.
+                // Wait for the delay or until the fault is cleared, whichever comes first.
                 let _ = tokio::time::timeout(delay, healed).await;
             }
             // The process may have ended.
@@ -100,7 +104,7 @@ impl LiveDisk {
                 drop(permit);
                 Input::Synced { ticket, result }
             }),
-            // The file cannot be kept open: the node waits for the sync.
+            // No file handle is available to keep the file open, so sync on the node's own thread.
             None => self.spawn_answer(std::future::ready(Input::Synced { ticket, result: sync() })),
         }
         ticket

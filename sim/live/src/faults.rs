@@ -1,22 +1,23 @@
-//! The faults of a live node that last until they are ended.
+//! Faults on a live node that stay active until they are cleared.
 
 use std::time::Duration;
 
 use tokio::sync::watch;
 
-/// What is wrong with a node. Only the pause ends with its process.
+/// The active faults of a node. All except the pause persist across restarts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeFaults {
-    /// As after SIGSTOP: the machine gets no inputs, and its clocks run on.
+    /// As after SIGSTOP, the machine receives no inputs while its clocks keep running.
     pub is_paused: bool,
-    /// No bytes arrive or leave, and peers are not told. They are delivered afterwards, as TCP's
-    /// retransmissions would be. The operating system still completes the handshakes of peers.
+    /// No bytes are sent or received, and peers are not notified. The bytes are delivered once the
+    /// isolation ends, like TCP retransmissions. The operating system still completes incoming
+    /// handshakes.
     pub is_isolated: bool,
-    /// How much longer each change of a file and each sync takes.
+    /// Extra latency added to each file modification and each sync.
     pub disk_delay: Duration,
 }
 
-/// The current faults, as a process reads them.
+/// A process's read-only view of its node's current faults.
 #[derive(Clone)]
 pub(super) struct FaultReceiver(pub(super) watch::Receiver<NodeFaults>);
 

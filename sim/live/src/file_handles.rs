@@ -1,22 +1,23 @@
-//! One budget of file handles for all nodes of this program.
+//! A file handle budget shared by all nodes in this program.
 //!
-//! A file that cannot be opened looks like a failed disk to a machine. So what has no bound of its
-//! own, accepted connections and syncs in progress, gets half of the limit. The other half is for
-//! listeners, outgoing connections, and the one file that each node has open during a call.
+//! To a machine, a file that cannot be opened looks like a disk failure. Unbounded uses (accepted
+//! connections and in-progress syncs) are therefore capped at half of the limit. The other half is
+//! for listeners, outgoing connections, and the one file that each node has open during a disk
+//! call.
 
 use std::sync::LazyLock;
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// More are not requested.
+/// The highest file handle limit to request.
 const HANDLES_MAX: usize = 1 << 20;
 
 static BUDGET: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(raise_limit() / 2));
 
-/// The right to keep one file or socket open.
+/// A permit to keep one file or socket open.
 pub(super) type HandlePermit = SemaphorePermit<'static>;
 
-/// Raises the limit of this program as far as it may.
+/// Raises this program's file handle limit as far as permitted.
 pub(super) fn initialise() {
     LazyLock::force(&BUDGET);
 }
@@ -30,7 +31,7 @@ pub(super) fn try_acquire() -> Option<HandlePermit> {
 fn raise_limit() -> usize {
     use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, setrlimit};
     let Ok((soft, hard)) = getrlimit(RLIMIT_NOFILE) else { return HANDLES_MAX };
-    // macOS allows fewer than its hard limit says.
+    // macOS allows fewer handles than its reported hard limit.
     let mut limit = hard.min(HANDLES_MAX as _);
     while limit > soft && setrlimit(RLIMIT_NOFILE, limit, hard).is_err() {
         limit = soft.max(limit / 2);

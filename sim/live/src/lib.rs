@@ -1,8 +1,8 @@
-//! Runs machines on TCP sockets and real files, with the clocks of this computer.
+//! Runs the nodes' state machines (`Machine`) on real TCP sockets, files and clocks.
 //!
-//! Each node has a thread of its own for its machine, its sockets and its timer; syncs run on a few
-//! more. Events of machines become `tracing` events with the field `node`. [`LiveCluster`] controls
-//! all nodes; its methods block until they are done.
+//! Each node has a dedicated thread for its machine, sockets and timer, and a few more threads for
+//! syncs. Machine events are logged as `tracing` events with a `node` field. [`LiveCluster`]
+//! controls all nodes through blocking methods.
 
 mod address_map;
 mod disk;
@@ -39,26 +39,27 @@ use node::{ProcessConfig, ProcessSignal};
 pub use origin::{InternalOrigin, connect_internally};
 use signals::SignalWatcher;
 
-/// How many syncs of one node are in progress at a time.
+/// The maximum number of concurrent syncs per node.
 const SYNC_THREADS_MAX: usize = 4;
 
-/// How a [`LiveCluster`] is run.
+/// Options for a [`LiveCluster`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
-    /// The seed of all randomness; `None` takes one from the operating system.
+    /// The random seed. If `None`, the operating system provides one.
     pub seed: Option<u64>,
 }
 
-/// A node and the folder of its files.
+/// The configuration of a live node.
 #[derive(Clone, Debug)]
 pub struct NodeSpec {
-    /// Its name, also a host name of its own.
+    /// The node's name, which is also one of its host names.
     pub name: String,
-    /// Further host names of this node.
+    /// Additional host names for this node.
     pub aliases: Vec<String>,
-    /// The folder that its absolute paths are below; created if it does not exist.
+    /// The directory that serves as the node's file system root. Created if it does not exist.
     pub root: PathBuf,
-    /// With it, external peers must use TLS on all its listeners. The machine gets the plaintext.
+    /// If set, external peers must use TLS on all of the node's listeners. The machine sees
+    /// plaintext.
     pub tls: Option<Arc<rustls::ServerConfig>>,
 }
 
@@ -74,17 +75,17 @@ impl NodeSpec {
 pub enum ExitCause {
     /// The machine exited.
     Exited { code: i32, reason: String },
-    /// It was killed.
+    /// The process was killed.
     Killed,
     /// The machine panicked, or its runtime could not be started.
     Panicked(String),
 }
 
-/// The end of one process.
+/// Describes the exit of one process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LiveNodeExit {
     pub node: String,
-    /// Which of the node's processes, from 1.
+    /// The process number within the node, starting at 1.
     pub incarnation: u64,
     pub cause: ExitCause,
 }
@@ -94,14 +95,14 @@ pub struct LiveCluster {
     seed: u64,
     epoch: Instant,
     addresses: Arc<AddressMap>,
-    /// Bound but not listening, so that no other program takes a reserved port while its node is
-    /// down.
+    /// Sockets that are bound but not listening, so that no other program takes a reserved port
+    /// while its node is down.
     reserved_sockets: Vec<Socket>,
     nodes: BTreeMap<String, Node>,
     event_sender: Sender<LiveEvent>,
     events: Receiver<LiveEvent>,
     unreported_exits: VecDeque<LiveNodeExit>,
-    /// Calls that arrived while an exit was awaited.
+    /// Calls that arrived while waiting for a process to exit.
     postponed_calls: VecDeque<RemoteCall>,
     signal_received: bool,
     signal_watcher: Option<SignalWatcher>,
@@ -119,7 +120,8 @@ type RemoteCall = Box<dyn FnOnce(&mut LiveCluster) + Send>;
 pub struct LiveHandle(Sender<LiveEvent>);
 
 impl LiveHandle {
-    /// Has [`LiveCluster::run_until_signal`] call `run`. `None` if the cluster is dropped first.
+    /// Runs `run` on the thread inside [`LiveCluster::run_until_signal`]. Returns `None` if the
+    /// cluster is dropped first.
     pub fn call<R: Send + 'static>(
         &self,
         run: impl FnOnce(&mut LiveCluster) -> R + Send + 'static,
@@ -139,7 +141,7 @@ struct Node {
 }
 
 impl LiveCluster {
-    /// A cluster without nodes. Raises this program's limit of file handles.
+    /// Creates an empty cluster and raises this program's file handle limit.
     pub fn new(options: Options) -> Self {
         file_handles::initialise();
         let (event_sender, events) = channel();
@@ -158,26 +160,26 @@ impl LiveCluster {
         }
     }
 
-    /// From now on `host:port` means `address` to all nodes: those that connect to it, and the one
-    /// that listens there. The operating system resolves names that are not mapped.
+    /// Maps `host:port` to `address` for all nodes, both when connecting and when listening. The
+    /// operating system resolves unmapped names.
     pub fn map_address(&mut self, host: &str, port: u16, address: SocketAddr) {
         self.addresses.insert(host, port, address);
     }
 
-    /// Maps `host:port` to a free port of 127.0.0.1 and reserves it.
+    /// Reserves a free port on 127.0.0.1 and maps `host:port` to it.
     ///
     /// # Errors
-    /// No port is free.
+    /// Fails if no port is free.
     pub fn reserve_port(&mut self, host: &str, port: u16) -> io::Result<SocketAddr> {
         let address = self.reserve_free_port()?;
         self.map_address(host, port, address);
         Ok(address)
     }
 
-    /// Reserves a free port of 127.0.0.1 for a node that is configured with it.
+    /// Reserves a free port on 127.0.0.1 for use in a node's configuration.
     ///
     /// # Errors
-    /// No port is free.
+    /// Fails if no port is free.
     pub fn reserve_free_port(&mut self) -> io::Result<SocketAddr> {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
         socket.set_reuse_address(true)?;
@@ -195,11 +197,12 @@ impl LiveCluster {
         self.addresses.get(host, port)
     }
 
-    /// Adds a node and starts it. `make` creates the machine of each process from its number (from
-    /// 1).
+    /// Adds a node and starts it. `make` creates the machine for each process, given the process
+    /// number (starting at 1).
     ///
     /// # Errors
-    /// The folder cannot be created, the thread cannot be started, or the name is taken.
+    /// Fails if the directory cannot be created, the thread cannot be started, or the name is
+    /// taken.
     pub fn start<M: Machine + 'static>(
         &mut self,
         spec: NodeSpec,
@@ -220,21 +223,21 @@ impl LiveCluster {
         self.boot(&name, Duration::ZERO)
     }
 
-    /// Kills a node like SIGKILL: its connections are reset, its files stay. `None` if it was not
-    /// running.
+    /// Kills a node as SIGKILL would: its connections are reset and its files are kept. Returns
+    /// `None` if it was not running.
     pub fn kill(&mut self, name: &str) -> Option<LiveNodeExit> {
         self.send_signal(name, ProcessSignal::Kill);
         self.wait_exit(name, None)
     }
 
-    /// Stops a node like SIGTERM and waits for its exit; after `timeout` it is killed. `None` if it
-    /// was not running.
+    /// Stops a node as SIGTERM would and waits for it to exit, killing it after `timeout`. Returns
+    /// `None` if it was not running.
     pub fn stop(&mut self, name: &str, timeout: Duration) -> Option<LiveNodeExit> {
         self.send_signal(name, ProcessSignal::Stop);
         self.wait_exit(name, Some(timeout)).or_else(|| self.kill(name))
     }
 
-    /// Stops several nodes at the same time like SIGTERM, and waits for their exits. Those that are
+    /// Stops several nodes concurrently as SIGTERM would and waits for them to exit. Nodes that are
     /// still running after `timeout` are killed.
     pub fn stop_all(&mut self, names: &[String], timeout: Duration) {
         for name in names {
@@ -249,18 +252,19 @@ impl LiveCluster {
         }
     }
 
-    /// Starts a node again on the same files, and kills it first if it is still running.
+    /// Restarts a node with its existing files, killing it first if it is still running.
     ///
     /// # Errors
-    /// The node does not exist, or its thread cannot be started.
+    /// Fails if the node does not exist or its thread cannot be started.
     pub fn restart(&mut self, name: &str) -> io::Result<()> {
         self.restart_after(name, Duration::ZERO)
     }
 
-    /// Like [`Self::restart`], but the node starts after this time. Until then, any signal ends it.
+    /// Like [`Self::restart`], but starts the node after `delay`. Any signal during the delay
+    /// terminates the new process.
     ///
     /// # Errors
-    /// As [`Self::restart`].
+    /// See [`Self::restart`].
     pub fn restart_after(&mut self, name: &str, delay: Duration) -> io::Result<()> {
         self.kill(name);
         self.boot(name, delay)
@@ -274,7 +278,7 @@ impl LiveCluster {
         self.nodes.get(name).map(|node| *node.faults.borrow()).unwrap_or_default()
     }
 
-    /// Begins or ends faults of a node, from its next input on.
+    /// Injects or clears faults on a node, effective from its next input.
     pub fn change_faults(&mut self, name: &str, change: impl FnOnce(&mut NodeFaults)) {
         if let Some(node) = self.nodes.get(name) {
             node.faults.send_modify(change);
@@ -287,18 +291,18 @@ impl LiveCluster {
         running.is_some_and(|(_, thread)| !thread.is_finished())
     }
 
-    /// Waits up to `timeout` for a process that ends by itself. Exits that [`Self::kill`] and
-    /// [`Self::stop`] have returned are not reported again.
+    /// Waits up to `timeout` for any process to exit on its own. Exits already returned by
+    /// [`Self::kill`] or [`Self::stop`] are not reported again.
     pub fn wait_any_exit(&mut self, timeout: Duration) -> Option<LiveNodeExit> {
         let unreported = self.unreported_exits.pop_front();
         unreported.or_else(|| self.next_exit(Some(Instant::now() + timeout)))
     }
 
-    /// From now on SIGTERM and SIGINT end [`Self::run_until_signal`] instead of this program. Call
-    /// it before announcing that the cluster is up.
+    /// Installs handlers so that SIGTERM and SIGINT make [`Self::run_until_signal`] return instead
+    /// of terminating this program. Call this before announcing that the cluster is up.
     ///
     /// # Errors
-    /// The operating system does not permit it.
+    /// Fails if the signal handlers cannot be installed.
     pub fn watch_signals(&mut self) -> io::Result<()> {
         let sender = self.event_sender.clone();
         self.signal_received = false;
@@ -309,11 +313,11 @@ impl LiveCluster {
         Ok(())
     }
 
-    /// Blocks until SIGTERM or SIGINT. `on_exit` is called for every process that ends meanwhile;
-    /// it may restart the node, and returns whether to continue.
+    /// Blocks until SIGTERM or SIGINT. Calls `on_exit` for every process that exits in the
+    /// meantime. The callback may restart the node, and returns whether to keep running.
     ///
     /// # Errors
-    /// As [`Self::watch_signals`].
+    /// See [`Self::watch_signals`].
     pub fn run_until_signal(
         &mut self,
         mut on_exit: impl FnMut(&mut Self, &LiveNodeExit) -> bool,
@@ -360,7 +364,7 @@ impl LiveCluster {
             let incarnation = config.incarnation;
             let cause = catch_unwind(AssertUnwindSafe(|| run_process(config)))
                 .unwrap_or_else(|panic| ExitCause::Panicked(panic_message(&*panic).to_owned()));
-            tracing::info!(node, incarnation, "process ended: {cause}");
+            tracing::info!(node, incarnation, "process terminated: {cause}");
             // The cluster may already be dropped.
             let _ = events.send(LiveEvent::Exit(LiveNodeExit { node, incarnation, cause }));
         })?;
@@ -375,7 +379,8 @@ impl LiveCluster {
         }
     }
 
-    /// Waits for the exit of a running node; exits of others are kept for [`Self::wait_any_exit`].
+    /// Waits for a running node to exit. Exits of other nodes are queued for
+    /// [`Self::wait_any_exit`].
     fn wait_exit(&mut self, name: &str, timeout: Option<Duration>) -> Option<LiveNodeExit> {
         let until = timeout.map(|span| Instant::now() + span);
         while self.nodes.get(name)?.running.is_some() {
@@ -388,7 +393,7 @@ impl LiveCluster {
         None
     }
 
-    /// The next exit before `until`.
+    /// Waits for the next process exit, or until the deadline `until`.
     fn next_exit(&mut self, until: Option<Instant>) -> Option<LiveNodeExit> {
         loop {
             match self.next_event(until)? {
@@ -432,7 +437,7 @@ impl Drop for LiveCluster {
 impl std::fmt::Display for ExitCause {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Exited { code, reason } => write!(f, "exited with {code}: {reason}"),
+            Self::Exited { code, reason } => write!(f, "exited with code {code}: {reason}"),
             Self::Killed => write!(f, "killed"),
             Self::Panicked(text) => write!(f, "panicked: {text}"),
         }
@@ -443,7 +448,9 @@ fn run_process<M: Machine>(machine: M, config: ProcessConfig) -> ExitCause {
     let mut builder = Builder::new_current_thread();
     let runtime = match builder.enable_all().max_blocking_threads(SYNC_THREADS_MAX).build() {
         Ok(runtime) => runtime,
-        Err(error) => return ExitCause::Panicked(format!("no runtime: {error}")),
+        Err(error) => {
+            return ExitCause::Panicked(format!("cannot start the async runtime: {error}"));
+        }
     };
     let cause = LocalSet::new().block_on(&runtime, node::run_process(machine, config));
     // A sync in progress continues in the operating system; its result is not needed.

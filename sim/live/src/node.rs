@@ -1,4 +1,4 @@
-//! One process of a live node: its event loop, and the environment of its machine.
+//! One process of a live node: the event loop and the machine's environment.
 //!
 //! The machine, its sockets and its timer share one thread. Inputs reach the machine one at a time,
 //! through one inbox.
@@ -28,13 +28,13 @@ use super::stream::{AcceptedSocket, Stream, close_reason};
 use super::tls::TlsSession;
 use super::{file_handles, origin};
 
-/// How many inputs may wait for the machine before its connections stop reading.
+/// The inbox capacity. Connections stop reading while the inbox is full.
 const INBOX_MAX: usize = 256;
 
-/// How long a process that exits waits until its connections have sent everything.
+/// How long an exiting process waits for its connections to flush.
 const FLUSH_MAX: time::Duration = time::Duration::from_secs(1);
 
-/// How long a node accepts no connections after an error (such as no more file handles).
+/// How long a node stops accepting connections after an error, such as running out of file handles.
 const ACCEPT_BACKOFF: time::Duration = time::Duration::from_millis(100);
 
 /// What a process needs to start.
@@ -68,7 +68,7 @@ enum LoopEvent {
     AcceptResumed,
 }
 
-/// Runs a process to its end, on a tokio runtime with a local set.
+/// Runs a process until it exits. Requires a tokio runtime with a `LocalSet`.
 pub(super) async fn run_process<M: Machine>(
     mut machine: M,
     mut config: ProcessConfig,
@@ -86,7 +86,7 @@ pub(super) async fn run_process<M: Machine>(
         let epoch = environment.process.epoch;
         let wake_at = machine.wake_at();
         let wake_at = wake_at.map(|at| epoch + time::Duration::from_micros(at.as_micros()));
-        // An overdue wake is delivered after at most one other input, however many are waiting.
+        // An overdue wake-up is delivered after at most one other input, however many are queued.
         let is_overdue = !woke && wake_at.is_some_and(|at| at <= time::Instant::now());
         let next = if is_overdue {
             LoopEvent::Input(Input::Woke)
@@ -154,7 +154,7 @@ struct LiveEnvironment {
     listeners: BTreeMap<&'static str, TcpListener>,
     accept_paused_until: Option<time::Instant>,
     streams: BTreeMap<Conn, Stream>,
-    /// Connections that the machine has closed and that still send.
+    /// Connections that the machine has closed but that are still flushing.
     closing: Vec<Stream>,
     last_conn: u64,
     inbox: Sender<Input>,
@@ -212,8 +212,8 @@ impl LiveEnvironment {
         self.closing.retain(|stream| !stream.is_finished());
     }
 
-    /// Notes that an input has left the inbox. Returns whether its connection is still open for the
-    /// machine.
+    /// Records that an input was taken from the inbox. Returns `false` if the machine has since
+    /// closed the input's connection.
     fn take_from_inbox(&mut self, input: &Input) -> bool {
         match input {
             Input::Opened { conn, .. } | Input::Drained { conn } => self.streams.contains_key(conn),
@@ -235,7 +235,7 @@ impl LiveEnvironment {
     ) -> Option<Input> {
         let Some(permit) = file_handles::try_acquire() else {
             let node = &*self.process.name;
-            tracing::warn!(node, "refuses {from}: too many connections; raise `ulimit -Hn`");
+            tracing::warn!(node, "rejects {from}: too many connections; raise `ulimit -Hn`");
             return None;
         };
         let conn = self.next_conn();
@@ -254,7 +254,7 @@ impl LiveEnvironment {
         Conn(self.last_conn)
     }
 
-    /// Leaves the connections of an exiting process to the operating system, which sends the
+    /// Hands the connections of an exiting process over to the operating system, which sends the
     /// remaining bytes and then closes them.
     async fn flush_streams(&mut self) {
         self.listeners.clear();

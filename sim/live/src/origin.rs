@@ -1,7 +1,8 @@
-//! Tells the connections that this program makes to its nodes from those of other programs.
+//! Distinguishes this program's own connections to its nodes from connections made by other
+//! programs.
 //!
-//! Both addresses of a connection are registered before it can be accepted, and until it is closed.
-//! Meanwhile, no other connection can have the same two.
+//! A connection's address pair is registered from before it can be accepted until it is closed. No
+//! other connection can have the same pair during that time.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -19,11 +20,11 @@ struct Addresses {
 
 fn internal_connections() -> MutexGuard<'static, BTreeSet<Addresses>> {
     static CONNECTIONS: Mutex<BTreeSet<Addresses>> = Mutex::new(BTreeSet::new());
-    // The set is always consistent, so a panic elsewhere does no harm.
+    // The set is always consistent, so a poisoned lock is safe to use.
     CONNECTIONS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Marks a connection as one of this program. Keep it as long as the connection.
+/// A guard that marks a connection as internal. Keep it for the lifetime of the connection.
 #[derive(Debug)]
 pub struct InternalOrigin(Addresses);
 
@@ -40,7 +41,7 @@ pub(super) fn is_external(accepted: &TcpStream, from: SocketAddr) -> bool {
     !accepted.local_addr().is_ok_and(is_internal)
 }
 
-/// Connects to the first of these addresses that accepts.
+/// Tries each address in turn and returns the first successful connection.
 pub(super) async fn connect_to_any(addresses: &[SocketAddr]) -> io::Result<InternalSocket> {
     let mut result = Err(io::ErrorKind::AddrNotAvailable.into());
     for address in addresses {
@@ -59,7 +60,8 @@ async fn connect(to: SocketAddr) -> io::Result<InternalSocket> {
 }
 
 fn begin_connecting(to: SocketAddr) -> io::Result<InternalSocket> {
-    // The lock holds back a node that accepts the connection before its address is known here.
+    // Hold the lock so that the accepting node cannot look up the connection before it is
+    // registered.
     let mut connections = internal_connections();
     let socket = TcpStream::from_std(mio::net::TcpStream::connect(to)?.into())?;
     let addresses = Addresses { from: socket.local_addr()?, to };
@@ -67,10 +69,11 @@ fn begin_connecting(to: SocketAddr) -> io::Result<InternalSocket> {
     Ok((socket, InternalOrigin(addresses)))
 }
 
-/// Opens a blocking connection to a node, which treats it like one of another node.
+/// Opens a blocking connection to a node, which treats it as internal, like a connection from
+/// another node.
 ///
 /// # Errors
-/// The connection is refused, or not open after `timeout`.
+/// Fails if the connection is refused or not established within `timeout`.
 pub fn connect_internally(
     to: SocketAddr,
     timeout: Duration,

@@ -1,11 +1,11 @@
-//! The signals that ask this program to end: SIGTERM and SIGINT, on Windows Ctrl-C.
+//! Handles termination signals: SIGTERM and SIGINT, or Ctrl-C on Windows.
 
 use std::io;
 
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
 
-/// Waits for the first signal on a thread of its own, which ends when this value is dropped.
+/// Waits for the first signal on a dedicated thread, which exits when the watcher is dropped.
 pub(super) struct SignalWatcher {
     _end: oneshot::Sender<()>,
 }
@@ -31,7 +31,7 @@ impl SignalWatcher {
     }
 }
 
-/// Listens from now on. Call it only inside a runtime.
+/// Installs the signal handlers immediately. Must be called inside a runtime.
 #[cfg(unix)]
 fn listen() -> io::Result<impl Future<Output = ()>> {
     use tokio::signal::unix::{SignalKind, signal};
@@ -45,7 +45,7 @@ fn listen() -> io::Result<impl Future<Output = ()>> {
     })
 }
 
-/// Listens from now on. Call it only inside a runtime.
+/// Installs the Ctrl-C handler immediately. Must be called inside a runtime.
 #[cfg(windows)]
 fn listen() -> io::Result<impl Future<Output = ()>> {
     let mut ctrl_c = tokio::signal::windows::ctrl_c()?;

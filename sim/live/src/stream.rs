@@ -1,8 +1,9 @@
 //! One connection over a TCP socket. A task connects it, then sends queued bytes and delivers
 //! received ones.
 //!
-//! The next bytes are read when the machine has handled the last ones, unless it has stopped
-//! reading. So a slow machine slows its peers down, and a fast peer does not delay the others.
+//! More bytes are read only once the machine has handled the previous ones, and only while it has
+//! not paused reading. A slow machine therefore applies backpressure, and a fast peer cannot starve
+//! the others.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::VecDeque;
@@ -25,19 +26,19 @@ use super::file_handles::HandlePermit;
 use super::origin::InternalSocket;
 use super::tls::TlsSession;
 
-/// After our FIN, how long the peer's bytes are still read (and dropped) before the socket is
-/// closed: closing it with unread bytes would reset the connection and lose our last bytes.
+/// How long to keep reading and discarding the peer's bytes after sending FIN. Closing a socket
+/// with unread bytes would reset the connection and lose the last bytes sent.
 const LINGER: Duration = Duration::from_secs(2);
 
-/// The most bytes that a machine receives at once.
+/// The maximum number of bytes delivered to a machine in one input.
 const READ_MAX: usize = 256 * 1024;
 
 thread_local! {
-    /// Shared by the connections of a node, so that an idle one needs no memory for it.
+    /// Shared by all connections of a node, so that idle connections need no read buffer.
     static READ_BUFFER: RefCell<Vec<u8>> = RefCell::new(vec![0; READ_MAX]);
 }
 
-/// How many queued byte strings are offered to the socket in one call.
+/// The maximum number of buffers in one vectored write.
 const SLICES_MAX: usize = 32;
 
 pub(super) struct AcceptedSocket {
@@ -47,15 +48,15 @@ pub(super) struct AcceptedSocket {
     pub(super) tls: Option<TlsSession>,
 }
 
-/// A connection as the node's event loop holds it. Dropping it resets the connection, unless it was
-/// closed and everything has been handed to the operating system.
+/// The event loop's handle to a connection. Dropping it resets the connection, unless it was closed
+/// and all bytes have been handed to the operating system.
 pub(super) struct Stream {
     shared: Rc<SharedStream>,
     task: AbortHandle,
     is_external: bool,
 }
 
-/// What the event loop and the connection's task share.
+/// State shared between the event loop and the connection's task.
 struct SharedStream {
     conn: Conn,
     inbox: Sender<Input>,
@@ -63,19 +64,20 @@ struct SharedStream {
     /// Set once the connection is open.
     socket: OnceCell<TcpStream>,
     tls: RefCell<Option<Box<TlsSession>>>,
-    /// The bytes for the socket; with TLS, they are encrypted.
+    /// Bytes waiting to be written to the socket, already encrypted if TLS is enabled.
     queue: RefCell<VecDeque<Bytes>>,
     queued_bytes: Cell<usize>,
     was_full: Cell<bool>,
-    /// The machine has closed: it receives nothing more, and the queue ends with a FIN.
+    /// The machine closed the connection: it receives no more input, and FIN is sent once the queue
+    /// is empty.
     is_closing: Cell<bool>,
     /// The machine has stopped reading.
     is_paused: Cell<bool>,
-    /// Received bytes are in the inbox.
+    /// Received bytes are in the inbox, waiting for the machine to handle them.
     awaits_machine: Cell<bool>,
-    /// The peer has ended its direction.
+    /// The peer closed its side of the connection.
     has_read_all: Cell<bool>,
-    /// Why a write failed; the reader reports it when it finds the end of the connection.
+    /// The reason a write failed. The reader reports it on reaching the end of the stream.
     write_error: Cell<Option<CloseReason>>,
     wake_reader: Notify,
     wake_writer: Notify,
@@ -173,13 +175,13 @@ impl Stream {
         self.shared.wake_reader.notify_one();
     }
 
-    /// The received bytes have left the inbox.
+    /// Signals that the machine has taken the received bytes from the inbox.
     pub(super) fn acknowledge_received(&self) {
         self.shared.awaits_machine.set(false);
         self.shared.wake_reader.notify_one();
     }
 
-    /// Ends the connection after the queued bytes.
+    /// Closes the connection once the queued bytes are sent.
     pub(super) fn close(&self) {
         if let Some(tls) = self.shared.tls.borrow_mut().as_mut() {
             tls.close();
@@ -190,7 +192,8 @@ impl Stream {
         self.shared.wake_writer.notify_one();
     }
 
-    /// Drops the queued bytes and ends the connection. The peer of an isolated node notices later.
+    /// Discards the queued bytes and resets the connection. If the node is isolated, the peer only
+    /// notices later.
     pub(super) fn abort(self) {
         if self.shared.faults.get().is_isolated {
             self.task.abort();
@@ -201,7 +204,7 @@ impl Stream {
         }
     }
 
-    /// Whether both directions have ended.
+    /// Whether both directions are closed.
     pub(super) fn is_finished(&self) -> bool {
         self.task.is_finished()
     }
@@ -258,8 +261,8 @@ impl SharedStream {
         let mut writing = pin!(self.write(socket));
         tokio::select! {
             () = &mut reading => {
-                // The peer may still read (`echo ruok | nc`): the machine can answer its last bytes
-                // and close the connection before it learns of the end.
+                // The peer may still be reading (`echo ruok | nc`), so let the machine respond to
+                // the last bytes and close the connection before it sees the end of the stream.
                 self.has_read_all.set(true);
                 let _ = timeout(LINGER, writing).await;
                 return;
@@ -275,13 +278,14 @@ impl SharedStream {
         }
     }
 
-    /// A connection that has failed is read to its end, or the machine would never learn of that.
+    /// A failed connection is read to the end even while paused. Otherwise the machine would never
+    /// learn of the failure.
     fn may_read(&self) -> bool {
         let is_wanted = !self.is_paused.get() || self.write_error.get().is_some();
         self.is_closing.get() || (is_wanted && !self.awaits_machine.get())
     }
 
-    /// Delivers received bytes until the connection ends, and then the reason.
+    /// Delivers received bytes until the connection closes, then delivers the close reason.
     async fn read(&self, socket: &TcpStream) {
         let conn = self.conn;
         let reason = loop {
@@ -300,7 +304,7 @@ impl SharedStream {
                         self.deliver(Input::Received { conn, bytes }).await;
                     }
                     Err(error) => {
-                        tracing::warn!("disconnects a client whose TLS has failed: {error}");
+                        tracing::warn!("disconnects a client after a TLS error: {error}");
                         // The peer may want to read the alert.
                         let _ = self.write_queued(socket);
                         break CloseReason::Reset;
@@ -352,7 +356,7 @@ impl SharedStream {
         let mut written = socket.try_write_vectored(&slices)?;
         self.queued_bytes.set(self.queued_bytes.get() - written);
         while written > 0 {
-            let front = queue.front_mut().expect("at most what was offered is written");
+            let front = queue.front_mut().expect("the socket writes no more than was queued");
             let len = written.min(front.len());
             front.advance(len);
             written -= len;
@@ -364,7 +368,7 @@ impl SharedStream {
     }
 }
 
-/// Empty at the end of the stream.
+/// Reads the available bytes. Returns an empty buffer at the end of the stream.
 fn read_available(socket: &TcpStream) -> io::Result<Bytes> {
     READ_BUFFER.with_borrow_mut(|buffer| {
         let length = socket.try_read(buffer)?;
@@ -376,7 +380,7 @@ fn is_transient(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted)
 }
 
-/// The reason that a machine receives for a failed socket call.
+/// Maps a socket error to the close reason that the machine receives.
 pub(super) fn close_reason(error: &io::Error) -> CloseReason {
     match error.kind() {
         ErrorKind::ConnectionRefused | ErrorKind::AddrNotAvailable => CloseReason::Refused,

@@ -1,4 +1,4 @@
-//! The server's side of TLS on one connection. It transforms bytes, and knows no socket.
+//! The server side of a TLS session. It only transforms bytes and performs no I/O.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::sync::Arc;
@@ -13,15 +13,15 @@ pub(super) struct TlsSession(ServerConnection);
 impl TlsSession {
     pub(super) fn new(config: Arc<ServerConfig>) -> Self {
         let mut connection = ServerConnection::new(config).expect("the default sizes are valid");
-        // The queue of the stream is where bytes wait.
+        // The stream's own queue does the buffering.
         connection.set_buffer_limit(None);
         Self(connection)
     }
 
-    /// The plaintext that these bytes complete; it may be empty.
+    /// Decrypts received bytes. The result is empty if they complete no plaintext.
     pub(super) fn decrypt(&mut self, mut received: &[u8]) -> io::Result<Bytes> {
         let mut plaintext = Vec::with_capacity(received.len());
-        // Nothing is taken after the peer has ended the session.
+        // rustls consumes no more input once the peer has closed the session.
         while !received.is_empty() && self.0.read_tls(&mut received)? > 0 {
             self.0.process_new_packets().map_err(io::Error::other)?;
             match self.0.reader().read_to_end(&mut plaintext) {
@@ -40,7 +40,7 @@ impl TlsSession {
         self.0.send_close_notify();
     }
 
-    /// What has to be sent after any of the other calls.
+    /// Takes the pending TLS output. It must be sent after calling any other method.
     pub(super) fn take_output(&mut self) -> Bytes {
         let mut output = Vec::new();
         while self.0.wants_write() {

@@ -1,6 +1,7 @@
-//! Addresses of the form `host:port`, read the same way in every environment.
+//! Parses `host:port` addresses, consistently across all environments.
 
-/// The host, without the brackets of an IPv6 address, and the port. `None` without a port from 1.
+/// Splits an address into host and port, stripping the brackets from an IPv6 host. Returns `None`
+/// if the port is missing, invalid or 0.
 pub fn split_host_port(address: &str) -> Option<(&str, u16)> {
     let colon = address.bytes().rposition(|byte| byte == b':')?;
     let host = &address[..colon];
@@ -9,12 +10,12 @@ pub fn split_host_port(address: &str) -> Option<(&str, u16)> {
     Some((host, port))
 }
 
-/// Whether a listener on this host accepts connections through all interfaces.
+/// Whether `host` is the wildcard address, which binds a listener to all interfaces.
 pub fn is_unspecified(host: &str) -> bool {
     matches!(host, "" | "0.0.0.0" | "::")
 }
 
-/// Whether this name always means the host itself.
+/// Whether `host` is a loopback name or address.
 pub fn is_loopback(host: &str) -> bool {
     matches!(host, "localhost" | "::1") || host.starts_with("127.")
 }

@@ -7,7 +7,7 @@ use crate::{Context, Disk, DiskError, Event, Input, Ticket, parent_dir};
 /// Replaces a small file atomically: writes a temporary file, syncs it, renames it, and (if
 /// requested) syncs the directory.
 ///
-/// Each step waits for the disk: pass every input to [`Self::handle`] until it is done.
+/// Each step waits for disk I/O, so pass every input to [`Self::handle`] until the write completes.
 #[derive(Clone, Debug)]
 pub struct AtomicFileWrite {
     path: String,
@@ -19,25 +19,25 @@ pub struct AtomicFileWrite {
 /// The state of an [`AtomicFileWrite`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AtomicWriteState {
-    /// The temporary file is to be written.
+    /// The next step is to write the temporary file.
     Write,
-    /// A call is to be repeated when this ticket is ready.
+    /// A disk call blocked and must be retried when this ticket is ready.
     Blocked(Ticket),
     /// The temporary file is being synced.
     Syncing(Ticket),
-    /// The temporary file is to be renamed.
+    /// The next step is to rename the temporary file.
     Rename,
     /// The directory is being synced.
     SyncingDirectory(Ticket),
     /// The new content is in place.
     Done,
-    /// A call failed; the old content is in place.
+    /// A disk call failed; the old content is in place.
     Failed(DiskError),
 }
 
 impl AtomicFileWrite {
-    /// Replaces the content of `path` by `bytes`. With `sync_directory`, the rename itself is
-    /// durable before the write is done.
+    /// Prepares to replace the content of `path` with `bytes`. If `sync_directory` is set, the
+    /// write completes only once the rename is durable too.
     pub fn new(path: impl Into<String>, bytes: impl Into<Bytes>, sync_directory: bool) -> Self {
         let path = path.into();
         let bytes = bytes.into();
@@ -49,7 +49,7 @@ impl AtomicFileWrite {
         self.state
     }
 
-    /// Continues as far as the disk permits. Call it once to start the write.
+    /// Advances the write until it has to wait for the disk. Call this once to start the write.
     pub fn advance<E: Event>(&mut self, cx: &mut Context<'_, E>) -> AtomicWriteState {
         while matches!(self.state, AtomicWriteState::Write | AtomicWriteState::Rename) {
             self.state = self.next_state(cx.disk()).unwrap_or_else(|error| match error {
@@ -60,11 +60,11 @@ impl AtomicFileWrite {
         self.state
     }
 
-    /// Handles an input, which may be the one it waits for, and continues.
+    /// Advances the write if `input` is the disk completion that it is waiting for.
     pub fn handle<E: Event>(&mut self, input: &Input, cx: &mut Context<'_, E>) -> AtomicWriteState {
         use AtomicWriteState::{Blocked, Done, Failed, Rename, Syncing, SyncingDirectory, Write};
         self.state = match (self.state, input) {
-            // Writing again from the start is safe: the temporary file is removed first.
+            // Restarting the write is safe, because the temporary file is removed first.
             (Blocked(waited), Input::DiskReady { ticket }) if waited == *ticket => Write,
             (Syncing(waited), Input::Synced { ticket, result }) if waited == *ticket => {
                 result.map_or_else(Failed, |()| Rename)

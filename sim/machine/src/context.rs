@@ -1,4 +1,4 @@
-//! Everything a machine can do to the outside world.
+//! The interface through which a machine performs all side effects.
 
 use bytes::Bytes;
 
@@ -6,17 +6,17 @@ use crate::defect::{Defect, DefectSet};
 use crate::rng::name_hash;
 use crate::{Conn, Disk, Duration, Instant, ListenError, Rng, RngKey, WallTime, WorkTime};
 
-/// Performs what a machine requests through its [`Context`], which documents each method.
-#[allow(missing_docs, reason = "the methods are those of `Context`")]
+/// Executes the requests that a machine makes through its [`Context`], which documents each method.
+#[allow(missing_docs, reason = "`Context` documents the methods")]
 pub trait Environment {
     fn now(&self) -> Instant;
     fn wall_time(&self) -> WallTime;
-    /// The stream with this key in this process of the node.
+    /// Returns the random number stream for `key` in the node's current process.
     fn rng(&mut self, key: RngKey) -> &mut Rng;
     fn crc32c(&mut self, bytes: &[u8]) -> u32 {
         crc32c::crc32c(bytes)
     }
-    /// None by default: on a real clock, work takes the time that it takes.
+    /// Defaults to zero: on a real clock, processing time does not need to be simulated.
     fn work_time(&self) -> WorkTime {
         WorkTime::default()
     }
@@ -30,12 +30,12 @@ pub trait Environment {
         write(&mut bytes);
         self.send(conn, bytes.into());
     }
-    /// Ignored by default: a real network only carries real bytes.
+    /// Does nothing by default, because a real network only carries real bytes.
     fn send_unstored(&mut self, _conn: Conn, _count: u64) {}
     fn queued_bytes(&self, conn: Conn) -> usize;
-    /// Ignored by default: simulated peers limit what they send without a response.
+    /// Does nothing by default, because simulated peers limit their own in-flight requests.
     fn set_reading(&mut self, _conn: Conn, _is_reading: bool) {}
-    /// False by default: in a simulation, all peers are nodes.
+    /// Defaults to `false`, because every peer in a simulation is a simulated node.
     fn is_external(&self, _conn: Conn) -> bool {
         false
     }
@@ -44,7 +44,8 @@ pub trait Environment {
     fn exit(&mut self, code: i32, reason: &str);
 }
 
-/// What a machine can use while it handles one input. `E` is the type of its events.
+/// The operations available to a machine while it handles one input. `E` is the machine's event
+/// type.
 pub struct Context<'a, E> {
     environment: &'a mut dyn Environment,
     event_sink: &'a mut dyn FnMut(E),
@@ -58,7 +59,7 @@ impl<'a, E> Context<'a, E> {
     /// [`crate::Input::Drained`] before sending more.
     pub const SEND_BUFFER_LIMIT: usize = 256 * 1024;
 
-    /// The context for one input. `event_sink` receives the events.
+    /// Creates the context for one input. Emitted events are passed to `event_sink`.
     pub fn new(environment: &'a mut dyn Environment, event_sink: &'a mut dyn FnMut(E)) -> Self {
         let now = environment.now();
         Self { environment, event_sink, component: 0, now, defects: DefectSet::default() }
@@ -75,35 +76,36 @@ impl<'a, E> Context<'a, E> {
         self.environment.wall_time()
     }
 
-    /// The random stream for `purpose`. Streams are independent: removing a draw from one changes
-    /// no other.
+    /// Returns the random number stream for `purpose`. Streams are independent, so consuming fewer
+    /// numbers from one does not affect the others.
     pub fn rng(&mut self, purpose: &'static str) -> &mut Rng {
         self.environment.rng(RngKey { component: self.component, purpose })
     }
 
-    /// How long this number of tasks takes now, one after the other; see [`WorkTime`].
+    /// Samples the time needed to run `tasks` tasks sequentially. See [`WorkTime`].
     pub fn work_time(&mut self, tasks: u32) -> Duration {
         let model = self.environment.work_time();
         (0..tasks).fold(Duration::ZERO, |sum, _| sum + model.draw(self.rng("work time")))
     }
 
-    /// The CRC-32C of these bytes. In a simulation, the producer, the replicas and the consumer of
-    /// a batch ask one after the other, and it is computed once.
+    /// Returns the CRC-32C of `bytes`. A simulation caches the result, because the producer,
+    /// replicas and consumer all checksum the same batch in quick succession.
     pub fn crc32c(&mut self, bytes: &[u8]) -> u32 {
         self.environment.crc32c(bytes)
     }
 
-    /// The node's files.
+    /// The node's file system.
     pub fn disk(&mut self) -> &mut dyn Disk {
         self.environment.disk()
     }
 
-    /// Accepts connections on `address` (`host:port`, `0.0.0.0:2181` for all interfaces) under the
-    /// name `listener`, until [`Self::close_listener`] or the end of the process. The address comes
-    /// from the machine's own configuration, so a wrong one fails as it does for the real server.
+    /// Opens a listener named `listener` on `address` (`host:port`, or `0.0.0.0:2181` for all
+    /// interfaces). It accepts connections until [`Self::close_listener`] is called or the process
+    /// exits. The address comes from the machine's own configuration, so an invalid address fails
+    /// as it would on the real server.
     ///
     /// # Errors
-    /// The port is taken on this host, or the address is not this host's.
+    /// Fails if the port is already in use or the address does not belong to this host.
     pub fn listen(&mut self, listener: &'static str, address: &str) -> Result<(), ListenError> {
         self.environment.listen(listener, address)
     }
@@ -124,46 +126,50 @@ impl<'a, E> Context<'a, E> {
         self.environment.send(conn, bytes.into());
     }
 
-    /// Sends what `write` puts into an empty buffer. This saves an allocation per message.
+    /// Sends the bytes that `write` appends to an empty buffer. This saves an allocation per
+    /// message.
     pub fn send_with(&mut self, conn: Conn, write: impl Fn(&mut Vec<u8>)) {
         self.environment.send_with(conn, &write);
     }
 
-    /// Keeps a simulated network busy with bytes that are only counted. The peer receives none of
-    /// them, and what is sent next waits behind them.
+    /// Consumes simulated network bandwidth for `count` bytes without sending any data. The peer
+    /// receives nothing, but later sends queue behind these bytes.
     pub fn send_unstored(&mut self, conn: Conn, count: u64) {
         self.environment.send_unstored(conn, count);
     }
 
-    /// Bytes sent and not yet received by the peer.
+    /// The number of bytes sent but not yet received by the peer.
     pub fn queued_bytes(&self, conn: Conn) -> usize {
         self.environment.queued_bytes(conn)
     }
 
-    /// Whether a connection holds more than [`Self::SEND_BUFFER_LIMIT`] bytes. Then
+    /// Whether more than [`Self::SEND_BUFFER_LIMIT`] bytes are queued on a connection. If so,
     /// [`crate::Input::Drained`] will follow.
     pub fn is_full(&self, conn: Conn) -> bool {
         self.queued_bytes(conn) > Self::SEND_BUFFER_LIMIT
     }
 
-    /// Stops or resumes reading from a connection, so that TCP slows its peer down. While it is
-    /// stopped, bytes that were under way may still arrive, and its end may go unnoticed.
+    /// Pauses or resumes reading from a connection, which applies TCP backpressure to the peer.
+    /// While reading is paused, bytes already in flight may still arrive, and a disconnect may go
+    /// unnoticed.
     pub fn set_reading(&mut self, conn: Conn, is_reading: bool) {
         self.environment.set_reading(conn, is_reading);
     }
 
-    /// Whether an accepted connection comes from another program than the one that runs this node
-    /// and its peers. Real servers learn that from a login, or from the listener.
+    /// Whether an accepted connection comes from outside the program that runs this node and its
+    /// peers. Real servers determine this from authentication or from the listener.
     pub fn is_external(&self, conn: Conn) -> bool {
         self.environment.is_external(conn)
     }
 
-    /// Sends what is queued, then ends the connection. No input follows for this handle.
+    /// Flushes the queued bytes, then closes the connection. No further input is delivered for
+    /// `conn`.
     pub fn close(&mut self, conn: Conn) {
         self.environment.close(conn);
     }
 
-    /// Resets the connection and drops what is queued. No input follows for this handle.
+    /// Resets the connection and discards the queued bytes. No further input is delivered for
+    /// `conn`.
     pub fn abort(&mut self, conn: Conn) {
         self.environment.abort(conn);
     }
@@ -173,12 +179,13 @@ impl<'a, E> Context<'a, E> {
         (self.event_sink)(event.into());
     }
 
-    /// Ends the process after the current input.
+    /// Exits the process once the current input has been handled.
     pub fn exit(&mut self, code: i32, reason: &str) {
         self.environment.exit(code, reason);
     }
 
-    /// Switches on the defects of this machine, for [`crate::defect!`] during this input.
+    /// Enables this machine's injected bugs, so that [`crate::defect!`] sees them during this
+    /// input.
     #[inline]
     pub fn inject_defects(&mut self, defects: &[impl Defect]) {
         for defect in defects {
@@ -186,18 +193,19 @@ impl<'a, E> Context<'a, E> {
         }
     }
 
-    /// Whether this bug is injected. Only the macro `defect!` calls this.
+    /// Whether the given bug is injected. Only the `defect!` macro calls this.
     #[inline]
     pub fn has_defect(&self, defect: impl Defect) -> bool {
         self.defects.contains(defect)
     }
 
-    /// Whether any bug is injected. Only the macro `invariant!` calls this.
+    /// Whether any bug is injected. Only the `invariant!` macro calls this.
     pub fn has_defects(&self) -> bool {
         !self.defects.is_empty()
     }
 
-    /// Calls `run`, and returns what it did with connections, for a proxy to carry out or not.
+    /// Calls `run` and returns the socket calls that it made, so that a proxy can decide whether to
+    /// execute them.
     pub fn capture_socket_calls(
         &mut self,
         run: impl FnOnce(&mut Context<'_, E>),
@@ -213,8 +221,8 @@ impl<'a, E> Context<'a, E> {
         capture.calls
     }
 
-    /// Calls `run` with a context for a component: its events become this machine's through `wrap`,
-    /// and its random streams are its own, keyed by `name`.
+    /// Calls `run` with a context for a subcomponent. `wrap` converts the component's events into
+    /// this machine's events. The component gets separate random number streams, keyed by `name`.
     #[inline]
     pub fn with_component<C, R>(
         &mut self,
@@ -234,7 +242,8 @@ impl<'a, E> Context<'a, E> {
 /// See [`Context::capture_socket_calls`].
 #[derive(Debug)]
 pub enum SocketCall {
-    /// [`Context::connect`] to this address. Only this call has been carried out.
+    /// [`Context::connect`] to the given address. Unlike the other calls, it has already been
+    /// executed.
     Connect(Conn, String),
     /// [`Context::send`]
     Send(Conn, Bytes),

@@ -1,63 +1,63 @@
-//! The timeouts that people wait for and the votes that a node counts, as a picture of a run shows
-//! them. Machines list them on request, from the state by which they act.
+//! A node's pending timeouts and election vote count, for display in the visualisation of a run.
+//! Machines report them on request, from the same state that drives their behaviour.
 
 use crate::time::{Duration, Instant, WallTime};
 
 /// What a node is waiting for.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timeout {
-    /// The outcome of an election, or the time to begin one.
+    /// The result of an election, or the time to start one.
     Election,
-    /// A sign of life from the leader of its quorum.
+    /// A message from the quorum leader.
     Leader,
-    /// As that leader, a sign of life from a majority.
+    /// On the quorum leader, messages from a majority.
     Majority,
-    /// A sign of life in the ZooKeeper session with this id.
+    /// Activity in the ZooKeeper session with this id.
     ZooKeeperSession(u64),
-    /// A heartbeat of the broker with this id.
+    /// A heartbeat from the broker with this id.
     BrokerSession(i32),
-    /// A heartbeat of the group member with this `client.id`.
+    /// A heartbeat from the group member with this `client.id`.
     GroupSession(String),
-    /// That the in-sync follower on the broker with this id catches up.
+    /// A fetch that shows that the in-sync follower on the broker with this id has caught up.
     ReplicaLag(i32),
 }
 
-/// How an election stands for a node that takes part in it.
+/// The state of an election, as seen by one participating node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tally {
-    /// The id of the server that it votes for.
+    /// The id of the server that this node votes for.
     pub candidate: i64,
-    /// How many are known to do the same, with this node.
+    /// The number of known votes for the candidate, including this node's.
     pub votes: usize,
-    /// Whether it only asks if it would win (KIP-996).
+    /// Whether this is a pre-vote (KIP-996).
     pub is_pre_vote: bool,
 }
 
-/// The running timeouts of one node.
+/// The pending timeouts of one node.
 #[derive(Debug)]
 pub struct Countdowns {
     now: Instant,
     wall_time: WallTime,
-    /// Each with the time that is left.
+    /// Each pending timeout and its remaining time.
     pub running: Vec<(Timeout, Duration)>,
-    /// During an election.
+    /// The vote count, if an election is in progress.
     pub tally: Option<Tally>,
 }
 
 impl Countdowns {
-    /// An empty list for a node whose clocks show these times.
+    /// Creates an empty list, given the node's current monotonic and wall-clock times.
     pub fn new(now: Instant, wall_time: WallTime) -> Self {
         Self { now, wall_time, running: Vec::new(), tally: None }
     }
 
-    /// Adds a timeout that ends at a time of the monotonic clock, unless that is never.
+    /// Adds a timeout with a monotonic clock deadline. Ignores [`Instant::NEVER`].
     pub fn add(&mut self, timeout: Timeout, deadline: Instant) {
         if deadline != Instant::NEVER {
             self.running.push((timeout, deadline.duration_since(self.now)));
         }
     }
 
-    /// Adds a timeout that ends at a time of the wall clock.
+    /// Adds a timeout with a wall-clock deadline.
     pub fn add_on_wall_clock(&mut self, timeout: Timeout, deadline: WallTime) {
         let left = deadline.as_micros().saturating_sub(self.wall_time.as_micros());
         self.running.push((timeout, Duration::from_micros(left)));

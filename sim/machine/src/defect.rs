@@ -1,24 +1,26 @@
-//! Injected defects: bugs that a scenario switches on, to show that a check can fail.
+//! Injected bugs: deliberate bugs that a scenario enables to show that an invariant can be
+//! violated.
 //!
-//! A crate lists its defects with [`declare_defects!`](crate::declare_defects). In its code, each
-//! one is a [`defect!`](crate::defect!) statement beside the right code, which never depends on it.
+//! A crate lists its injected bugs with [`declare_defects!`](crate::declare_defects). Each bug is a
+//! [`defect!`](crate::defect!) statement next to the correct code, which never depends on it.
 
-/// A variant of an enum that [`declare_defects!`](crate::declare_defects) has declared.
+/// An injected bug: a variant of an enum declared with
+/// [`declare_defects!`](crate::declare_defects).
 pub trait Defect: Copy + 'static {
-    /// All variants, in the order of their declaration.
+    /// All variants, in declaration order.
     const ALL: &'static [Self];
 
-    /// Its position in [`Self::ALL`].
+    /// The index of this variant in [`Self::ALL`].
     fn index(self) -> u8;
 
-    /// What goes wrong.
+    /// A description of the faulty behaviour.
     fn description(self) -> &'static str;
 
-    /// The ticket of the bug, if a released version had it: `kafka-1382`.
+    /// The upstream ticket, such as `kafka-1382`, if the bug existed in a released version.
     fn ticket(self) -> Option<&'static str>;
 }
 
-/// Defects of one enum, by their indexes.
+/// A bit set of injected bugs from one enum, indexed by variant.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DefectSet([u64; 4]);
 
@@ -37,20 +39,21 @@ impl DefectSet {
     }
 }
 
-/// Declares the enum `InjectedDefect` of a crate. The documentation of a variant becomes its
-/// [`Defect::description`]. Scenarios name it in kebab case, or by the ticket after `=`.
+/// Declares a crate's `InjectedBug` enum. A variant's doc comment becomes its
+/// [`Defect::description`]. Scenarios refer to a variant by its name in kebab case, or by the
+/// ticket after `=`.
 #[macro_export]
 macro_rules! declare_defects {
     ($($(#[doc = $line:literal])+ $name:ident $(= $ticket:literal)?,)+) => {
-        /// A bug that a scenario can switch on with `injected-defects`.
+        /// A bug that a scenario can enable with `injected-bugs`.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[derive(::serde::Serialize, ::serde::Deserialize)]
         #[serde(rename_all = "kebab-case")]
-        pub enum InjectedDefect {
+        pub enum InjectedBug {
             $($(#[doc = $line])+ $(#[serde(rename = $ticket)])? $name,)+
         }
 
-        impl $crate::Defect for InjectedDefect {
+        impl $crate::Defect for InjectedBug {
             const ALL: &'static [Self] = &[$(Self::$name),+];
 
             #[inline]
@@ -75,25 +78,25 @@ macro_rules! declare_defects {
     };
 }
 
-/// A statement that is executed only if a defect is injected, and its condition holds.
+/// A statement that runs only if the named bug is injected and the optional condition holds.
 ///
 /// ```text
 /// let mut max_lag = self.config.replica_lag_max;
 /// defect!(cx, ShrinksIsrEarly => max_lag = max_lag.divided_by(2));
 /// defect!(self.config.mechanisms, ElectsNoLeader if strategy == OFFLINE => return None);
 /// ```
-/// The first argument knows what is injected: the node's mechanisms, or its
-/// [`Context`](crate::Context). The name is a variant of `crate::defect::InjectedDefect`, or of
-/// another crate's if it is written as `kraft::Name`.
+/// The first argument holds the set of injected bugs: either the node's mechanisms or its
+/// [`Context`](crate::Context). The name is a variant of `crate::defect::InjectedBug`, or of
+/// another crate's enum if written as `kraft::Name`.
 ///
-/// With `--cfg without_defects` all these statements are left out. What remains must compile
-/// without dead code.
+/// `--cfg without_defects` compiles out all these statements. The remaining code must compile
+/// without dead code warnings.
 #[macro_export]
-#[expect(clippy::crate_in_macro_def, reason = "each crate has its own defects")]
+#[expect(clippy::crate_in_macro_def, reason = "each crate declares its own injected bugs")]
 macro_rules! defect {
     ($source:expr, $owner:ident :: $name:ident $(if $condition:expr)? => $effect:expr) => {
         #[cfg(not(without_defects))]
-        if $source.has_defect($owner::defect::InjectedDefect::$name) $(&& $condition)? {
+        if $source.has_defect($owner::defect::InjectedBug::$name) $(&& $condition)? {
             $effect;
         }
     };

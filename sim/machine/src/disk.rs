@@ -1,16 +1,16 @@
-//! The disk as a machine sees it, through the page cache. A call either takes effect at once,
-//! fails, or returns [`DiskError::WouldBlock`]: then nothing has changed, and the call may be
-//! repeated after [`crate::Input::DiskReady`] with the same ticket.
+//! The disk interface for machines, backed by the page cache. A call takes effect immediately,
+//! fails, or returns [`DiskError::WouldBlock`]. A blocked call changes nothing and can be retried
+//! after [`crate::Input::DiskReady`] arrives with the same ticket.
 //!
-//! The page cache survives the end of a process. After power loss, what was synced and a prefix of
-//! the rest are left.
+//! The page cache survives a process exit. A power loss keeps only the synced data and a prefix of
+//! the unsynced changes.
 
 use std::fmt;
 
 use bytes::Bytes;
 use serde::Serialize;
 
-/// A pending disk request, unique within one process of a node.
+/// Identifies a pending disk request. Unique within one process of a node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct Ticket(pub u64);
@@ -24,13 +24,13 @@ impl fmt::Debug for Ticket {
 /// Why a disk call failed. A failed call changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum DiskError {
-    /// Repeat the call after [`crate::Input::DiskReady`] with this ticket.
+    /// Retry the call after [`crate::Input::DiskReady`] arrives with this ticket.
     WouldBlock(Ticket),
     /// The disk is full (ENOSPC).
     NoSpace,
     /// The device failed (EIO).
     Io,
-    /// The device reports damaged data.
+    /// The device reported corrupt data.
     Corrupt,
     /// No such file or directory.
     NotFound,
@@ -39,9 +39,9 @@ pub enum DiskError {
 /// The direction of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskAccess {
-    /// From the disk.
+    /// A read from the disk.
     Read,
-    /// To the disk.
+    /// A write to the disk.
     Write,
 }
 
@@ -49,15 +49,16 @@ pub enum DiskAccess {
 pub trait Disk {
     /// Creates a directory and its parents; succeeds if it exists.
     fn create_dir(&mut self, path: &str) -> Result<(), DiskError>;
-    /// The sorted names (not paths) in a directory.
+    /// Lists the entries of a directory as sorted names (not paths).
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError>;
     /// The length of a file in bytes.
     fn len(&mut self, path: &str) -> Result<u64, DiskError>;
-    /// Appends to a file, and creates it if it does not exist (its directory must).
+    /// Appends to a file, creating it if necessary. The parent directory must exist.
     fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError>;
-    /// Writes into an existing file at an offset up to its length.
+    /// Writes to an existing file. `offset` must not exceed the file's length.
     fn write(&mut self, path: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError>;
-    /// Up to `length` bytes from `offset`; fewer at the end of the file, none beyond it.
+    /// Reads up to `length` bytes starting at `offset`. Returns fewer bytes at the end of the file,
+    /// and none beyond it.
     fn read(&mut self, path: &str, offset: u64, length: usize) -> Result<Bytes, DiskError>;
     /// Shortens a file to `length`, if it is longer.
     fn truncate(&mut self, path: &str, length: u64) -> Result<(), DiskError>;
@@ -65,12 +66,12 @@ pub trait Disk {
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError>;
     /// Removes a file.
     fn remove(&mut self, path: &str) -> Result<(), DiskError>;
-    /// Makes a file's bytes durable; answered by [`crate::Input::Synced`].
+    /// Starts an fsync of a file. Completion is reported by [`crate::Input::Synced`].
     fn sync(&mut self, path: &str) -> Ticket;
-    /// Makes a directory's names (creations, renames, removals) durable.
+    /// Starts an fsync of a directory, which makes creations, renames and removals in it durable.
     fn sync_dir(&mut self, path: &str) -> Ticket;
-    /// Keeps a simulated disk busy with bytes that are only counted. Returns `WouldBlock` while it
-    /// is busy with earlier ones, so a count of 0 only waits for these.
+    /// Consumes simulated disk bandwidth for `count` bytes without storing any data. Returns
+    /// `WouldBlock` while earlier transfers are in progress, so a count of 0 just waits for them.
     fn transfer_unstored(&mut self, _access: DiskAccess, _count: u64) -> Result<(), DiskError> {
         Ok(())
     }

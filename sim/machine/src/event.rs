@@ -1,28 +1,29 @@
-//! Events that machines report, for checks, timelines and logs.
+//! Events that machines emit for invariants, timelines and logs.
 
 use std::fmt;
 
-/// How important an event is.
+/// The severity of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// For traces and debug logs.
+    /// Shown only in traces and debug logs.
     Debug,
-    /// One line on the timeline.
+    /// Shown as one line on the timeline.
     Info,
-    /// A transition that clients notice: an election, a change of an ISR, an expired session.
+    /// A transition that clients notice, such as an election, an ISR change or a session expiry.
     Notice,
-    /// Something that the operator should know, or mend: a refused login, an ignored config.
+    /// A problem that the operator should know about or fix, such as an authentication failure or
+    /// an ignored config.
     Warning,
 }
 
-/// A typed fact, emitted where it becomes true. `Display` renders it as a predicate whose subject
-/// is the node (`leads epoch 3`).
+/// A typed record of something that happened on a node. `Display` renders it without a subject
+/// (`leads epoch 3`), so that it can follow the node's name.
 pub trait Event: Clone + fmt::Debug + fmt::Display {
-    /// Whether it is on the timeline.
+    /// The severity, which determines whether the event appears on the timeline.
     fn level(&self) -> Level;
 
-    /// The coverage mark it reaches, if any (`sometimes = ["truncated"]`).
-    fn coverage_mark(&self) -> Option<&'static str> {
+    /// The coverage point that this event reaches, if any (`sometimes = ["truncated"]`).
+    fn coverage_point(&self) -> Option<&'static str> {
         None
     }
 }

@@ -1,24 +1,26 @@
-//! Frames with a length prefix of four bytes, as both ZooKeeper and Kafka use them.
+//! Decodes frames with a four-byte length prefix, as used by both ZooKeeper and Kafka.
 
 use bytes::{Buf, Bytes, BytesMut};
 
-/// The memory of a longer frame is not used again.
+/// The buffer is released rather than reused after a frame larger than this.
 const RETAINED_BYTES_MAX: usize = 64 * 1024;
 
-/// A peer announced a frame longer than allowed (or a negative length).
+/// A peer sent a length prefix that is negative or exceeds the maximum frame size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FrameTooLong {
-    /// The announced length, which may be negative.
+    /// The value of the length prefix, which may be negative.
     pub announced: i32,
 }
 
-/// Joins the chunks of a connection into frames. It buffers at most one unfinished frame, and never
-/// reserves memory for an announced length. A chunk that is a whole frame is not copied.
+/// Reassembles frames from the chunks received on a connection. Buffers at most one incomplete
+/// frame and never preallocates based on the length prefix. A chunk that holds a whole frame is not
+/// copied.
 #[derive(Clone, Debug)]
 pub struct FrameDecoder {
-    /// The rest of the last chunk, if all chunks before it are used up.
+    /// The unread part of the latest chunk, if all earlier chunks have been consumed.
     chunk: Option<Bytes>,
-    /// Several joined chunks, if one frame needs them; then there is no `chunk`.
+    /// Concatenated chunks, used when a frame spans several. `chunk` is `None` while this is in
+    /// use.
     joined: BytesMut,
     max_frame_len: usize,
 }
@@ -29,7 +31,7 @@ impl FrameDecoder {
         Self { chunk: None, joined: BytesMut::new(), max_frame_len }
     }
 
-    /// Adds the next bytes of the connection.
+    /// Appends bytes received on the connection.
     #[inline]
     pub fn push(&mut self, chunk: &Bytes) {
         if self.chunk.is_none() && self.joined.is_empty() {
@@ -49,7 +51,7 @@ impl FrameDecoder {
     /// The next complete frame, without its length prefix.
     ///
     /// # Errors
-    /// The frame is too long. Nothing after it can be read.
+    /// Fails if the frame is too long. No further frames can be read after that.
     #[inline(always)]
     pub fn next_frame(&mut self) -> Result<Option<Bytes>, FrameTooLong> {
         let pending: &[u8] = self.chunk.as_deref().unwrap_or(&self.joined);
@@ -87,7 +89,7 @@ impl FrameDecoder {
         self.chunk.take().unwrap_or_else(|| self.joined.split().freeze())
     }
 
-    /// Bytes whose frame is not complete yet.
+    /// The number of buffered bytes not yet returned as a frame.
     #[inline]
     pub fn buffered_len(&self) -> usize {
         self.chunk.as_ref().map_or(self.joined.len(), Bytes::len)
@@ -117,9 +119,9 @@ mod tests {
             let mut stream = Bytes::from(stream);
             let mut cuts = cuts.into_iter().cycle();
             while !stream.is_empty() {
-                let cut = cuts.next().expect("it goes round").min(stream.len());
+                let cut = cuts.next().expect("the iterator cycles").min(stream.len());
                 reader.push(&stream.split_to(cut));
-                while let Some(frame) = reader.next_frame().expect("none is too long") {
+                while let Some(frame) = reader.next_frame().expect("no frame exceeds the limit") {
                     read.push(frame.to_vec());
                 }
             }
@@ -129,11 +131,14 @@ mod tests {
     }
 
     #[test]
-    fn the_memory_of_a_long_frame_belongs_to_that_frame() {
+    fn a_long_frame_does_not_stay_in_the_decoder_buffer() {
         let mut reader = FrameDecoder::new(1 << 20);
         reader.push(&Bytes::from_static(&[0, 0x10, 0, 0]));
         reader.push(&vec![0; (1 << 20) + 1].into());
-        let frame = reader.next_frame().expect("it is not too long").expect("it is complete");
+        let frame = reader
+            .next_frame()
+            .expect("the frame is within the limit")
+            .expect("the frame is complete");
         assert!(frame.is_unique());
         assert_eq!(reader.buffered_len(), 1);
     }

@@ -1,4 +1,4 @@
-//! What can happen to a machine, and the handles that inputs refer to.
+//! The inputs that a machine receives, and the handles that they refer to.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::{DiskError, Ticket};
 #[serde(transparent)]
 pub struct Conn(pub u64);
 
-/// How a new connection came about.
+/// How a connection was established.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Peer {
@@ -23,7 +23,7 @@ pub enum Peer {
     Accepted {
         /// The name given to [`crate::Context::listen`].
         listener: &'static str,
-        /// The source address without its port, as `maxClientCnxns` counts it.
+        /// The source address without the port, as used by `maxClientCnxns`.
         from: Arc<str>,
     },
 }
@@ -35,7 +35,7 @@ pub enum CloseReason {
     Refused,
     /// Connecting failed: this node's host cannot resolve the name.
     UnknownHost,
-    /// TCP gave up connecting or sending.
+    /// The connection attempt or a send timed out at the TCP level.
     TimedOut,
     /// The peer died or aborted; bytes in flight may be lost.
     Reset,
@@ -46,36 +46,37 @@ pub enum CloseReason {
 /// Why a listener could not be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ListenError {
-    /// Another listener on this host has the port.
+    /// Another listener on this host is using the port.
     AddressInUse,
-    /// The address does not belong to this host, or does not parse.
+    /// The address is malformed or does not belong to this host.
     AddressNotAvailable,
 }
 
-/// One thing that happens to a machine.
+/// An input to a machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "kind")]
-#[allow(missing_docs, reason = "the variants say what their fields are")]
+#[allow(missing_docs, reason = "the variant docs describe the fields")]
 pub enum Input {
-    /// The process starts. The disk is as the previous process left it.
+    /// The process has started. The disk is as the previous process left it.
     Booted,
-    /// A connection is open.
+    /// A connection was established.
     Opened { conn: Conn, peer: Peer },
-    /// The next bytes of a connection, never empty. Framing is up to the machine.
+    /// Bytes arrived on a connection. `bytes` is never empty, and framing is up to the machine.
     Received {
         conn: Conn,
         #[serde(serialize_with = "as_hex")]
         bytes: Bytes,
     },
-    /// A connection that was full ([`crate::Context::is_full`]) accepts more bytes.
+    /// A full connection (see [`crate::Context::is_full`]) can accept more bytes.
     Drained { conn: Conn },
     /// The connection is closed and its handle is invalid.
     Closed { conn: Conn, reason: CloseReason },
-    /// A sync has ended; the bytes are durable if it succeeded.
+    /// A sync completed. If it succeeded, the data is durable.
     Synced { ticket: Ticket, result: Result<(), DiskError> },
-    /// The call that failed with [`DiskError::WouldBlock`] and this ticket may be repeated.
+    /// The call that returned [`DiskError::WouldBlock`] with this ticket can be retried.
     DiskReady { ticket: Ticket },
-    /// The time of [`crate::Machine::wake_at`] may have come: check the clock.
+    /// The deadline from [`crate::Machine::wake_at`] may have passed. Wake-ups can be spurious, so
+    /// check the clock.
     Woke,
     /// SIGTERM: shut down cleanly.
     Stop,
@@ -84,7 +85,7 @@ pub enum Input {
 /// Serializes the length of `bytes` and at most the first 64 bytes in hexadecimal.
 ///
 /// # Errors
-/// The serializer's.
+/// Returns any error from the serializer.
 pub fn as_hex<S: Serializer>(bytes: &Bytes, serializer: S) -> Result<S::Ok, S::Error> {
     let hex: String = bytes.iter().take(64).map(|byte| format!("{byte:02x}")).collect();
     (bytes.len(), hex).serialize(serializer)

@@ -1,16 +1,16 @@
-//! Assertions that an injected defect may break.
+//! Assertions that an injected bug is allowed to violate.
 
-/// `assert!`, except in a node with injected defects: the scenario of a defect has to show that a
-/// check catches it, which needs the node to go on.
+/// Like `assert!`, but disabled on a node with injected bugs. The scenario for an injected bug must
+/// show that an invariant catches it, so the node has to keep running.
 ///
 /// ```text
 /// invariant!(cx, self.leader().is_none(), "{}: the leader truncates its log", self.id);
 /// ```
-/// The first argument is that of [`defect!`](crate::defect!), and is only asked if the condition is
-/// false. Where no defect interferes, a plain `assert!` does.
+/// The first argument is the same as for [`defect!`](crate::defect!), and is only evaluated if the
+/// condition is false. Use a plain `assert!` where no injected bug can interfere.
 ///
-/// Either must hold under every fault, and whatever a peer sends or a file contains. Where the real
-/// server halts or answers with an error, so does ours.
+/// Both kinds of assertion must hold under every fault, regardless of what a peer sends or a file
+/// contains. Where the real server halts or returns an error, the simulated server does the same.
 #[macro_export]
 macro_rules! invariant {
     ($source:expr, $condition:expr, $($message:tt)+) => {

@@ -1,10 +1,10 @@
-//! The contract between a node and its environment: one input goes in, outputs come out, and
-//! nothing else happens.
+//! The sans-I/O interface between a node and its environment: a node handles one input at a time
+//! and has no side effects other than its outputs.
 //!
-//! A ZooKeeper server, a Kafka broker and their clients are [`Machine`]s. They reach the outside
-//! world only through a [`Context`]: clocks, randomness, files, connections. An [`Environment`]
-//! performs what a machine requests: the simulated world, live sockets and files, or a test. A
-//! machine cannot tell which one it runs in.
+//! ZooKeeper servers, Kafka brokers and their clients are [`Machine`]s. They access clocks,
+//! randomness, files and connections only through a [`Context`]. An [`Environment`] executes their
+//! requests, using the simulator, real sockets and files, or a test harness. A machine cannot tell
+//! which environment it runs in.
 
 #![warn(missing_docs)]
 
@@ -41,14 +41,15 @@ pub use work_time::WorkTime;
 
 use serde::Serialize;
 
-/// A server or a client as a value, without async, threads, locks, clocks, sockets or files.
+/// A server or client written as a state machine, with no async code, threads, locks, clocks,
+/// sockets or files.
 pub trait Machine {
-    /// The events it reports.
+    /// The type of event that the machine emits.
     type Event: Event;
-    /// Its visible state, for inspection and tests.
+    /// A snapshot of the machine's state, for inspection and tests.
     type View: Serialize;
 
-    /// Handles one input; every effect goes through `cx`.
+    /// Handles one input. All side effects go through `cx`.
     fn handle(&mut self, input: Input, cx: &mut Context<'_, Self::Event>);
 
     /// The earliest time at which this machine needs [`Input::Woke`]. Waking it early is harmless.
@@ -58,7 +59,7 @@ pub trait Machine {
     fn view(&self) -> Self::View;
 }
 
-/// The message of a panic that was caught.
+/// Extracts the message from the payload of a caught panic.
 pub fn panic_message(panic: &(dyn std::any::Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message")

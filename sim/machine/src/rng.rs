@@ -1,5 +1,6 @@
-//! Randomness: a separate ChaCha stream for each seed, node, process, component and purpose, so
-//! that removing one fault or one draw does not change the others. Integers only.
+//! Deterministic random numbers. Each combination of seed, node, process, component and purpose has
+//! its own ChaCha stream, so removing a fault or a random choice does not affect the others. Only
+//! integers are generated.
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng};
@@ -7,18 +8,19 @@ use rand_chacha::rand_core::{Rng as _, SeedableRng};
 /// Identifies a stream within one process of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RngKey {
-    /// The component of the machine that draws; 0 for the machine itself.
+    /// The component that uses the stream, or 0 for the machine itself.
     pub component: u64,
-    /// What the random numbers decide.
+    /// What the random numbers are used for.
     pub purpose: &'static str,
 }
 
-/// One random stream.
+/// A stream of random numbers.
 #[derive(Clone, Debug)]
 pub struct Rng(ChaCha8Rng);
 
 impl Rng {
-    /// The stream for these coordinates: the same on every computer and in every build.
+    /// Creates the stream for the given seed, node, incarnation and key. It is identical on every
+    /// platform and in every build.
     pub fn for_key(seed: u64, node: &str, incarnation: u64, key: RngKey) -> Self {
         let mut bytes = [0; 32];
         bytes[..8].copy_from_slice(&seed.to_le_bytes());
@@ -36,29 +38,29 @@ impl Rng {
     /// If `end` is 0.
     #[inline]
     pub fn below(&mut self, end: u64) -> u64 {
-        assert!(end > 0, "an empty range has no numbers");
+        assert!(end > 0, "the range must not be empty");
         // Lemire's multiply-shift. Its bias is below 2^-32 for ranges below 2^32.
         ((u128::from(self.0.next_u64()) * u128::from(end)) >> 64) as u64
     }
 
-    /// A uniformly distributed number from `low` to `high`, both included.
+    /// A uniformly distributed number from `low` to `high`, inclusive.
     ///
     /// # Panics
     /// If `low > high`.
     pub fn between(&mut self, low: u64, high: u64) -> u64 {
-        assert!(low <= high, "an empty range has no numbers");
+        assert!(low <= high, "the range must not be empty");
         match (high - low).checked_add(1) {
             Some(width) => low + self.below(width),
             None => self.0.next_u64(),
         }
     }
 
-    /// `true` with the probability `parts / whole`.
+    /// Returns `true` with probability `parts / whole`.
     pub fn random_ratio(&mut self, parts: u64, whole: u64) -> bool {
         self.below(whole) < parts
     }
 
-    /// Any 64 bits.
+    /// A uniformly distributed 64-bit number.
     pub fn next_u64(&mut self) -> u64 {
         self.0.next_u64()
     }
@@ -70,13 +72,13 @@ impl Rng {
         }
     }
 
-    /// One of `items`; `None` if there are none.
+    /// Picks a random element of `items`, or returns `None` if it is empty.
     pub fn choose<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
         (!items.is_empty()).then(|| &items[self.below(items.len() as u64) as usize])
     }
 }
 
-/// A stable hash (FNV-1a) of a name below `parent`, used as a key of streams.
+/// A stable hash (FNV-1a) of `name`, seeded with `parent`. Used to derive stream keys.
 #[inline]
 pub(crate) fn name_hash(parent: u64, name: &str) -> u64 {
     let mut key = parent ^ 0xcbf2_9ce4_8422_2325;

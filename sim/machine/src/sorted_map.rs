@@ -1,10 +1,10 @@
-//! An ordered map and an ordered set in one sorted vector each.
+//! An ordered map and an ordered set, each backed by a sorted vector.
 //!
-//! They behave like `BTreeMap` and `BTreeSet`, whose methods have the same names here. Inserting
-//! and removing moves the entries behind the key, so they are for collections of up to a few
-//! thousand entries: the brokers, partitions, sessions and connections of one node. They exist
-//! because of the time to build: the compiler generates 40 functions for each type of `BTreeMap`,
-//! which was half of all its work.
+//! They mirror the API of `BTreeMap` and `BTreeSet`. Insertion and removal shift all later entries,
+//! so they suit collections of up to a few thousand entries, such as one node's brokers,
+//! partitions, sessions and connections. They exist to reduce build time: the compiler generates 40
+//! functions for each `BTreeMap` instantiation, and these accounted for half of the compiler's
+//! work.
 
 use std::borrow::Borrow;
 
@@ -14,16 +14,16 @@ use std::ops::{Bound, Index, RangeBounds};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// An ordered map in a sorted vector.
+/// An ordered map backed by a sorted vector.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SortedMap<K, V> {
     entries: Vec<(K, V)>,
 }
 
-/// Up to this many entries are compared one after the other, which is faster than a binary search.
+/// Collections up to this size use linear search, which is faster than binary search.
 const LINEAR_SEARCH_MAX: usize = 8;
 
-/// Binary search is not inlined, so that the code of the many lookups stays small.
+/// Not inlined, to keep the code at the many call sites small.
 #[inline(never)]
 fn binary_search<T, Q: Ord + ?Sized>(
     items: &[T],
@@ -33,14 +33,14 @@ fn binary_search<T, Q: Ord + ?Sized>(
     items.binary_search_by(|item| key_of(item).cmp(key))
 }
 
-/// The position of a key, or the one at which it would be inserted.
+/// Returns the index of `key`, or the index at which it would be inserted.
 #[inline]
 fn search<T, Q: Ord + ?Sized>(
     items: &[T],
     key: &Q,
     key_of: impl Fn(&T) -> &Q,
 ) -> Result<usize, usize> {
-    // New ids, offsets and deadlines are usually the highest.
+    // Fast path: a new id, offset or deadline is usually the largest key.
     if items.last().is_none_or(|last| key_of(last) < key) {
         return Err(items.len());
     }
@@ -91,7 +91,7 @@ impl<K, V> SortedMap<K, V> {
         self.entries.len()
     }
 
-    /// Whether there is no entry.
+    /// Whether the map is empty.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
@@ -101,12 +101,12 @@ impl<K, V> SortedMap<K, V> {
         self.entries.clear();
     }
 
-    /// The entries in the order of their keys.
+    /// Iterates over the entries in key order.
     pub fn iter(&self) -> Iter<'_, K, V> {
         Iter(self.entries.iter())
     }
 
-    /// The entries in the order of their keys, with values that can be changed.
+    /// Iterates over the entries in key order, with mutable references to the values.
     pub fn iter_mut(&mut self) -> IterMut<'_, K, V> {
         IterMut(self.entries.iter_mut())
     }
@@ -116,12 +116,12 @@ impl<K, V> SortedMap<K, V> {
         Keys(self.entries.iter())
     }
 
-    /// The values in the order of their keys.
+    /// Iterates over the values in key order.
     pub fn values(&self) -> Values<'_, K, V> {
         Values(self.entries.iter())
     }
 
-    /// The values in the order of their keys, to be changed.
+    /// Iterates mutably over the values in key order.
     pub fn values_mut(&mut self) -> ValuesMut<'_, K, V> {
         ValuesMut(self.entries.iter_mut())
     }
@@ -131,7 +131,7 @@ impl<K, V> SortedMap<K, V> {
         self.entries.into_iter().map(|(key, _)| key)
     }
 
-    /// The values in the order of their keys.
+    /// Consumes the map and yields the values in key order.
     pub fn into_values(self) -> impl DoubleEndedIterator<Item = V> {
         self.entries.into_iter().map(|(_, value)| value)
     }
@@ -171,7 +171,7 @@ impl<K, V> SortedMap<K, V> {
 }
 
 impl<K: Ord, V> SortedMap<K, V> {
-    /// The position of a key, or the one at which it would be inserted.
+    /// Returns the index of `key`, or the index at which it would be inserted.
     fn position<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
     where
         K: Borrow<Q>,
@@ -179,7 +179,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         search(&self.entries, key, key_of_entry)
     }
 
-    /// The value of a key.
+    /// Returns the value for `key`.
     #[inline]
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
@@ -188,7 +188,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.get_key_value(key).map(|(_, value)| value)
     }
 
-    /// The value of a key, to be changed.
+    /// Returns a mutable reference to the value for `key`.
     #[inline]
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
@@ -203,7 +203,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         Some(&mut entry.1)
     }
 
-    /// The stored key, and its value.
+    /// Returns the stored key and value for `key`.
     #[inline]
     pub fn get_key_value<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
     where
@@ -225,7 +225,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         find(&self.entries, key, key_of_entry).is_some()
     }
 
-    /// Sets the value of a key and returns the value that it had.
+    /// Inserts a value and returns the previous value for `key`, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.position(&key) {
             Ok(at) => Some(std::mem::replace(&mut self.entries[at].1, value)),
@@ -255,7 +255,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         if at + 1 == self.len() { self.entries.pop() } else { Some(self.entries.remove(at)) }
     }
 
-    /// The place of a key, whether or not it has a value.
+    /// Returns the entry for `key`, for in-place manipulation.
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
         let position = self.position(&key);
         Entry { map: self, key, position }
@@ -269,7 +269,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         Iter(self.entries[positions(&keys, |key| self.position(key), self.len())].iter())
     }
 
-    /// The entries whose keys are in a range, in order, with values that can be changed.
+    /// Iterates over a range of keys in order, with mutable references to the values.
     pub fn range_mut<Q: Ord + ?Sized>(&mut self, keys: impl RangeBounds<Q>) -> IterMut<'_, K, V>
     where
         K: Borrow<Q>,
@@ -278,7 +278,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         IterMut(self.entries[range].iter_mut())
     }
 
-    /// Removes and returns the entries from this key on.
+    /// Removes and returns all entries with a key greater than or equal to `from`.
     pub fn split_off<Q: Ord + ?Sized>(&mut self, from: &Q) -> Self
     where
         K: Borrow<Q>,
@@ -288,7 +288,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 }
 
-/// The place of a key in a [`SortedMap`].
+/// A vacant or occupied entry in a [`SortedMap`].
 pub struct Entry<'m, K, V> {
     map: &'m mut SortedMap<K, V>,
     key: K,
@@ -296,7 +296,7 @@ pub struct Entry<'m, K, V> {
 }
 
 impl<'m, K, V> Entry<'m, K, V> {
-    /// The value; `default` gives it if there is none.
+    /// Returns the value, first inserting the result of `default` if the entry is vacant.
     pub fn or_insert_with(self, default: impl FnOnce() -> V) -> &'m mut V {
         let entries = &mut self.map.entries;
         let at = self.position.unwrap_or_else(|at| {
@@ -306,12 +306,12 @@ impl<'m, K, V> Entry<'m, K, V> {
         &mut entries[at].1
     }
 
-    /// The value, which becomes `default` if there is none.
+    /// Returns the value, first inserting `default` if the entry is vacant.
     pub fn or_insert(self, default: V) -> &'m mut V {
         self.or_insert_with(|| default)
     }
 
-    /// The value, which becomes the type's default if there is none.
+    /// Returns the value, first inserting the default value if the entry is vacant.
     pub fn or_default(self) -> &'m mut V
     where
         V: Default,
@@ -319,7 +319,7 @@ impl<'m, K, V> Entry<'m, K, V> {
         self.or_insert_with(V::default)
     }
 
-    /// Changes the value if there is one.
+    /// Modifies the value if the entry is occupied.
     pub fn and_modify(self, change: impl FnOnce(&mut V)) -> Self {
         if let Ok(at) = self.position {
             change(&mut self.map.entries[at].1);
@@ -356,23 +356,23 @@ macro_rules! iterator {
     };
 }
 iterator! {
-    /// Entries in the order of their keys.
+    /// An iterator over the entries, in key order.
     Iter(Iter), (&'m K, &'m V), |(key, value)| (key, value)
 }
 iterator! {
-    /// Entries in the order of their keys, with values that can be changed.
+    /// A mutable iterator over the entries, in key order.
     IterMut(IterMut), (&'m K, &'m mut V), |(key, value)| (&*key, value)
 }
 iterator! {
-    /// Keys in order.
+    /// An iterator over the keys, in order.
     Keys(Iter), &'m K, |(key, _)| key
 }
 iterator! {
-    /// Values in the order of their keys.
+    /// An iterator over the values, in key order.
     Values(Iter), &'m V, |(_, value)| value
 }
 iterator! {
-    /// Values in the order of their keys, to be changed.
+    /// A mutable iterator over the values, in key order.
     ValuesMut(IterMut), &'m mut V, |(_, value)| value
 }
 
@@ -446,7 +446,7 @@ impl<K: Ord + Borrow<Q>, V, Q: Ord + ?Sized> Index<&Q> for SortedMap<K, V> {
     type Output = V;
 
     fn index(&self, key: &Q) -> &V {
-        self.get(key).expect("there is an entry with this key")
+        self.get(key).expect("the key is in the map")
     }
 }
 
@@ -468,7 +468,7 @@ impl<K: Serialize, V: Serialize> Serialize for SortedMap<K, V> {
     }
 }
 
-/// An ordered set in a sorted vector.
+/// An ordered set backed by a sorted vector.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SortedSet<T> {
     items: Vec<T>,
@@ -504,7 +504,7 @@ impl<T: Ord> SortedSet<T> {
         search(&self.items, item, T::borrow)
     }
 
-    /// Whether the set has this item.
+    /// Whether the set contains `item`.
     #[inline]
     pub fn contains<Q: Ord + ?Sized>(&self, item: &Q) -> bool
     where
@@ -513,7 +513,7 @@ impl<T: Ord> SortedSet<T> {
         !self.items.is_empty() && find(&self.items, item, T::borrow).is_some()
     }
 
-    /// Adds an item; false if the set has it already.
+    /// Adds an item. Returns `false` if it was already present.
     pub fn insert(&mut self, item: T) -> bool {
         let position = self.position(&item);
         if let Err(at) = position {
@@ -522,7 +522,7 @@ impl<T: Ord> SortedSet<T> {
         position.is_err()
     }
 
-    /// Removes an item; false if the set does not have it.
+    /// Removes an item. Returns `false` if it was not present.
     pub fn remove<Q: Ord + ?Sized>(&mut self, item: &Q) -> bool
     where
         T: Borrow<Q>,
@@ -538,22 +538,22 @@ impl<T: Ord> SortedSet<T> {
         self.items[positions(&items, |item| self.position(item), self.items.len())].iter()
     }
 
-    /// The items that `other` does not have, in order.
+    /// The items that are not in `other`, in order.
     pub fn difference<'s>(&'s self, other: &'s Self) -> impl Iterator<Item = &'s T> + Clone {
         self.items.iter().filter(|item| !other.contains(*item))
     }
 
-    /// The items that `other` has too, in order.
+    /// The items that are also in `other`, in order.
     pub fn intersection<'s>(&'s self, other: &'s Self) -> impl Iterator<Item = &'s T> + Clone {
         self.items.iter().filter(|item| other.contains(*item))
     }
 
-    /// Whether `other` has none of the items.
+    /// Whether the two sets have no items in common.
     pub fn is_disjoint(&self, other: &Self) -> bool {
         self.intersection(other).next().is_none()
     }
 
-    /// Whether `other` has all items.
+    /// Whether `other` contains every item in this set.
     pub fn is_subset(&self, other: &Self) -> bool {
         self.items.iter().all(|item| other.contains(item))
     }
@@ -643,7 +643,9 @@ mod tests {
     proptest! {
         /// The same operations give the same results as with the standard library's collections.
         #[test]
-        fn they_behave_like_btrees(operations in prop::collection::vec((0..8, 0..12_u8), 0..60)) {
+        fn behaves_like_btree_map_and_btree_set(
+            operations in prop::collection::vec((0..8, 0..12_u8), 0..60)
+        ) {
             let mut map = SortedMap::new();
             let mut tree = BTreeMap::new();
             let mut set = SortedSet::new();

@@ -1,5 +1,5 @@
-//! An environment for tests: one machine, whose inputs and outputs are written to a readable
-//! transcript. Time advances only when the test says so; the disk is a map.
+//! A test harness that runs a single machine and records its inputs and outputs in a readable
+//! transcript. The test advances time explicitly, and the disk is an in-memory map.
 
 use std::cell::RefCell;
 use std::fmt::{self, Arguments, Write as _};
@@ -13,7 +13,7 @@ use crate::{
     parent_dir,
 };
 
-/// An event that is a line of text.
+/// An event that consists of a line of text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TextEvent(pub String);
 
@@ -32,14 +32,14 @@ impl fmt::Display for TextEvent {
 /// Renders the bytes of a connection for the transcript.
 pub type RenderBytes = Box<dyn FnMut(Conn, &Bytes) -> String>;
 
-/// A machine with an environment for tests.
+/// Runs a machine in a test environment.
 pub struct MachineHarness<M: Machine> {
     machine: M,
     environment: HarnessEnvironment,
 }
 
 impl<M: Machine> MachineHarness<M> {
-    /// The machine is not booted yet.
+    /// Creates a harness without booting the machine.
     pub fn new(machine: M) -> Self {
         let transcript = Transcript::default();
         let environment = HarnessEnvironment {
@@ -56,7 +56,7 @@ impl<M: Machine> MachineHarness<M> {
         Self { machine, environment }
     }
 
-    /// Renders sent and received bytes with `render`; by default only their number is shown.
+    /// Renders sent and received bytes with `render`. By default only the byte count is shown.
     pub fn render_with(mut self, render: impl FnMut(Conn, &Bytes) -> String + 'static) -> Self {
         self.environment.render = Box::new(render);
         self
@@ -82,24 +82,24 @@ impl<M: Machine> MachineHarness<M> {
         self.deliver(Input::Booted)
     }
 
-    /// A peer connects to a listener.
+    /// Simulates a peer connecting to a listener.
     pub fn accept(&mut self, listener: &'static str, from: &str) -> Conn {
         let conn = self.environment.next_conn();
         self.deliver(Input::Opened { conn, peer: Peer::Accepted { listener, from: from.into() } });
         conn
     }
 
-    /// A connection that the machine started is open.
+    /// Completes an outgoing connection attempt.
     pub fn connected(&mut self, conn: Conn) -> &mut Self {
         self.deliver(Input::Opened { conn, peer: Peer::Connected })
     }
 
-    /// Bytes arrive.
+    /// Delivers bytes on a connection.
     pub fn receive(&mut self, conn: Conn, bytes: impl Into<Bytes>) -> &mut Self {
         self.deliver(Input::Received { conn, bytes: bytes.into() })
     }
 
-    /// A connection closes.
+    /// Notifies the machine that a connection was closed.
     pub fn closed(&mut self, conn: Conn, reason: CloseReason) -> &mut Self {
         self.deliver(Input::Closed { conn, reason })
     }
@@ -112,10 +112,10 @@ impl<M: Machine> MachineHarness<M> {
         self
     }
 
-    /// Advances the time, and wakes the machine whenever it asks to be woken.
+    /// Advances time by `span`, waking the machine at each deadline that it requests.
     ///
     /// # Panics
-    /// If the machine asks to be woken without end.
+    /// If the machine keeps requesting wake-ups indefinitely.
     pub fn advance(&mut self, span: Duration) -> &mut Self {
         let end = self.environment.now + span;
         for _ in 0..1_000_000 {
@@ -152,7 +152,7 @@ impl<M: Machine> MachineHarness<M> {
         &mut self.environment.disk
     }
 
-    /// The connections that the machine has started, in order, with their addresses.
+    /// The machine's outgoing connections and their addresses, in the order they were initiated.
     pub fn connects(&self) -> &[(Conn, String)] {
         &self.environment.connects
     }
@@ -266,7 +266,8 @@ impl Environment for HarnessEnvironment {
     }
 }
 
-/// A disk that never fails: a map from paths to bytes. The harness completes the recorded syncs.
+/// An in-memory disk that never fails, implemented as a map from paths to contents. The harness
+/// completes the syncs that it records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemoryDisk {
     files: SortedMap<String, Vec<u8>>,
@@ -277,14 +278,14 @@ pub struct MemoryDisk {
 }
 
 impl MemoryDisk {
-    /// All files with their bytes.
+    /// The contents of all files, keyed by path.
     pub fn files(&self) -> &SortedMap<String, Vec<u8>> {
         &self.files
     }
 
     /// Creates a file and its directory.
     pub fn write_file(&mut self, path: &str, bytes: impl Into<Vec<u8>>) {
-        self.create_dir(parent_dir(path)).expect("a memory disk creates any directory");
+        self.create_dir(parent_dir(path)).expect("an in-memory disk never fails");
         self.files.insert(path.to_owned(), bytes.into());
     }
 

@@ -1,6 +1,6 @@
-//! Time as machines see it, in whole microseconds. [`Instant`] is a point on the node's monotonic
-//! clock, which may drift but never jumps; [`WallTime`] is a point on its wall clock, which may
-//! jump.
+//! Time types for machines, with microsecond resolution. [`Instant`] is a point on the node's
+//! monotonic clock, which may drift but never jumps. [`WallTime`] is a point on its wall clock,
+//! which may jump.
 
 use std::fmt;
 use std::ops::{Add, AddAssign, Sub};
@@ -16,27 +16,27 @@ impl Duration {
     /// 0 µs.
     pub const ZERO: Self = Self(0);
 
-    /// A span of `micros` µs.
+    /// Creates a duration from microseconds.
     pub const fn from_micros(micros: u64) -> Self {
         Self(micros)
     }
-    /// A span of `millis` ms.
+    /// Creates a duration from milliseconds.
     pub const fn from_millis(millis: u64) -> Self {
         Self(millis * 1_000)
     }
-    /// A span of `secs` s.
+    /// Creates a duration from seconds.
     pub const fn from_secs(secs: u64) -> Self {
         Self(secs * 1_000_000)
     }
-    /// The span in µs.
+    /// The duration in microseconds.
     pub const fn as_micros(self) -> u64 {
         self.0
     }
-    /// The span in whole ms, rounded down.
+    /// The duration in whole milliseconds, rounded down.
     pub const fn as_millis(self) -> u64 {
         self.0 / 1_000
     }
-    /// `self * n`, at most the largest value.
+    /// `self * n`, saturating on overflow.
     pub const fn saturating_mul(self, n: u64) -> Self {
         Self(self.0.saturating_mul(n))
     }
@@ -58,7 +58,7 @@ impl Add for Duration {
 }
 
 impl fmt::Display for Duration {
-    /// Seconds with the necessary decimals: `12s`, `1.5s`, `0.000250s`.
+    /// Formats as seconds, with as many decimals as needed: `12s`, `1.5s`, `0.000250s`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let secs = self.0 / 1_000_000;
         let micros = self.0 % 1_000_000;
@@ -78,7 +78,7 @@ impl fmt::Debug for Duration {
     }
 }
 
-/// A point on a node's monotonic clock, in µs. Comparable only with points of the same node.
+/// A point on a node's monotonic clock, in µs. Only comparable with instants from the same node.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Instant(u64);
@@ -93,11 +93,11 @@ impl Instant {
     pub const fn from_micros(micros: u64) -> Self {
         Self(micros)
     }
-    /// µs since the start of the clock.
+    /// Microseconds since the start of the clock.
     pub const fn as_micros(self) -> u64 {
         self.0
     }
-    /// The earliest of these times, if there is one. Machines ask for it after every input.
+    /// Returns the earliest of `times`, if any. Machines call this after every input.
     #[inline]
     pub fn earliest<const N: usize>(times: [Option<Self>; N]) -> Option<Self> {
         let times = times.into_iter().map(|at| at.unwrap_or(Self::NEVER));
@@ -131,7 +131,7 @@ impl Sub<Duration> for Instant {
 }
 
 impl fmt::Display for Instant {
-    /// Seconds with three decimals: `12.345s`.
+    /// Formats as seconds with three decimals: `12.345s`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{:03}s", self.0 / 1_000_000, self.0 / 1_000 % 1_000)
     }
@@ -155,11 +155,11 @@ impl WallTime {
     pub const fn from_micros(micros: u64) -> Self {
         Self(micros)
     }
-    /// µs since the Unix epoch.
+    /// Microseconds since the Unix epoch.
     pub const fn as_micros(self) -> u64 {
         self.0
     }
-    /// ms since the Unix epoch, as the protocols use them.
+    /// Milliseconds since the Unix epoch, as used in the wire protocols.
     pub const fn as_millis(self) -> i64 {
         (self.0 / 1_000) as i64
     }

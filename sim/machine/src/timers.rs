@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 
 use crate::Instant;
 
-/// Deadlines by name. The earliest one is what a machine returns from [`crate::Machine::wake_at`].
+/// A set of named deadlines. A machine returns the earliest from [`crate::Machine::wake_at`].
 #[derive(Clone, Debug)]
 pub struct Timers<K> {
     deadlines: BTreeMap<K, Instant>,
-    /// The earliest deadline, which is asked for after every input.
+    /// The earliest deadline, cached because it is read after every input.
     next: Option<Instant>,
 }
 
 impl<K: Ord + Clone> Timers<K> {
-    /// Without deadlines.
+    /// Creates an empty set of timers.
     pub fn new() -> Self {
         Self { deadlines: BTreeMap::new(), next: None }
     }
@@ -37,7 +37,7 @@ impl<K: Ord + Clone> Timers<K> {
         }
     }
 
-    /// The deadline of this name, if it is set.
+    /// Returns the deadline for `name`, if set.
     pub fn deadline(&self, name: &K) -> Option<Instant> {
         self.deadlines.get(name).copied()
     }
@@ -47,8 +47,8 @@ impl<K: Ord + Clone> Timers<K> {
         self.next
     }
 
-    /// Removes and returns the earliest deadline that is due at `now`; of equal ones, the one with
-    /// the smallest name. Call it until it returns `None`.
+    /// Removes the earliest deadline that is due at `now` and returns its name. Ties go to the
+    /// smallest name. Call this repeatedly until it returns `None`.
     pub fn pop_expired(&mut self, now: Instant) -> Option<K> {
         let next = self.next.filter(|at| *at <= now)?;
         let (name, _) = self.deadlines.iter().find(|(_, at)| **at == next)?;

@@ -1,23 +1,24 @@
-//! The time that a JVM spends on work of its own, between what it waits for.
+//! Models the processing time of a JVM, as opposed to the time it spends waiting.
 
 use crate::{Duration, Rng};
 
-/// How long one task takes: a thread is woken or started, loads classes, takes locks and writes
-/// log lines. Protocol code counts tasks ([`crate::Context::work_time`]), and has no such times.
+/// The duration of one task, in which a thread starts or wakes up, loads classes, takes locks and
+/// writes log lines. Protocol code only counts tasks ([`crate::Context::work_time`]) and does not
+/// hard-code their durations.
 ///
-/// It is only charged where it decides a race: when roles change, and when services start or stop.
-/// Each task is drawn anew, as the smaller of two even draws, so that long ones are rarer.
+/// Work time is only charged where it decides a race: on role changes, and when services start or
+/// stop. Each task's duration is the smaller of two uniform samples, so long tasks are rarer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WorkTime {
-    /// The least time of one task.
+    /// The minimum duration of one task.
     pub shortest: Duration,
-    /// The most.
+    /// The maximum duration of one task.
     pub longest: Duration,
 }
 
 impl WorkTime {
-    /// An estimate from the logs of real brokers on a shared machine, where one thread takes over
-    /// from another after up to 70 ms.
+    /// Estimated from the logs of real brokers on a shared machine, where a hand-off between
+    /// threads takes up to 70 ms.
     pub const TYPICAL: Self =
         Self { shortest: Duration::from_millis(5), longest: Duration::from_millis(70) };
 

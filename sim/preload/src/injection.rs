@@ -1,4 +1,4 @@
-//! Prepares a command so that its program starts with the runtime.
+//! Configures a command to start with the runtime preloaded.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -15,8 +15,9 @@ use crate::syscall::{input, integer_syscall, memfd_create, syscall};
 
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libpreload.so"));
 
-/// Returns the control socket of the process. `listener` is the path of a Unix socket, and
-/// `sandbox` of a folder. The caller adds [`crate::protocol::LIBRARY_PATH`] to `LD_PRELOAD`.
+/// Injects the runtime into `command` and returns the control socket. `listener` is the path of a
+/// Unix socket, and `sandbox` is the path of a directory. The caller must add
+/// [`crate::protocol::LIBRARY_PATH`] to `LD_PRELOAD`.
 pub fn inject(command: &mut Command, listener: &Path, sandbox: &Path) -> io::Result<UnixStream> {
     let (ours, theirs) = UnixStream::pair()?;
     let open = |path| File::options().read(true).custom_flags(O_PATH as i32).open(path);
@@ -27,7 +28,7 @@ pub fn inject(command: &mut Command, listener: &Path, sandbox: &Path) -> io::Res
     Ok(ours)
 }
 
-/// A file in memory, because temporary folders are often mounted with `noexec`.
+/// Uses an in-memory file, because temporary directories are often mounted with `noexec`.
 fn library() -> io::Result<File> {
     let fd = check(memfd_create(c"rehearsal"))?;
     // SAFETY: The descriptor is new.
@@ -37,15 +38,15 @@ fn library() -> io::Result<File> {
 }
 
 fn prepare(inherited: &[OwnedFd; 4]) -> io::Result<()> {
-    // If this is refused, the runtime reports it.
+    // If this call is denied, the runtime reports the error.
     integer_syscall(SYS_PERSONALITY, [ADDR_NO_RANDOMIZE]);
-    // A run must not depend on the ignored signals and the open files of whoever started it.
+    // A run must not depend on ignored signals or open files inherited from the parent process.
     for signal in 1..=64 {
         // SAFETY: The kernel reads a `SignalAction`, which installs no handler.
         unsafe { syscall(SYS_RT_SIGACTION, [signal, input(&SignalAction::default()), 0, 8]) };
     }
     integer_syscall(SYS_CLOSE_RANGE, [3, u32::MAX.into(), CLOSE_RANGE_CLOEXEC]);
-    // In two steps, since one of them may have the number that another is to get.
+    // Duplicate in two steps, because one descriptor may currently have another's target number.
     let copy = |fd: &OwnedFd| {
         integer_syscall(SYS_FCNTL, [fd.as_raw_fd().into(), F_DUPFD_CLOEXEC, LAST_FD + 1])
     };

@@ -1,12 +1,12 @@
 //! The library that is preloaded into a program to run it on a simulated clock.
 //!
-//! This is the only crate with `unsafe`. It is compiled twice: `build.rs` makes a shared object of
-//! `runtime`, and the ordinary crate embeds that for [`inject`]. The [`protocol`] connects the
-//! runtime with its *supervisor*, the process that started the program.
+//! This is the only crate with `unsafe` code. It is compiled twice: `build.rs` builds `runtime` as
+//! a shared object, and the regular crate embeds that object for [`inject`]. The runtime uses
+//! [`protocol`] to talk to its *supervisor*, the process that started the program.
 //!
-//! The library does not replace functions of libc, where every function that is forgotten causes a
-//! hang. Linux passes it every system call (*syscall user dispatch*), and the program's threads are
-//! coroutines of one kernel thread. This only works on x86-64.
+//! The library does not rely on interposing libc functions, because any function that was missed
+//! would cause a hang. Instead, Linux redirects every system call to it (*syscall user dispatch*),
+//! and the program's threads run as coroutines on one kernel thread. This only works on x86-64.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 #![cfg_attr(shared_object, no_std)]

@@ -1,4 +1,5 @@
-//! The numbers and structures of Linux on x86-64, since the shared object has no dependencies.
+//! Linux x86-64 constants and structures, defined here because the shared object has no
+//! dependencies.
 
 macro_rules! constants {
     ($($name:ident = $value:literal,)*) => { $(pub const $name: i64 = $value;)* };
@@ -59,7 +60,7 @@ constants! {
     WNOHANG = 1,
 }
 
-/// `struct ucontext`: the state of a thread that a signal has interrupted.
+/// `struct ucontext`: the state of a thread that was interrupted by a signal.
 #[derive(Clone, Copy)]
 #[repr(C)]
 pub struct SignalContext {

@@ -1,7 +1,8 @@
-//! How the runtime and its supervisor talk. Each process has a control socket, on which it sends a
-//! [`Request`] and stands still until the [`Reply`].
+//! The protocol between the runtime and its supervisor. Each process has a control socket on which
+//! it sends a [`Request`] and then blocks until the [`Reply`] arrives.
 
-/// The descriptors that every process inherits. Paths through them are the same in every run.
+/// The file descriptors that every process inherits. Paths based on them are identical in every
+/// run.
 pub const CONTROL_FD: i64 = 1000;
 pub const LIBRARY_PATH: &str = "/proc/self/fd/1001";
 /// The supervisor's Unix socket, for connections and for the control sockets of children.
@@ -11,32 +12,34 @@ pub const LAST_FD: i64 = 1003;
 
 pub const NEVER: i64 = i64::MAX;
 
-/// With this a program says that it has done a piece of work.
+/// The prefix of the line that a program prints to report a completed unit of work.
 pub const REPORT_PREFIX: &[u8] = b"rehearsal: done";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestKind {
     /// The first request after `fork` or `execve`, even a failed one. Returns a seed.
     Start,
-    /// All threads wait, the first of them until `value`.
+    /// All threads are blocked. `value` is the earliest deadline.
     Wait,
-    /// As `Wait`, but nothing has happened since the last one that another process could notice.
+    /// Like `Wait`, but nothing visible to another process has happened since the previous wait.
     WaitAgain,
-    /// A connection to the port `value` waits at the listener.
+    /// A connection to port `value` is pending on the listener.
     Connect,
-    /// The control socket of the child `value` waits at the listener. Returns its simulated id.
+    /// The control socket of child process `value` is pending on the listener. Returns the child's
+    /// simulated process id.
     Fork,
-    /// The process is about to execute the file that the text names. Returns 1 if that may run
-    /// without the runtime.
+    /// The process is about to execute the file named in the request text. Returns 1 if that file
+    /// may run without the runtime.
     Execute,
-    /// The process `value` was sent SIGKILL. Returns when it is dead.
+    /// Process `value` was sent SIGKILL. Returns once it has exited.
     Kill,
-    /// Translates the process id `value`. An unknown one is returned as it is.
+    /// Translates process id `value`. Unknown ids are returned unchanged.
     SimulatedPid,
     RealPid,
-    /// A thread is about to print [`REPORT_PREFIX`]. Returns for how many microseconds it waits.
+    /// A thread is about to print [`REPORT_PREFIX`]. Returns the number of microseconds to delay
+    /// it.
     Report,
-    /// The text says why the program cannot be simulated.
+    /// The program cannot be simulated. The request text gives the reason.
     Escape,
 }
 
@@ -70,7 +73,7 @@ impl Request {
             Report,
             Escape,
         ];
-        let kind = kinds.into_iter().find(|it| *it as i64 == kind)?;
+        let kind = kinds.into_iter().find(|known| *known as i64 == kind)?;
         Some(Self { kind, value, text_bytes: text_bytes.try_into().ok()? })
     }
 }

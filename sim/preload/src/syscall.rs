@@ -1,4 +1,5 @@
-//! System calls without libc. These are the only ones that the kernel does not hand to the runtime.
+//! Raw system calls that bypass libc. These are the only calls that the kernel does not redirect to
+//! the runtime.
 
 use crate::linux::*;
 
@@ -23,15 +24,15 @@ unsafe extern "C" {
 /// and the call must not invalidate memory or thread state that is still in use.
 pub unsafe fn syscall<const N: usize>(number: i64, arguments: [i64; N]) -> i64 {
     let [a, b, c, d, e, f] = core::array::from_fn(|i| arguments.get(i).copied().unwrap_or(0));
-    // SAFETY: The assembly above follows the C calling convention, and the caller vouches for the
-    // call itself.
+    // SAFETY: The assembly above follows the C calling convention, and the caller guarantees that
+    // the call itself is valid.
     unsafe { rehearsal_syscall(a, b, c, d, e, f, number) }
 }
 
 /// Makes a call that takes only integers, and so cannot touch the memory of this process.
 ///
 /// # Panics
-/// The call is not known to be of this kind.
+/// If `number` is not on the list of integer-only calls.
 pub fn integer_syscall<const N: usize>(number: i64, arguments: [i64; N]) -> i64 {
     assert!(match number {
         SYS_CLOSE | SYS_CLOSE_RANGE | SYS_DUP2 | SYS_SOCKET => true,
@@ -49,7 +50,7 @@ pub fn memfd_create(name: &core::ffi::CStr) -> i64 {
     unsafe { syscall(SYS_MEMFD_CREATE, [input(name), MFD_CLOEXEC]) }
 }
 
-/// The address of what the kernel reads.
+/// The address of an input argument, which the kernel reads.
 pub fn input<T: ?Sized>(value: &T) -> i64 {
     core::ptr::from_ref(value).expose_provenance() as i64
 }

@@ -1,4 +1,4 @@
-//! Our ends of a program's connections. Nothing here blocks.
+//! The simulator's ends of a program's connections. All operations are non-blocking.
 
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Read, Write};
@@ -7,11 +7,13 @@ use bytes::{Buf, BytesMut};
 
 use crate::effect::{Effect, Socket};
 
-/// For each connection and call. More than the kernel buffers, so an exit loses nothing.
+/// The read limit per connection and call. It exceeds the kernel's buffer size, so no data is lost
+/// when the program exits.
 const MAX_READ_BYTES: u64 = 16 * 1024 * 1024;
 
 pub trait Stream: Read + Write {
-    /// Dropping is not enough: a child that another thread is starting holds a copy for a moment.
+    /// Shuts the socket down. Dropping it is not enough, because a child process being spawned by
+    /// another thread briefly holds a copy.
     fn shut_down(&self);
 }
 
@@ -25,7 +27,7 @@ struct Connection {
 pub struct Connections {
     open: BTreeMap<Socket, Connection>,
     count: u64,
-    /// In the last call of `receive`.
+    /// Whether the last call to `receive` read any bytes.
     has_received: bool,
     effects: Vec<Effect>,
 }
@@ -53,12 +55,13 @@ impl Connections {
         }
     }
 
-    /// Whether we wait for room in a socket, or the program may. A few small writes can fill one.
+    /// Whether either side may be waiting for socket buffer space. A few small writes can fill a
+    /// buffer.
     pub fn were_busy(&self) -> bool {
         self.has_received || self.open.values().any(|connection| !connection.unsent.is_empty())
     }
 
-    /// Writes as much as the sockets take.
+    /// Writes as much as the sockets accept.
     pub fn flush(&mut self) {
         self.open.retain(|_, Connection { stream, unsent, is_closing }| {
             while !unsent.is_empty() {
@@ -76,7 +79,7 @@ impl Connections {
         });
     }
 
-    /// What the program has done since the last call.
+    /// Returns the program's socket activity since the last call.
     pub fn receive(&mut self) -> Vec<Effect> {
         let mut effects = std::mem::take(&mut self.effects);
         self.open.retain(|&socket, connection| {

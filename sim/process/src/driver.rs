@@ -1,4 +1,4 @@
-//! The part of running a program that depends on the clock.
+//! The clock-specific part of running a program.
 
 use std::io;
 
@@ -7,7 +7,7 @@ use machine::{Instant, WallTime};
 use crate::connections::Connections;
 use crate::process_group::ProcessGroup;
 
-/// Why a program cannot run on the simulated clock, as a predicate.
+/// The reason a program cannot run on the simulated clock, as a verb phrase such as "sends UDP".
 pub struct Escape(pub String);
 
 impl From<io::Error> for Escape {
@@ -17,15 +17,15 @@ impl From<io::Error> for Escape {
 }
 
 pub enum State {
-    /// Not started. The first `run` tells why.
+    /// The program was not started. The first `run` reports why.
     Refused(Escape),
     Running(ProcessGroup, Box<dyn Driver>),
     Ended,
 }
 
 pub trait Driver {
-    /// Lets the program run until `now`, and adds the connections that it opens. Returns its exit
-    /// code if it has ended.
+    /// Runs the program until `now` and registers the connections that it opens. Returns the exit
+    /// code if it has exited.
     fn run(
         &mut self,
         now: Instant,

@@ -1,25 +1,27 @@
-//! What a program does, as seen from outside.
+//! The externally visible actions of a program.
 
 use bytes::Bytes;
 
-/// A connection of one process.
+/// Identifies a connection within one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Socket(pub u64);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// `connect` succeeds at once, as through a proxy.
+    /// The program opened a connection. `connect` succeeds immediately, as it would through a
+    /// proxy.
     Connected { socket: Socket, port_index: usize },
-    /// The next part of the stream, cut anywhere.
+    /// The program sent bytes. The stream may be split at any point.
     Sent { socket: Socket, bytes: Bytes },
-    /// By the program. Not reported for a socket that the caller has closed.
+    /// The program closed a connection. Not reported for sockets that the caller has closed.
     Closed { socket: Socket },
-    /// A line of stdout or stderr, cut to 2,000 bytes. It comes before the bytes that were sent
-    /// after it.
+    /// A line of stdout or stderr, truncated to 2,000 bytes. It is reported before any bytes that
+    /// were sent after it.
     Printed(String),
-    /// The last effect; the children are killed. After a signal, `code` is 128 plus its number.
+    /// The program exited and its children were killed. No further effects follow. If a signal
+    /// terminated it, `code` is 128 plus the signal number.
     Exited { code: i32 },
-    /// Why the program cannot run on the simulated clock, as a predicate: "connects to
-    /// 127.0.0.1:5432". The last effect; the program is killed.
+    /// The program cannot run on the simulated clock and was killed. No further effects follow. The
+    /// reason is a verb phrase: "connects to 127.0.0.1:5432".
     Escaped(String),
 }

@@ -1,4 +1,4 @@
-//! What to start, on which clock, and the ports to which it can connect.
+//! Launch settings for a program: its command, its clock, and the ports that it can connect to.
 
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
@@ -13,7 +13,7 @@ pub enum Clock {
     Simulated,
 }
 
-/// TCP ports on 127.0.0.1 that lead to the caller, for one process.
+/// The TCP ports on 127.0.0.1 through which one process connects to the caller.
 pub struct Ports {
     pub(crate) clock: Clock,
     pub(crate) listeners: Vec<TcpListener>,
@@ -21,7 +21,8 @@ pub struct Ports {
 }
 
 impl Ports {
-    /// On the simulated clock the numbers are always the same, and nothing is bound.
+    /// Allocates `count` ports. On the simulated clock the port numbers are fixed and no socket is
+    /// bound.
     pub fn open(clock: Clock, count: usize) -> io::Result<Self> {
         let mut ports = Self { clock, listeners: Vec::new(), numbers: Vec::new() };
         if clock == Clock::Simulated {
@@ -45,12 +46,13 @@ impl Ports {
 pub struct Launch {
     /// The program and its arguments.
     pub command: Vec<String>,
-    /// Added to the inherited environment.
+    /// Environment variables to add to the inherited environment.
     pub variables: Vec<(String, String)>,
     pub ports: Ports,
-    /// Decides the order of threads, random numbers and the process id on the simulated clock.
+    /// Determines thread order, random numbers and the process id on the simulated clock.
     pub seed: u64,
-    /// On the simulated clock: how long the work before its first `rehearsal: done` takes. Later
-    /// work then takes a moment. With `None`, nothing can come between the work and its report.
+    /// On the simulated clock, the duration of the work that precedes the first `rehearsal: done`
+    /// line. Later work then takes a very short time. If `None`, nothing can happen between the
+    /// work and its report.
     pub first_report_delay: Option<Duration>,
 }

@@ -1,8 +1,9 @@
-//! Runs an unchanged program as a node: time and bytes go in, [`Effect`]s come out.
+//! Runs an unmodified program as a node. The caller supplies time and bytes, and receives
+//! [`Effect`]s.
 //!
-//! On the real [`Clock`] a [`Process`] runs freely, and the caller keeps pace with it. On the
-//! simulated one it runs only within [`Process::run`], and the same seed gives the same effects.
-//! This crate knows nothing of Kafka.
+//! On the real [`Clock`], a [`Process`] runs freely and the caller keeps pace with it. On the
+//! simulated clock it only runs inside [`Process::run`], and the same seed produces the same
+//! effects. This crate has no Kafka-specific code.
 
 mod connections;
 mod driver;

@@ -1,4 +1,4 @@
-//! The calls that only Unix has. Elsewhere there is no sandbox, so no process needs them.
+//! Unix-only calls. Other platforms have no sandbox, so no process needs these calls there.
 
 pub use platform::*;
 
@@ -18,12 +18,12 @@ mod platform {
     use nix::sys::time::TimeValLike;
     use nix::unistd::Pid;
 
-    /// Group 0 is a new one.
+    /// Sets the process group. Group 0 creates a new group.
     pub fn set_group(command: &mut Command, group: u32) {
         command.process_group(group.cast_signed());
     }
 
-    /// Does nothing if the process has ended.
+    /// Sends a signal. Does nothing if the process has exited.
     pub fn signal(pid: u32, signal: Signal) {
         let _ = kill(Pid::from_raw(pid.cast_signed()), signal);
     }
@@ -41,7 +41,7 @@ mod platform {
         status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or_default())
     }
 
-    /// The CPU time of the children of this program that have ended.
+    /// The total CPU time of this program's terminated child processes.
     pub fn cpu_time_of_children() -> Duration {
         let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("the arguments are valid");
         let time = usage.user_time() + usage.system_time();

@@ -1,11 +1,11 @@
-//! Splits what a program prints into lines.
+//! Splits a program's output into lines.
 
 use std::io::{self, PipeReader, PipeWriter, Read};
 
 use crate::os;
 
 const MAX_LINE_BYTES: usize = 2_000;
-/// What a pipe holds, so one read gets everything that was printed before it.
+/// The capacity of a pipe, so that one read returns everything printed before it.
 const MAX_READ_BYTES: u64 = 64 * 1024;
 const MIN_PIPE_BYTES: usize = 4_096;
 
@@ -25,7 +25,7 @@ impl Output {
     /// The lines that were completed since the last call.
     pub fn lines(&mut self) -> Vec<String> {
         let mut bytes = Vec::new();
-        // Fails once the pipe is empty, and keeps what it has read.
+        // Fails once the pipe is empty, but keeps the bytes read so far.
         let _ = (&self.pipe).take(MAX_READ_BYTES).read_to_end(&mut bytes);
         self.last_read_bytes = bytes.len();
         let mut lines = Vec::new();
@@ -39,12 +39,12 @@ impl Output {
         lines
     }
 
-    /// Whether the program may be waiting for the room that the last read has made.
+    /// Whether the program may have been blocked on a full pipe before the last read.
     pub fn was_busy(&self) -> bool {
         self.last_read_bytes >= MIN_PIPE_BYTES
     }
 
-    /// The remaining lines of a program that has ended, with an incomplete one.
+    /// The remaining lines of a program that has exited, including any unterminated last line.
     pub fn last_lines(&mut self) -> Vec<String> {
         let mut lines = self.lines();
         if !self.line.is_empty() {

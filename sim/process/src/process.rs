@@ -1,4 +1,4 @@
-//! A program from its start to its end, on either clock.
+//! Manages the lifecycle of a program on either the real or the simulated clock.
 
 use std::io;
 
@@ -11,10 +11,10 @@ use crate::launch::{Clock, Launch};
 use crate::sandbox::Sandbox;
 use crate::{real_clock, simulated_clock};
 
-/// When to run again if a socket or the pipe for the output may have been full.
+/// The delay before running again if a socket or the output pipe may have been full.
 const RETRY_INTERVAL: Duration = Duration::from_millis(2);
 
-/// Dropping it kills the program with all its children.
+/// A running program. Dropping it kills the program and all its children.
 pub struct Process {
     state: State,
     connections: Connections,
@@ -22,8 +22,8 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts the program in the current directory. Fails if it cannot be executed. If it cannot
-    /// have the simulated clock, the first `run` gives [`Effect::Escaped`].
+    /// Starts the program in the current directory, and fails if it cannot be executed. If it
+    /// cannot run on the simulated clock, the first `run` returns [`Effect::Escaped`].
     pub fn spawn(launch: Launch, sandbox: &Sandbox) -> io::Result<Self> {
         if launch.command.is_empty() {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "the command is empty"));
@@ -35,8 +35,8 @@ impl Process {
         Ok(Self { state, connections: Connections::default(), now: Instant::ZERO })
     }
 
-    /// On the simulated clock, sets the time and lets the threads run until all wait. On the real
-    /// clock, sleeps until it is `now`. May be called before [`Self::wake_at`].
+    /// On the simulated clock, sets the time and runs the threads until all are blocked. On the
+    /// real clock, sleeps until `now`. May be called before [`Self::wake_at`].
     pub fn run(&mut self, now: Instant, wall: WallTime) -> Vec<Effect> {
         self.now = now;
         let (mut group, mut driver) = match std::mem::replace(&mut self.state, State::Ended) {
@@ -45,7 +45,8 @@ impl Process {
             State::Ended => return Vec::new(),
         };
         self.connections.flush();
-        // Read in the opposite order of the report, so that nothing overtakes what came before it.
+        // Effects are collected in the reverse of the order in which they are reported, so that
+        // none overtakes an earlier one.
         let end = match driver.run(now, wall, &mut group, &mut self.connections) {
             Ok(code) => code.map(|code| Effect::Exited { code }),
             Err(Escape(reason)) => Some(Effect::Escaped(reason)),
@@ -61,7 +62,7 @@ impl Process {
         lines.into_iter().map(Effect::Printed).chain(traffic).chain(end).collect()
     }
 
-    /// When `run` is due, if nothing else happens.
+    /// The time at which `run` should next be called if nothing else happens.
     pub fn wake_at(&self) -> Option<Instant> {
         match &self.state {
             State::Refused(_) => Some(self.now),
@@ -73,12 +74,12 @@ impl Process {
         }
     }
 
-    /// Takes any number of bytes, which the next calls of `run` deliver.
+    /// Queues any number of bytes for delivery by subsequent calls to `run`.
     pub fn send(&mut self, socket: Socket, bytes: &[u8]) {
         self.connections.send(socket, bytes);
     }
 
-    /// Closes the connection after what was sent. Ignores unknown sockets.
+    /// Closes the connection once the queued bytes are delivered. Ignores unknown sockets.
     pub fn close(&mut self, socket: Socket) {
         self.connections.close(socket);
     }
@@ -90,7 +91,7 @@ impl Process {
         }
     }
 
-    /// `run` must not be called until `resume`.
+    /// Pauses the program. `run` must not be called until `resume`.
     pub fn pause(&self) {
         if let State::Running(group, driver) = &self.state {
             driver.pause(group);

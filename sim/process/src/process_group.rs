@@ -1,4 +1,4 @@
-//! A program with all its children, and their output.
+//! A program, its child processes and their combined output.
 
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -15,11 +15,11 @@ pub struct ProcessGroup {
 }
 
 impl ProcessGroup {
-    /// `dir` is the folder of the process in the sandbox.
+    /// `dir` is the process's directory in the sandbox.
     pub fn spawn(mut command: Command, dir: PathBuf) -> io::Result<Self> {
         let (output, writer) = Output::open()?;
         command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
-        // Python would keep its lines in a buffer, and lose them when it is killed.
+        // Otherwise Python buffers its output and loses it when killed.
         command.env("PYTHONUNBUFFERED", "1");
         os::set_group(&mut command, 0);
         let group = Self { leader: command.spawn()?, output, dir };
@@ -44,7 +44,8 @@ impl ProcessGroup {
         }
     }
 
-    /// Also reaches the children that have left the group. Returns whether it saw any process.
+    /// Signals the process group and any children that have left it. Returns whether any process
+    /// was found.
     pub fn signal(&self, signal: os::Signal) -> bool {
         os::signal_group(self.id(), signal);
         let marked = procfs::with_variable(&format!("{MARKER}={}", self.dir.display()));
@@ -52,7 +53,7 @@ impl ProcessGroup {
         !marked.is_empty()
     }
 
-    /// Returns the remaining lines.
+    /// Kills the process group and returns the remaining output lines.
     pub fn kill(mut self) -> Vec<String> {
         os::signal_group(self.id(), os::KILL);
         self.output.last_lines()

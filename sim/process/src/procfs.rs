@@ -1,8 +1,8 @@
-//! What Linux tells about processes in `/proc`. Other systems give empty answers.
+//! Reads process information from Linux's `/proc`. Results are empty on other systems.
 
 use std::fs;
 
-/// Empty if the process is gone.
+/// Reads `/proc/<pid>/<file>`. Returns an empty string if the process is gone.
 pub fn read(pid: u32, file: &str) -> String {
     let bytes = fs::read(format!("/proc/{pid}/{file}")).unwrap_or_default();
     String::from_utf8_lossy(&bytes).into_owned()
@@ -12,10 +12,11 @@ pub fn read(pid: u32, file: &str) -> String {
 pub fn with_variable(variable: &str) -> Vec<u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    pids.filter(|&pid| read(pid, "environ").split('\0').any(|it| it == variable)).collect()
+    pids.filter(|&pid| read(pid, "environ").split('\0').any(|entry| entry == variable)).collect()
 }
 
-/// The process itself or, if it is a shell that would not pass SIGTERM on, the programs it runs.
+/// Returns the process itself or, if it is a shell that would not forward SIGTERM, the programs
+/// that it runs.
 pub fn behind_shells(pid: u32) -> Vec<u32> {
     let children = read(pid, &format!("task/{pid}/children"));
     if children.is_empty() || !is_shell(pid) || catches_sigterm(pid) {

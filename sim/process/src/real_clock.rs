@@ -15,7 +15,8 @@ use crate::process_group::ProcessGroup;
 use crate::sandbox::{MARKER, Sandbox};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
-/// A caller that is further behind does not catch up, since the program would seem to stand still.
+/// The maximum lag behind real time that the caller makes up by running faster. Making up a longer
+/// lag would make the program appear frozen.
 const MAX_LAG: time::Duration = time::Duration::from_millis(100);
 
 struct RealClock {

@@ -1,7 +1,8 @@
-//! A folder and processes that do not outlive this program, even after `kill -9`.
+//! A directory and a set of processes that are cleaned up when this program exits, even after `kill
+//! -9`.
 //!
-//! A shell watches a pipe from this process. When that closes, for whatever reason, it kills the
-//! processes and removes the folder.
+//! A shell watches a pipe from this process. When the pipe closes for any reason, the shell kills
+//! the processes and removes the directory.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,8 +11,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use crate::os;
 
-/// `$1` is the process group, `$2` the folder, and `$3` the folder to remove or empty. A process
-/// that is dying can still fork or create a file, so both steps are repeated.
+/// `$1` is the process group, `$2` is the sandbox directory, and `$3` is the directory to remove
+/// (or an empty string). A dying process can still fork or create a file, so both steps are
+/// retried.
 const WATCHDOG: &str = r#"
 trap '' INT TERM HUP
 read -r _
@@ -30,21 +32,22 @@ for _ in 1 2 3; do
 done
 "#;
 
-/// The file in the folder of a running process that tells the watchdog its process group.
+/// The file in a running process's directory from which the watchdog reads the process group id.
 pub(crate) const GROUP_FILE: &str = "group";
-/// A variable with the folder of a process. It identifies the children that have left the group.
+/// An environment variable set to the process's directory. It identifies children that have left
+/// the process group.
 pub(crate) const MARKER: &str = "REHEARSAL_SANDBOX";
 
 pub struct Sandbox {
     dir: PathBuf,
-    /// Does nothing but keep the process group in existence.
+    /// An idle process that keeps the process group alive.
     group_leader: Child,
     watchdog: Child,
     processes: AtomicU32,
 }
 
 impl Sandbox {
-    /// With a temporary folder.
+    /// Creates a sandbox in a temporary directory.
     pub fn new() -> io::Result<Self> {
         if cfg!(not(unix)) {
             return Err(io::ErrorKind::Unsupported.into());
@@ -53,7 +56,8 @@ impl Sandbox {
         Self::start(dir.clone(), &dir)
     }
 
-    /// With a folder that stays. It must be empty, or not exist.
+    /// Creates a sandbox in a directory that is kept afterwards. The directory must be empty or not
+    /// exist.
     pub fn keeping(dir: &Path) -> io::Result<Self> {
         std::fs::create_dir_all(dir)?;
         if dir.read_dir()?.next().is_some() {
@@ -63,7 +67,7 @@ impl Sandbox {
     }
 
     fn start(dir: PathBuf, to_remove: &Path) -> io::Result<Self> {
-        // Each has a group of its own, which Ctrl-C in the terminal does not reach.
+        // Each shell gets its own process group, so that Ctrl-C in the terminal does not reach it.
         let shell = |script: &str| {
             let mut command = Command::new("/bin/sh");
             command.args(["-c", script, "watchdog"]);
@@ -81,7 +85,7 @@ impl Sandbox {
         &self.dir
     }
 
-    /// A command whose process, with all its children, ends with the sandbox.
+    /// Creates a command whose process and children are killed when the sandbox is dropped.
     pub fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         os::set_group(&mut command, self.group_leader.id());
@@ -89,7 +93,7 @@ impl Sandbox {
         command
     }
 
-    /// Creates the folder for the next process.
+    /// Creates the directory for the next process.
     pub(crate) fn process_dir(&self) -> io::Result<PathBuf> {
         let number = self.processes.fetch_add(1, Ordering::Relaxed);
         let dir = self.dir.join(format!(".process-{number}"));
@@ -116,23 +120,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_is_left_not_even_a_paused_process() {
-        let sandbox = Sandbox::new().expect("there is a shell");
+    fn drop_removes_the_directory_and_kills_paused_processes() {
+        let sandbox = Sandbox::new().expect("a shell is installed");
         let dir = sandbox.dir().to_owned();
-        std::fs::write(dir.join("data"), "records").expect("the folder exists");
-        let mut child = sandbox.command(Path::new("sleep")).arg("600").spawn().expect("it starts");
-        kill(Pid::from_raw(child.id().cast_signed()), Signal::SIGSTOP).expect("it runs");
+        std::fs::write(dir.join("data"), "records").expect("the directory exists");
+        let mut child =
+            sandbox.command(Path::new("sleep")).arg("600").spawn().expect("`sleep` starts");
+        kill(Pid::from_raw(child.id().cast_signed()), Signal::SIGSTOP)
+            .expect("the child is running");
         drop(sandbox);
-        assert_eq!(child.wait().expect("it is ours").signal(), Some(Signal::SIGKILL as i32));
+        assert_eq!(
+            child.wait().expect("the child can be waited for").signal(),
+            Some(Signal::SIGKILL as i32)
+        );
         assert!(!dir.exists());
     }
 
     #[test]
-    fn a_folder_is_kept_on_request_and_never_reused() {
-        let parent = tempfile::tempdir().expect("a temporary folder");
+    fn a_directory_is_kept_on_request_and_never_reused() {
+        let parent = tempfile::tempdir().expect("a temporary directory");
         let dir = parent.path().join("kept");
-        let sandbox = Sandbox::keeping(&dir).expect("it does not exist yet");
-        std::fs::write(dir.join("data"), "records").expect("the folder exists");
+        let sandbox = Sandbox::keeping(&dir).expect("the directory does not exist yet");
+        std::fs::write(dir.join("data"), "records").expect("the directory exists");
         drop(sandbox);
         assert!(dir.join("data").exists());
         assert!(Sandbox::keeping(&dir).is_err());

@@ -1,15 +1,15 @@
-//! Many short byte strings in few allocations.
+//! An arena that packs many short byte strings into a few allocations.
 
 use bytes::{Bytes, BytesMut};
 
 const BLOCK_BYTES: usize = 16 * 1024;
 
-/// Copies byte strings into blocks that they share. A block is freed with its last string.
+/// Copies byte strings into shared blocks. A block is freed when its last string is dropped.
 #[derive(Debug, Default)]
 pub struct Arena(BytesMut);
 
 impl Arena {
-    /// A copy of these bytes.
+    /// Copies `bytes` into the arena.
     #[inline(always)]
     pub fn copy(&mut self, bytes: &[u8]) -> Bytes {
         if self.0.capacity() < bytes.len() {

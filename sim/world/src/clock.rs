@@ -4,25 +4,26 @@
 
 use machine::{Duration, Instant, WallTime};
 
-/// 2024-01-01T00:00:00Z, where the simulated wall clock begins, in µs since the Unix epoch.
+/// The start of the simulated wall clock (2024-01-01T00:00:00Z), in µs since the Unix epoch.
 pub const CALENDAR_START: u64 = 1_704_067_200_000_000;
 
 const MILLION: i128 = 1_000_000;
 
-/// The monotonic clock begins at 0 with the world and keeps running between a node's processes.
+/// A node's clocks. The monotonic clock starts at 0 with the world and keeps running across process
+/// restarts.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeClock {
-    /// World time of the last change of the drift, µs.
+    /// The world time at which the drift last changed, in µs.
     drift_since: u64,
-    /// The clock's reading at that time, µs.
+    /// The clock's reading at `drift_since`, in µs.
     reading: u64,
-    /// Parts per million the clock runs fast (or slow, if negative).
+    /// The drift in parts per million. Positive is fast and negative is slow.
     drift_ppm: i64,
     wall_offset_micros: i64,
 }
 
 impl NodeClock {
-    /// The monotonic clock at the world time `at`.
+    /// The monotonic clock reading at world time `at`.
     #[inline]
     pub(crate) fn now(&self, at: u64) -> Instant {
         let mut elapsed = at - self.drift_since;
@@ -42,14 +43,14 @@ impl NodeClock {
         self.drift_ppm
     }
 
-    /// The wall clock at the world time `at`.
+    /// The wall clock reading at world time `at`.
     #[inline]
     pub(crate) fn wall_time(&self, at: u64) -> WallTime {
         let steady = CALENDAR_START + self.now(at).as_micros();
         WallTime::from_micros(steady.saturating_add_signed(self.wall_offset_micros))
     }
 
-    /// How wrong the wall clock is at the world time `at`.
+    /// The absolute wall clock error at world time `at`.
     pub(crate) fn error(&self, at: u64) -> Duration {
         Duration::from_micros(self.wall_time(at).as_micros().abs_diff(CALENDAR_START + at))
     }
@@ -65,8 +66,8 @@ impl NodeClock {
         self.drift_since.saturating_add(remaining)
     }
 
-    /// From the world time `at` on, the clock runs `ppm` parts per million fast. Its rate is never
-    /// below 1 % of real time.
+    /// Sets the drift to `ppm` parts per million, starting at world time `at`. The clock never runs
+    /// slower than 1 % of real time.
     pub(crate) fn set_drift(&mut self, at: u64, ppm: i64) {
         self.reading = self.now(at).as_micros();
         self.drift_since = at;

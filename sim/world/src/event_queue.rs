@@ -1,5 +1,5 @@
-//! The world's clock and the scheduled events, in the order of (time, sequence). Two events of the
-//! same microsecond happen in the order in which they were scheduled.
+//! The world's clock and event queue. Events are ordered by time and then by sequence number, so
+//! events in the same microsecond run in the order in which they were scheduled.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -9,7 +9,7 @@ use machine::{CloseReason, Input};
 /// One end of a TCP connection; the other end is `id ^ 1`.
 pub(crate) type SocketId = u32;
 
-/// The step that caused something; 0 if there is none (a fault, or the start).
+/// The number of the step that caused an event, or 0 if there is none (for a fault or at startup).
 pub(crate) type Cause = u64;
 
 /// An input for a node.
@@ -19,8 +19,8 @@ pub(crate) struct NodeInput {
     pub(crate) cause: Cause,
 }
 
-/// What can be scheduled. An event whose generation, flight or token has changed meanwhile is stale
-/// and does nothing.
+/// A schedulable event. An event is stale and ignored if its generation, flight or token has
+/// changed since it was scheduled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum QueuedEvent {
     /// The first segment of this socket's queue reaches the peer's host.
@@ -29,46 +29,46 @@ pub(crate) enum QueuedEvent {
     RetransmissionTimeout { socket: SocketId, token: u32 },
     /// The SYN reaches the other host.
     Syn { socket: SocketId, generation: u32 },
-    /// The answer to the SYN (SYN-ACK or RST) reaches this socket.
+    /// The response to the SYN (SYN-ACK or RST) reaches this socket.
     SynAck { socket: SocketId, generation: u32 },
-    /// The SYN is sent again.
+    /// The SYN is retransmitted.
     SynRetry { socket: SocketId, generation: u32 },
-    /// A RST reaches this socket.
+    /// An RST reaches this socket.
     Reset { socket: SocketId, generation: u32, cause: Cause },
     /// The host cannot resolve the name.
     ConnectFailed { socket: SocketId, generation: u32, reason: CloseReason },
     /// This socket learns that the peer has read what was queued.
     Drained { socket: SocketId, generation: u32, cause: Cause },
-    /// A node's wake-up timer may expire.
+    /// A node's wake-up timer may be due.
     WakeDue { node: u32, token: u32 },
-    /// The node may handle the first input of its inbox.
+    /// The node can handle the first input in its inbox.
     ServiceDone { node: u32, token: u32 },
-    /// A sync ends.
+    /// A sync completes.
     SyncDone { node: u32, request: u32 },
 }
 
-/// At most this many events are in the sorted list.
+/// The capacity of the sorted list of imminent events.
 const SOON_MAX: usize = 32;
 
-/// The time and then the sequence, so events themselves are never compared.
+/// The time and sequence number. Keys are unique, so events themselves are never compared.
 type EventKey = (u64, u64);
 
 /// The scheduled events, the world's time, and the step that is being handled.
 #[derive(Default)]
 pub(crate) struct Queue {
-    /// The next events, latest first. Most events are due soon after they are scheduled: adding
-    /// them here costs a third of adding them to the heap.
+    /// The imminent events, latest first. Most events are due soon after they are scheduled, and
+    /// inserting them here costs a third as much as a heap insertion.
     soon: Vec<(EventKey, QueuedEvent)>,
-    /// The events after those.
+    /// All events after those in `soon`.
     later: BinaryHeap<Reverse<(EventKey, QueuedEvent)>>,
     sequence: u64,
     now: u64,
-    /// 0 outside of steps.
+    /// The current step, or 0 between steps.
     pub(crate) step: Cause,
 }
 
 impl Queue {
-    /// The world's time, µs.
+    /// The world time, in µs.
     #[inline]
     pub(crate) fn now(&self) -> u64 {
         self.now
@@ -89,7 +89,7 @@ impl Queue {
         if self.soon.first().is_none_or(|((last, _), _)| *last <= at) {
             return self.push_later(key, event);
         }
-        // The new event has the highest sequence, so comparing the times is enough.
+        // The new event has the highest sequence number, so comparing times is enough.
         let mut place = self.soon.len();
         self.soon.push((key, event));
         let soon = &mut self.soon[..=place];
@@ -145,7 +145,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn events_are_in_the_order_of_time_and_then_of_insertion(
+        fn events_are_ordered_by_time_then_insertion(
             changes in prop::collection::vec((0..3, 0..200_u64), 1..400),
         ) {
             let mut queue = Queue::default();

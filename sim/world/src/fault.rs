@@ -1,5 +1,5 @@
-//! Every action on a world, as values: plans contain them, traces print them, and the fingerprint
-//! includes each one that was applied.
+//! All actions that can be applied to a simulation, represented as data. They appear in plans and
+//! traces, and each applied action is included in the fingerprint.
 
 use machine::Duration;
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct NodeId(pub u32);
 
-/// A host: loses power as a whole, and is connected to other hosts by links.
+/// A host: the unit of power loss, connected to other hosts by links.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct HostId(pub u32);
@@ -18,37 +18,39 @@ pub struct HostId(pub u32);
 /// `to`. With `from == to` the link is the host's loopback interface.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "do")]
-#[allow(missing_docs, reason = "the variants say what their fields are")]
+#[allow(missing_docs, reason = "the variant docs describe the fields")]
 pub enum Fault {
     /// Starts a node's process if none is running. Powers its host on if necessary.
     Boot { node: NodeId },
-    /// SIGKILL: the process is gone, its connections are reset, its page cache stays.
+    /// SIGKILL: the process dies and its connections are reset, but the page cache survives.
     Kill { node: NodeId },
     /// SIGTERM: the machine receives [`machine::Input::Stop`].
     Stop { node: NodeId },
-    /// SIGSTOP: the process handles no inputs; its kernel still acknowledges and accepts.
+    /// SIGSTOP: the process handles no inputs, but its kernel still acknowledges segments and
+    /// accepts connections.
     Pause { node: NodeId },
-    /// SIGCONT: the inputs that have arrived meanwhile are handled now, those of each connection in
-    /// their order.
+    /// SIGCONT: the process handles the inputs that arrived during the pause, preserving the order
+    /// within each connection.
     Resume { node: NodeId },
-    /// The host stops with all its nodes: no packet leaves it, and unsynced data may be lost.
+    /// The host and all its nodes stop. It sends no more packets, and unsynced data may be lost.
     PowerLoss { host: HostId },
     /// The same as [`Self::Boot`], for a node that has run before.
     Restart { node: NodeId },
     /// Empties a node's disk, as if it had been replaced. The node should be down.
     Wipe { node: NodeId },
-    /// The host has another IP address. For `cached_for`, its names still lead the processes that
-    /// run now to the old one, where nothing answers. Its nodes should be down.
+    /// Gives the host a new IP address. For `cached_for`, processes that are already running still
+    /// resolve its names to the old address, which does not respond. The host's nodes should be
+    /// down.
     NewAddress { host: HostId, cached_for: Duration },
-    /// Packets are lost in this direction.
+    /// Partitions the link: all packets in this direction are dropped.
     Cut { from: HostId, to: HostId },
-    /// Ends a cut.
+    /// Heals a partitioned link.
     Heal { from: HostId, to: HostId },
-    /// Ends all cuts. Latency, loss and bandwidth stay as they are.
+    /// Heals all network partitions. Latency, loss and bandwidth are unchanged.
     HealAll,
-    /// Packets take between `low` and `high`, uniformly distributed.
+    /// Packet latency is uniformly distributed between `low` and `high`.
     Latency { from: HostId, to: HostId, low: Duration, high: Duration },
-    /// This many segments in a million are lost, and arrive after a retransmission.
+    /// Drops `per_million` out of every million segments. They arrive after a retransmission.
     Loss { from: HostId, to: HostId, per_million: u32 },
     /// Limits a link's throughput; 0 for no limit.
     Bandwidth { from: HostId, to: HostId, bytes_per_second: u64 },
@@ -56,41 +58,41 @@ pub enum Fault {
     Disk { node: NodeId, fault: DiskFault },
     /// See [`ClockFault`].
     Clock { node: NodeId, change: ClockFault },
-    /// Each input takes the node this long, plus some ns for each byte received. Further inputs
-    /// queue.
+    /// Each input takes `per_input` to process, plus `per_byte_nanos` per byte received. Further
+    /// inputs queue up.
     ServiceTime { node: NodeId, per_input: Duration, per_byte_nanos: u64 },
     /// Flips one bit in the next bytes that arrive over this link. TCP's checksum does not detect
     /// it.
     CorruptPacket { from: HostId, to: HostId },
 }
 
-/// What can happen to a disk.
+/// A disk fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[allow(missing_docs, reason = "the variants say what their fields are")]
+#[allow(missing_docs, reason = "the variant docs describe the fields")]
 pub enum DiskFault {
-    /// Syncs take between `low` and `high`, uniformly distributed.
+    /// Sync latency is uniformly distributed between `low` and `high`.
     SyncLatency { low: Duration, high: Duration },
-    /// Reads, or writes and syncs, wait this long. The page cache does not help.
+    /// Adds `latency` to reads, to writes and syncs, or to both, regardless of the page cache.
     Slow { reads: bool, writes: bool, latency: Duration },
-    /// Calls that need the disk return `WouldBlock`, and syncs do not complete. What is in the page
-    /// cache can still be read: everything written or read since power-on.
+    /// Calls that need the device return `WouldBlock`, and syncs do not complete. Data in the page
+    /// cache (everything written or read since power-on) can still be read.
     Stall,
-    /// Ends a stall: blocked calls may be repeated, syncs continue.
+    /// Ends a stall: blocked calls can be retried and syncs continue.
     Resume,
-    /// Only this many more bytes fit.
+    /// Limits the free space to `free_bytes`.
     Full { free_bytes: u64 },
     /// Ends [`Self::Full`].
     FreeSpace,
-    /// Calls that change something fail with EIO.
+    /// Calls that modify the disk fail with EIO.
     FailWrites,
     /// Syncs fail with EIO and make nothing durable.
     FailSyncs,
     /// Ends [`Self::Slow`], [`Self::FailWrites`] and [`Self::FailSyncs`].
     Repair,
-    /// One bit flips in a file whose path contains this text.
+    /// Flips one bit in a file whose path contains `path_contains`.
     BitRot { path_contains: String },
-    /// Syncs succeed and make nothing durable.
+    /// Syncs report success but make nothing durable.
     LyingSync(bool),
     /// Renames and removals survive power loss only if their directory was synced.
     LoseRenames(bool),
@@ -98,13 +100,14 @@ pub enum DiskFault {
     TornTail(bool),
 }
 
-/// What can happen to a clock.
+/// A clock fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[allow(missing_docs, reason = "the variants say what their fields are")]
+#[allow(missing_docs, reason = "the variant docs describe the fields")]
 pub enum ClockFault {
-    /// The wall clock jumps by this many µs, forwards or backwards; the monotonic clock does not.
+    /// Steps the wall clock forwards or backwards by `micros` µs. The monotonic clock is
+    /// unaffected.
     Step { micros: i64 },
-    /// Both clocks run this many parts per million fast (slow, if negative) from now on.
+    /// Makes both clocks run fast by `ppm` parts per million, or slow if it is negative.
     Drift { ppm: i64 },
 }

@@ -1,5 +1,5 @@
-//! One number for a whole run: a rolling xxh3 hash over every step and every fault. It depends only
-//! on what happened, not on memory addresses, the order of a hash map, or the build.
+//! The fingerprint of a run: a rolling xxh3 hash over every step and every fault. It depends only
+//! on what happened, not on memory addresses, hash map order or the build.
 
 use machine::{CloseReason, DiskError, Input, Peer};
 use twox_hash::XxHash3_64;
@@ -8,7 +8,8 @@ use crate::fault::{ClockFault, DiskFault, Fault};
 
 /// Longer byte strings are hashed separately first, which avoids copying them.
 const INLINE_BYTES_MAX: usize = 512;
-/// A longer buffer is folded into the hash. Many steps at once cost less than each by itself.
+/// The buffer is folded into the hash when it exceeds this size. Hashing many steps together is
+/// cheaper than hashing each separately.
 const BUFFER_BYTES_MAX: usize = 16 * 1024;
 
 /// The rolling hash, and the bytes added since it was last folded.
@@ -16,9 +17,9 @@ const BUFFER_BYTES_MAX: usize = 16 * 1024;
 pub(crate) struct Fingerprint {
     hash: u64,
     buffer: Vec<u8>,
-    /// The last bytes whose checksum a machine has asked for, the newest first. A batch is
-    /// verified, sent and written several times in a row, and comparing is faster than hashing. A
-    /// producer that lingers has made the next batch by then.
+    /// The batches that machines most recently checksummed, newest first. A batch is verified, sent
+    /// and written several times in a row, and comparing is faster than hashing. Several are kept
+    /// because a lingering producer has built its next batch by then.
     last_batches: [KnownBatch; 3],
 }
 
@@ -39,19 +40,19 @@ impl Fingerprint {
         self.buffer.extend_from_slice(&number.to_le_bytes());
     }
 
-    /// Adds two numbers, with one check of the capacity.
+    /// Adds two numbers with a single capacity check.
     #[inline]
     pub(crate) fn pair(&mut self, first: u64, second: u64) {
         self.buffer.extend_from_slice([first.to_le_bytes(), second.to_le_bytes()].as_flattened());
     }
 
-    /// Adds a small number that says what follows.
+    /// Adds a tag that identifies the data that follows.
     #[inline]
     pub(crate) fn tag(&mut self, tag: u8) {
         self.buffer.push(tag);
     }
 
-    /// The CRC-32C of a batch. Adds nothing.
+    /// Returns the CRC-32C of a batch, without changing the fingerprint.
     pub(crate) fn crc32c(&mut self, bytes: &[u8]) -> u32 {
         if let Some(known) = self.last_batches.iter().find(|known| known.bytes == bytes) {
             return known.crc;
@@ -63,7 +64,7 @@ impl Fingerprint {
         newest.crc
     }
 
-    /// Adds bytes that are sent or written, and a number that says where.
+    /// Adds sent or written bytes. `place` identifies their destination.
     #[inline(always)]
     pub(crate) fn payload(&mut self, place: u64, mut bytes: &[u8]) {
         self.pair(place, bytes.len() as u64);
@@ -75,10 +76,11 @@ impl Fingerprint {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The headers before a known batch with its checksum, or else a hash of all bytes.
+    /// If `bytes` ends in a known batch, returns the preceding headers and the batch's checksum.
+    /// Otherwise returns a hash of all bytes.
     fn split_off_hash<'a>(&self, bytes: &'a [u8]) -> (&'a [u8], u64) {
         for KnownBatch { bytes: batch, crc } in &self.last_batches {
-            // Newer messages end in three empty lists of tagged fields.
+            // Newer message versions end with three empty tagged field lists.
             let before_tags = || bytes.strip_suffix(&[0; 3])?.strip_suffix(&batch[..]);
             if let Some(headers) = bytes.strip_suffix(&batch[..]).or_else(before_tags)
                 && headers.len() <= INLINE_BYTES_MAX
@@ -89,7 +91,7 @@ impl Fingerprint {
         (&[], XxHash3_64::oneshot(bytes))
     }
 
-    /// Adds a text and its length.
+    /// Adds a string and its length.
     #[inline]
     pub(crate) fn text(&mut self, text: &str) {
         self.number(text.len() as u64);
@@ -113,8 +115,8 @@ impl Fingerprint {
     #[inline]
     pub(crate) fn input(&mut self, input: &Input) {
         match input {
-            // The bytes were included when they were sent, and a connection keeps their order: the
-            // length identifies this part.
+            // The bytes were already hashed when they were sent, and connections preserve order, so
+            // the length is enough to identify this chunk.
             Input::Received { conn, bytes } => self.pair(conn.0 << 8, bytes.len() as u64),
             Input::Woke => self.tag(1),
             Input::Booted => self.tag(2),
@@ -169,7 +171,7 @@ impl Fingerprint {
         }
     }
 
-    /// Adds a fault. Its number is fixed, so that renaming a fault does not change any fingerprint.
+    /// Adds a fault. Each fault has a fixed code, so renaming one does not change any fingerprint.
     pub(crate) fn fault(&mut self, fault: &Fault) {
         let (code, values) = match fault {
             Fault::Boot { node } => (1, [node.0.into(), 0, 0, 0]),

@@ -1,20 +1,20 @@
-//! The speed of machines.
+//! Simulated hardware speeds.
 
 use machine::{Duration, WorkTime};
 
-/// The speed of links, disks and processes. By default, none has a limit.
+/// The speed of links, disks and processes. All are unlimited by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Hardware {
     /// Bytes per second from one host to another; 0 for no limit.
     pub link_speed: u64,
-    /// Bytes per second that a host sends to all others, and receives from them; 0 for no limit.
+    /// Bytes per second that a host can send in total, and receive in total; 0 for no limit.
     pub host_speed: u64,
-    /// Bytes per second that a disk reads and writes; 0 for no limit. A process that reads a file
-    /// for the first time is also slowed down to this speed if the file is in the page cache,
-    /// because it checks and parses the content.
+    /// Disk read and write throughput in bytes per second; 0 for no limit. The limit also applies
+    /// the first time a process reads a file from the page cache, because the process has to
+    /// validate and parse the content.
     pub disk_speed: u64,
     /// How long a process takes to open a file that existed when it started.
     pub file_open_time: Duration,
-    /// How long a process needs for work of its own.
+    /// The processing time of a process's internal tasks.
     pub work_time: WorkTime,
 }

@@ -1,12 +1,13 @@
 //! A discrete-event simulation of hosts, networks, disks, clocks and processes.
 //!
-//! [`World`] runs machines of one type. Events are handled in the order of (time, sequence) in one
-//! plain loop. All randomness comes from the seed, with a separate stream for each purpose.
-//! [`World::fingerprint`] is one number for everything that happened; [`Trace`] writes it down.
+//! [`World`] runs the nodes, which are state machines of one type. A single loop handles events in
+//! order of time and sequence number. All randomness derives from the seed, with a separate stream
+//! for each purpose. [`World::fingerprint`] hashes everything that happened, and [`Trace`] records
+//! it.
 //!
-//! The network and the disks are our own, not madsim's: the failures we simulate need half-open
-//! connections, retransmission and a page cache, and a loop is several times faster than a task per
-//! message.
+//! The network and disks are implemented here rather than taken from madsim. The simulated failures
+//! need half-open connections, retransmission and a page cache, and a loop is several times faster
+//! than a task per message.
 //!
 //! ```text
 //!   loop {

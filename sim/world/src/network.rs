@@ -1,5 +1,5 @@
-//! Hosts, the networks they share, their names there, their listeners, and how each directed link
-//! treats packets. Two hosts reach each other if they share a network.
+//! The simulated network: hosts, networks, host names, listeners, and the packet behaviour of each
+//! directed link. Two hosts can reach each other if they share a network.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -10,34 +10,33 @@ use machine::{ListenError, Rng, RngKey};
 use crate::fault::{Fault, HostId};
 use crate::network_card::NetworkCard;
 
-/// The first retransmission timeout of Linux's TCP, µs; it doubles up to [`RTO_MAX`].
+/// The initial TCP retransmission timeout on Linux, in µs. It doubles up to [`RTO_MAX`].
 pub(crate) const RTO_INITIAL: u64 = 200_000;
-/// The longest retransmission timeout, µs.
+/// The maximum retransmission timeout, in µs.
 pub(crate) const RTO_MAX: u64 = 120_000_000;
 /// A link loses a segment at most this many times in a row.
 const LOSSES_MAX: u32 = 15;
-/// One in at most this many segments is split.
+/// The maximum number of segments between two random splits.
 const SPLIT_INTERVAL: u64 = 64;
 /// Shorter segments are never split.
 const SPLIT_BYTES_MIN: usize = 16;
 /// Longer segments are always split.
 const SEGMENT_BYTES_MAX: usize = 64 * 1024;
 
-/// A host to be added: its name and, for each network it is on, the network's name and the names
-/// that others there may use for it.
+/// Describes a host to add: its name, the networks that it is attached to, and its aliases on each.
 ///
-/// `localhost` and `127.x.x.x` are always the host itself. A host resolves its own name; others
-/// need an alias.
+/// `localhost` and `127.x.x.x` always resolve to the host itself. A host can resolve its own name,
+/// but other hosts can only resolve its aliases.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostSpec {
-    /// Its own name.
+    /// The host's name.
     pub name: String,
-    /// The networks it is on, with its aliases there.
+    /// The networks that the host is attached to, each with the host's aliases on it.
     pub networks: Vec<(String, Vec<String>)>,
 }
 
 impl HostSpec {
-    /// A host on one network called `net`, known there by its own name.
+    /// A host on a single network called `net`, with its own name as its alias.
     pub fn simple(name: &str) -> Self {
         Self { name: name.into(), networks: vec![("net".into(), vec![name.into()])] }
     }
@@ -80,18 +79,19 @@ struct Listener {
 pub(crate) struct Host {
     pub(crate) name: Arc<str>,
     pub(crate) powered: bool,
-    /// A connection to it that is begun before this time goes to a former address, µs.
+    /// Connections to this host that start before this time may go to its previous address, in µs.
     pub(crate) address_known_from: u64,
-    /// When it has got its address, µs.
+    /// The time at which the host got its current address, in µs.
     pub(crate) address_since: u64,
-    /// When its last process has started, with no names in its cache, µs.
+    /// The time at which the host's most recent process started with an empty DNS cache, in µs.
     pub(crate) cache_emptied_at: u64,
-    /// By the other host. A link is created when it is first used: most pairs of clients never
-    /// talk.
+    /// Outgoing links, indexed by destination host. Links are created lazily, because most pairs of
+    /// clients never communicate.
     links: Vec<Option<Box<Link>>>,
-    /// Bytes per second of its links with earlier hosts; 0 for no limit.
+    /// The speed of this host's links to the hosts that were added before it, in bytes per second;
+    /// 0 for no limit.
     link_speed: u64,
-    /// `None` without a limit.
+    /// The network card, or `None` if the host's bandwidth is unlimited.
     pub(crate) card: Option<Rc<NetworkCard>>,
     /// The host's networks, with its aliases on each.
     networks: Vec<(u32, Vec<String>)>,
@@ -100,7 +100,7 @@ pub(crate) struct Host {
     port_forwards: Vec<(u16, (u32, Interface, u16))>,
 }
 
-/// One direction between two hosts.
+/// A one-way link between two hosts.
 #[derive(Clone)]
 pub(crate) struct Link {
     latency_min: u64,
@@ -110,18 +110,18 @@ pub(crate) struct Link {
     loss_per_million: u32,
     bytes_per_second: u64,
     busy_until: u64,
-    /// Of the sender and of the receiver.
+    /// The sender's and the receiver's network cards.
     cards: Option<(Rc<NetworkCard>, Rc<NetworkCard>)>,
     latency_rng: Rng,
-    /// Segments until the next one is split.
+    /// The number of segments until the next split.
     until_split: u64,
     split_rng: Rng,
-    /// Decides losses and corruption.
+    /// Determines packet loss and corruption.
     fault_rng: Box<Rng>,
 }
 
 impl Link {
-    /// Returns when the link and the cards at its ends have also transferred this many bytes.
+    /// Queues `bytes` bytes on the link and both network cards, and returns the completion time.
     #[inline(always)]
     pub(crate) fn transfer(&mut self, bytes: u64, now: u64) -> u64 {
         let mut at = now;
@@ -137,8 +137,8 @@ impl Link {
         at
     }
 
-    /// When a packet of `len` bytes that is sent now arrives. The delay is the queue before it, its
-    /// own transmission, the latency, and a retransmission timeout for every loss.
+    /// The arrival time of a packet of `len` bytes sent at `now`. The delay consists of queueing,
+    /// transmission, latency, and one retransmission timeout per loss.
     #[inline(always)]
     pub(crate) fn arrival_time(&mut self, len: usize, now: u64) -> u64 {
         let mut at = self.transfer(len as u64, now);
@@ -157,15 +157,15 @@ impl Link {
         at
     }
 
-    /// Whether a packet is lost by chance.
+    /// Randomly decides whether a packet is lost.
     pub(crate) fn loses_packet(&mut self) -> bool {
         let per_million = u64::from(self.loss_per_million);
         per_million != 0 && self.fault_rng.random_ratio(per_million, 1_000_000)
     }
 
-    /// The length of the next segment of `len` bytes in the send queue. TCP preserves no message
-    /// boundaries: long segments are always split, others now and then, so that no machine relies
-    /// on them.
+    /// Chooses the length of the next segment, given `len` bytes in the send queue. TCP does not
+    /// preserve message boundaries, so long segments are always split and others occasionally, to
+    /// ensure that no machine relies on boundaries.
     #[inline]
     pub(crate) fn segment_len(&mut self, len: usize) -> usize {
         if len < SPLIT_BYTES_MIN {
@@ -190,9 +190,9 @@ impl Link {
 /// All hosts and links.
 pub(crate) struct Network {
     seed: u64,
-    /// Bytes per second of the links of hosts that are added later; 0 for no limit.
+    /// The link speed for hosts added from now on, in bytes per second; 0 for no limit.
     pub(crate) link_speed: u64,
-    /// The same for their network cards.
+    /// The network card speed for hosts added from now on, in bytes per second; 0 for no limit.
     pub(crate) host_speed: u64,
     pub(crate) hosts: Vec<Host>,
     network_names: Vec<String>,
@@ -243,7 +243,7 @@ impl Network {
         if from == to { 0 } else { self.hosts[from.max(to) as usize].link_speed }
     }
 
-    /// Its random numbers depend only on the names of the hosts, and not on when it is created.
+    /// Creates a link. Its random streams depend only on the host names, not on when it is created.
     fn new_link(&self, from: u32, to: u32) -> Link {
         let (latency_min, latency_max) = if from == to { (20, 60) } else { (250, 750) };
         let name = |host: u32| &self.hosts[host as usize].name;
@@ -287,16 +287,16 @@ impl Network {
         if self.used_link(from, to).is_none() {
             self.add_link(from, to);
         }
-        self.hosts[from as usize].links[to as usize].as_mut().expect("it was added")
+        self.hosts[from as usize].links[to as usize].as_mut().expect("the link was added")
     }
 
-    /// Whether a packet from `from` arrives at `to` now, if `from` has power.
+    /// Whether a packet from `from` would reach `to` now, assuming that `from` has power.
     #[inline]
     pub(crate) fn can_deliver(&self, from: u32, to: u32) -> bool {
         self.used_link(from, to).is_none_or(|link| !link.is_cut) && self.hosts[to as usize].powered
     }
 
-    /// Whether the next packet arrives unchanged, and its acknowledgement too.
+    /// Whether the next packet would arrive uncorrupted and its acknowledgement would be delivered.
     #[inline(always)]
     pub(crate) fn is_undisturbed(&self, from: u32, to: u32) -> bool {
         self.can_deliver(from, to)
@@ -304,7 +304,7 @@ impl Network {
             && self.can_deliver(to, from)
     }
 
-    /// Whether a connection that `from` begins at this time goes to an address that `to` has left.
+    /// Whether a connection that `from` starts at `begun_at` goes to a stale address of `to`.
     pub(crate) fn leads_to_old_address(&self, from: u32, to: u32, begun_at: u64) -> bool {
         let to = &self.hosts[to as usize];
         begun_at < to.address_known_from
@@ -317,7 +317,7 @@ impl Network {
         a == b || ours.iter().any(|(ours, _)| theirs.iter().any(|(theirs, _)| ours == theirs))
     }
 
-    /// Whether latency, loss and bandwidth of a link are good. It may still be cut.
+    /// Whether a link's latency, loss and bandwidth are healthy. The link may still be partitioned.
     pub(crate) fn is_healthy(&self, from: u32, to: u32) -> bool {
         let is_wide = |speed: u64| speed == 0 || speed >= 1_000_000;
         let Some(link) = self.used_link(from, to) else {
@@ -337,7 +337,7 @@ impl Network {
             Fault::Cut { from, to } => from != to && !link(from, to).is_cut,
             Fault::Heal { from, to } => link(from, to).is_cut,
             Fault::HealAll => {
-                self.hosts.iter().flat_map(|host| &host.links).flatten().any(|it| it.is_cut)
+                self.hosts.iter().flat_map(|host| &host.links).flatten().any(|link| link.is_cut)
             }
             Fault::Latency { from, to, low, high } => {
                 let link = link(from, to);
@@ -350,14 +350,14 @@ impl Network {
                 link(from, to).bytes_per_second != *bytes_per_second
             }
             Fault::CorruptPacket { from, to } => !link(from, to).corrupt_next,
-            other => unreachable!("{other:?} does not concern a link"),
+            other => unreachable!("{other:?} is not a link fault"),
         }
     }
 
     /// Applies a fault to a link.
     pub(crate) fn apply(&mut self, fault: &Fault) {
         match fault {
-            // The loopback interface cannot be cut.
+            // The loopback interface cannot be partitioned.
             Fault::Cut { from, to } => self.link(from.0, to.0).is_cut = from != to,
             Fault::Heal { from, to } => self.link(from.0, to.0).is_cut = false,
             Fault::HealAll => self
@@ -380,12 +380,12 @@ impl Network {
                 self.link(from.0, to.0).bytes_per_second = *bytes_per_second;
             }
             Fault::CorruptPacket { from, to } => self.link(from.0, to.0).corrupt_next = true,
-            other => unreachable!("{other:?} does not concern a link"),
+            other => unreachable!("{other:?} is not a link fault"),
         }
     }
 }
 
-/// Names and listeners.
+/// Name resolution and listeners.
 impl Network {
     /// Resolves `address` on `host` to a host, an interface and a port. `None` if the name is
     /// unknown.
@@ -418,7 +418,7 @@ impl Network {
         first.map_or(Interface::Loopback, |(network, _)| Interface::Network(*network))
     }
 
-    /// Forwards connections to this port of `host`, by whatever name, to `to_port` of `to`.
+    /// Forwards connections to `port` on `host`, under any of its names, to `to_port` on `to`.
     pub(crate) fn forward_port(&mut self, host: u32, port: u16, to: u32, to_port: u16) {
         let interface = self.first_interface(to);
         self.hosts[host as usize].port_forwards.push((port, (to, interface, to_port)));
@@ -449,7 +449,7 @@ impl Network {
         Ok(())
     }
 
-    /// Closes a node's listener with this name; `None` closes all of them.
+    /// Closes the node's listener called `name`, or all its listeners if `name` is `None`.
     pub(crate) fn close_listener(&mut self, host: u32, node: u32, name: Option<&str>) {
         let listeners = &mut self.hosts[host as usize].listeners;
         listeners.retain(|l| l.node != node || name.is_some_and(|name| name != l.name));
@@ -467,7 +467,7 @@ impl Network {
         Some((listener.node, listener.name))
     }
 
-    /// The source address that a listener sees of a connection through this interface.
+    /// The source address that a listener sees for a connection through this interface.
     pub(crate) fn source_address(&self, host: u32, interface: Interface) -> Arc<str> {
         match interface {
             Interface::Loopback => Arc::clone(&self.loopback_name),
@@ -490,7 +490,8 @@ impl Host {
             return Some(BindAddress::Interfaces(vec![Interface::Loopback]));
         }
         let networks = || self.networks.iter().map(|(network, _)| *network);
-        let mut bound: Vec<_> = networks().filter(|one| self.has_alias(*one, name)).collect();
+        let mut bound: Vec<_> =
+            networks().filter(|network| self.has_alias(*network, name)).collect();
         if bound.is_empty() && *self.name == *name {
             bound.extend(networks());
         }

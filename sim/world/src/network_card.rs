@@ -1,9 +1,8 @@
-//! The network card of a host, which all its links share. Each direction is one queue, first in,
-//! first out.
+//! A host's network card, shared by all its links. Each direction is a FIFO queue.
 
 use std::cell::Cell;
 
-/// With a longer queue than this, a host does not count as healthy, µs.
+/// A host counts as unhealthy if its queueing delay exceeds this, in µs.
 const CONGESTION_MICROS: u64 = 1_000_000;
 
 pub(crate) struct NetworkCard {
@@ -17,7 +16,7 @@ impl NetworkCard {
         Self { bytes_per_second, sending_until: Cell::new(0), receiving_until: Cell::new(0) }
     }
 
-    /// Returns when both cards have transferred these bytes.
+    /// Queues a transfer on both cards and returns its completion time.
     #[inline(never)]
     pub(crate) fn send_to(&self, receiver: &Self, bytes: u64, now: u64) -> u64 {
         let sent_at = self.enqueue(&self.sending_until, bytes, now);

@@ -1,4 +1,5 @@
-//! A node without its machine: its processes, inbox, wake-up timer, clock and disk.
+//! The state of a node other than its machine: process lifecycle, inbox, wake-up timer, clock and
+//! disk.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -10,20 +11,21 @@ use crate::disk::SimDisk;
 use crate::event_queue::{Cause, Queue, QueuedEvent};
 use crate::fault::{ClockFault, Fault};
 
-/// The arguments for creating the machine of a process.
+/// The arguments for creating the machine of a new process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProcessStart {
     /// The node's name.
     pub node: Arc<str>,
-    /// Which of the node's processes starts, counted from 1.
+    /// The process number within the node, starting at 1.
     pub incarnation: u64,
 }
 
-/// An input that waits in the inbox of its node.
+/// An input waiting in a node's inbox.
 pub(crate) struct QueuedInput {
     pub(crate) input: Input,
     pub(crate) cause: Cause,
-    /// A wake requested from outside the world: it is delivered whatever the timer says.
+    /// Whether this is a wake-up requested from outside the simulation, which is delivered
+    /// regardless of the timer.
     pub(crate) is_forced: bool,
 }
 
@@ -31,30 +33,30 @@ pub(crate) struct Node {
     id: u32,
     pub(crate) name: Arc<str>,
     pub(crate) host: u32,
-    /// The current or last process; 0 before the first.
+    /// The number of the current or most recent process, or 0 before the first start.
     pub(crate) incarnation: u64,
     pub(crate) is_running: bool,
     is_paused: bool,
     inbox: VecDeque<QueuedInput>,
-    /// The service time of the first input in the inbox is running.
+    /// Whether the first input in the inbox is waiting for its service time to elapse.
     is_serving: bool,
     serve_token: u32,
-    /// The minimum and maximum time until a new process handles its first input, µs.
+    /// The minimum and maximum time until a new process handles its first input, in µs.
     pub(crate) start_time: (u64, u64),
-    /// The same for its first process.
+    /// Like `start_time`, but for the node's first process.
     pub(crate) first_start_time: (u64, u64),
     start_time_rng: Rng,
-    /// Decides in which order a process reads its connections after a pause.
+    /// Determines the order in which a process reads its connections after a pause.
     resume_rng: Rng,
     micros_per_input: u64,
     nanos_per_byte: u64,
-    /// ns of service time carried over to the next input, below 1000.
+    /// Service time carried over to the next input, in ns. Always below 1000.
     carried_nanos: u64,
     wake_at: Option<Instant>,
     wake_cause: Cause,
     wake_event_at: u64,
     wake_token: u32,
-    /// A wake is in the inbox.
+    /// Whether a wake-up is already in the inbox.
     is_wake_queued: bool,
     rngs: BTreeMap<RngKey, Rng>,
     pub(crate) clock: NodeClock,
@@ -151,7 +153,7 @@ impl Node {
                 self.micros_per_input = per_input.as_micros();
                 self.nanos_per_byte = *per_byte_nanos;
             }
-            other => unreachable!("{other:?} does not concern a running node"),
+            other => unreachable!("{other:?} does not apply to a running node"),
         }
     }
 
@@ -170,11 +172,11 @@ impl Node {
                 self.micros_per_input != per_input.as_micros()
                     || self.nanos_per_byte != *per_byte_nanos
             }
-            other => unreachable!("{other:?} does not concern a running node"),
+            other => unreachable!("{other:?} does not apply to a running node"),
         }
     }
 
-    /// Whether the node is up, its disk is healthy, and its processor is not slowed down.
+    /// Whether the node is up, its disk is healthy, and its CPU is not slowed down.
     pub(crate) fn is_healthy(&self) -> bool {
         self.is_up() && self.disk.is_healthy() && self.micros_per_input <= 10_000
     }
@@ -185,7 +187,7 @@ impl Node {
     }
 }
 
-/// The inbox.
+/// Inbox handling.
 impl Node {
     /// Whether an input can be handled as soon as it arrives.
     #[inline]
@@ -202,7 +204,7 @@ impl Node {
         self.enqueue_input(QueuedInput { input, cause, is_forced: false }, queue);
     }
 
-    /// Delivers a wake regardless of the timer.
+    /// Delivers a wake-up regardless of the timer.
     pub(crate) fn force_wake(&mut self, queue: &mut Queue) {
         let wake = QueuedInput { input: Input::Woke, cause: 0, is_forced: true };
         self.enqueue_input(wake, queue);
@@ -215,8 +217,8 @@ impl Node {
         }
     }
 
-    /// After a pause, the threads of the process find input on many connections, and timers that
-    /// are due. Only the inputs of the same connection keep their order.
+    /// Shuffles the inbox after a pause, because the threads of a resumed process race to handle
+    /// pending input and expired timers. Only inputs on the same connection keep their order.
     fn shuffle_connections(&mut self) {
         let connection = |queued: &QueuedInput| match &queued.input {
             Input::Opened { conn, .. }
@@ -235,7 +237,7 @@ impl Node {
         self.inbox = order.into_iter().filter_map(next).collect();
     }
 
-    /// Schedules the first input of the inbox to be handled after its service time.
+    /// Schedules the first input in the inbox to be handled after its service time.
     #[inline]
     pub(crate) fn schedule_service(&mut self, queue: &mut Queue) {
         if !self.inbox.is_empty() && !self.is_serving && !self.is_paused {
@@ -277,7 +279,7 @@ impl Node {
 
 /// The wake-up timer.
 impl Node {
-    /// Sets when the machine asks to be woken.
+    /// Sets the time at which the machine wants to be woken.
     #[inline]
     pub(crate) fn set_wake_at(&mut self, wake_at: Option<Instant>, queue: &mut Queue) {
         if self.wake_at != wake_at {
@@ -287,9 +289,9 @@ impl Node {
         self.schedule_wake(queue);
     }
 
-    /// Keeps one wake event, never later than the timer; an event that comes too early schedules
-    /// the next one. A wake comes at least 1 µs after it was requested, so that time always
-    /// advances.
+    /// Keeps a single wake-up event scheduled, no later than the timer. An event that fires early
+    /// schedules the next one. A wake-up occurs at least 1 µs after it was requested, so that time
+    /// always advances.
     #[inline]
     pub(crate) fn schedule_wake(&mut self, queue: &mut Queue) {
         let Some(wake_at) = self.wake_at else { return };
@@ -305,7 +307,8 @@ impl Node {
         queue.push(at, QueuedEvent::WakeDue { node: self.id, token: self.wake_token });
     }
 
-    /// Handles a wake event. Returns the step that set the timer if the machine is to be woken.
+    /// Handles a wake-up event. If the machine should be woken, returns the step that set the
+    /// timer.
     pub(crate) fn wake_due(&mut self, token: u32, queue: &mut Queue) -> Option<Cause> {
         if self.wake_token != token {
             return None;
@@ -319,8 +322,8 @@ impl Node {
         Some(self.wake_cause)
     }
 
-    /// Removes a wake from the inbox. Returns whether it is still due: the machine may have moved
-    /// the timer.
+    /// Removes a wake-up from the inbox. Returns whether it is still due, since the machine may
+    /// have moved the timer.
     pub(crate) fn take_wake(&mut self, queue: &mut Queue) -> bool {
         self.is_wake_queued = false;
         let is_due = self.wake_at.is_some_and(|at| at <= self.clock.now(queue.now()));

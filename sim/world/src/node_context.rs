@@ -1,5 +1,5 @@
-//! What a machine can use while it handles an input: its host and its disk in this world. Every
-//! call that changes something is an output of the step and part of the fingerprint.
+//! The simulated environment that a machine uses while it handles an input: its host and its disk.
+//! Every call with a side effect is recorded as a step output and included in the fingerprint.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ impl NodeContext<'_> {
         &mut self.state.nodes[self.id as usize]
     }
 
-    /// Adds an output to the fingerprint, and to the step if steps show outputs.
+    /// Adds an output to the fingerprint, and to the step if I/O recording is enabled.
     #[inline]
     fn record(&mut self, tag: u8, output: impl FnOnce() -> Output) {
         self.state.fingerprint.tag(tag);
@@ -44,13 +44,13 @@ impl NodeContext<'_> {
         }
     }
 
-    /// Records an output that concerns a connection.
+    /// Records an output that refers to a connection.
     fn record_conn(&mut self, tag: u8, conn: Conn, output: impl FnOnce() -> Output) {
         self.record(tag, output);
         self.state.fingerprint.number(conn.0);
     }
 
-    /// Records an output that begins with a path or an address.
+    /// Records an output that refers to a path or an address.
     fn record_text(&mut self, tag: u8, text: &str, output: impl FnOnce(Arc<str>) -> Output) {
         self.record(tag, || output(text.into()));
         self.state.fingerprint.text(text);
@@ -163,7 +163,7 @@ impl Environment for NodeContext<'_> {
 }
 
 impl NodeContext<'_> {
-    /// Calls the disk, or returns `WouldBlock` if it is stalled.
+    /// Runs a disk call, or returns `WouldBlock` if the disk is stalled.
     #[inline(always)]
     fn access<T>(
         &mut self,
@@ -183,7 +183,8 @@ impl NodeContext<'_> {
         self.record_failure(path, result)
     }
 
-    /// Reads from the page cache, or else from the disk; returns `WouldBlock` if that is stalled.
+    /// Reads from the page cache, falling back to the disk. Returns `WouldBlock` if that needs a
+    /// stalled disk.
     #[inline(always)]
     fn read_cached<T>(
         &mut self,

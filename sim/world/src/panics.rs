@@ -1,5 +1,5 @@
-//! Catches the panics of machines. They are findings of a run, so they are returned with their
-//! place in the source, and not printed. All other panics are printed as usual.
+//! Catches panics in machines. Such a panic is a finding of the run, so it is returned with its
+//! source location instead of being printed. All other panics are printed as usual.
 
 use std::cell::Cell;
 use std::fmt;
@@ -14,7 +14,7 @@ thread_local! {
     static PLACE: Cell<Option<String>> = const { Cell::new(None) };
 }
 
-/// A panic of a machine.
+/// A panic caught in a machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Panic {
     /// The message, on one line.
@@ -32,7 +32,7 @@ impl fmt::Display for Panic {
     }
 }
 
-/// Only the hook of the process learns where a panic has happened.
+/// Installs a panic hook, which is the only way to obtain a panic's source location.
 pub(crate) fn install_hook() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
@@ -47,7 +47,7 @@ pub(crate) fn install_hook() {
     });
 }
 
-/// Runs the code of a machine.
+/// Runs machine code and catches any panic.
 #[inline(always)]
 pub(crate) fn catch<T>(run: impl FnOnce() -> T) -> Result<T, Box<Panic>> {
     IS_IN_MACHINE.set(true);

@@ -1,4 +1,5 @@
-//! One step: an input, the machine's outputs and events, and the earlier step that caused it.
+//! A simulation step: one input, the resulting outputs and events, and the earlier step that caused
+//! it.
 
 use std::sync::Arc;
 
@@ -9,16 +10,17 @@ use serde::Serialize;
 use crate::fault::NodeId;
 use crate::panics::Panic;
 
-/// One input handled by one node. Its vectors are reused: copy what you need before the next step.
+/// One input handled by one node. The vectors are reused, so copy what you need before the next
+/// step.
 #[derive(Clone, Debug)]
 pub struct Step<E> {
-    /// Counts from 1.
+    /// The step number, starting at 1.
     pub id: u64,
-    /// The world's time.
+    /// The world time.
     pub at: Instant,
     /// The node that handled the input.
     pub node: NodeId,
-    /// Which of the node's processes, counted from 1.
+    /// The process number within the node, starting at 1.
     pub incarnation: u64,
     /// The input.
     pub input: Input,
@@ -26,9 +28,9 @@ pub struct Step<E> {
     pub outputs: Vec<Output>,
     /// The machine's events, in order.
     pub events: Vec<E>,
-    /// The step that caused this one: the send of received bytes, the step that set an expired
-    /// timer, the request of a completed sync, the connect of an opened connection. `None` if the
-    /// cause is a fault or the start.
+    /// The step that caused this one, for example by sending the received bytes, setting the
+    /// expired timer, requesting the completed sync or initiating the connection. `None` if the
+    /// cause is a fault or startup.
     pub cause: Option<u64>,
     /// The panic that ended the process, if the machine panicked.
     pub panicked: Option<Box<Panic>>,
@@ -37,7 +39,7 @@ pub struct Step<E> {
 /// An effect of a machine on the outside world.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "kind")]
-#[allow(missing_docs, reason = "the variants say what their fields are")]
+#[allow(missing_docs, reason = "the variant docs describe the fields")]
 pub enum Output {
     /// Bytes were queued.
     Sent {
@@ -45,7 +47,7 @@ pub enum Output {
         #[serde(serialize_with = "as_hex")]
         bytes: Bytes,
     },
-    /// A connection was started.
+    /// A connection attempt was started.
     Connecting { conn: Conn, address: Arc<str> },
     /// A listener was opened.
     Listening { listener: &'static str, address: Arc<str> },
@@ -57,11 +59,11 @@ pub enum Output {
     Aborted { conn: Conn },
     /// A directory was created.
     DirectoryCreated { path: Arc<str> },
-    /// `len` bytes at `offset`.
+    /// `len` bytes were written at `offset`.
     Wrote { path: Arc<str>, offset: u64, len: u64 },
-    /// `len` bytes at `offset`, the end of the file.
+    /// `len` bytes were appended at `offset`, the previous end of the file.
     Appended { path: Arc<str>, offset: u64, len: u64 },
-    /// `len` is the new length.
+    /// A file was truncated to `len` bytes.
     Truncated { path: Arc<str>, len: u64 },
     /// A file was renamed.
     Renamed { from: Arc<str>, to: Arc<str> },
@@ -69,8 +71,8 @@ pub enum Output {
     Removed { path: Arc<str> },
     /// A sync was requested.
     SyncRequested { ticket: Ticket, path: Arc<str> },
-    /// A disk call failed. (`NotFound` is an ordinary answer and is not listed.)
+    /// A disk call failed. `NotFound` is a normal result and is not recorded.
     DiskFailed { path: Arc<str>, error: DiskError },
-    /// The process ended.
+    /// The process exited.
     Exited { code: i32, reason: Arc<str> },
 }

@@ -1,31 +1,31 @@
-//! TCP connections as Linux treats them.
+//! Simulates TCP connections as implemented by Linux.
 //!
-//! Each direction of a connection is a queue of segments. The front ones are in flight, and each of
-//! them has a scheduled event. Delivery always takes the front, so a stream is FIFO by
-//! construction. A cut link refuses and reports nothing: segments are lost, stay in the queue and
-//! are sent again when the retransmission timer expires (200 ms after the segment was sent, then
-//! doubling up to 120 s). So after the cut is healed, a stream resumes at its next retransmission,
-//! not at once. The connection times out at the sixteenth expiry (924.6 s after the first loss).
+//! Each direction of a connection is a queue of segments. Segments at the front are in flight, each
+//! with a scheduled event. Delivery always takes the front segment, so a stream is FIFO by
+//! construction. A partitioned link drops segments silently. They stay queued and are retransmitted
+//! when the retransmission timer expires (200 ms after the segment was sent, then doubling up to
+//! 120 s). After the partition heals, a stream therefore resumes at its next retransmission, not
+//! immediately. The connection times out at the sixteenth expiry (924.6 s after the first loss).
 //!
 //! A direction makes progress only if both data *and* acknowledgements get through. If only the
-//! reverse direction is cut, what is sent within the first timeout arrives. Then only the front
-//! segment is retransmitted, and all segments behind it wait for its acknowledgement. Fast
-//! retransmit is not modelled: it needs data behind the loss, and would shorten only cuts below 200
-//! ms.
+//! reverse direction is partitioned, data sent within the first timeout arrives. After that, only
+//! the front segment is retransmitted, and all later segments wait for its acknowledgement. Fast
+//! retransmit is not modelled: it needs data after the lost segment, and would only shorten stalls
+//! from partitions under 200 ms.
 //!
 //! ```text
 //!   SynSent ──answered──► Established ──close()──► FinWait ──FIN delivered──► Closed
 //!      └──────refused, timed out, abort(), RST, FIN from the peer, exit─────────┘
 //! ```
 //!
-//! A host that is powered on but has no such connection answers a segment with RST; a RST itself is
-//! never retransmitted. In `FinWait` the socket has no owner any more: its host sends the rest.
-//! Data that reaches it is answered with RST.
+//! A powered-on host responds with RST to a segment for an unknown connection. An RST is never
+//! retransmitted. In `FinWait` the socket no longer has an owner, and its host sends the remaining
+//! data. The host responds with RST to any data that reaches such a socket.
 //!
 //! A SYN is retransmitted after 1, 3, 7, 15, 31 and 63 s, and times out after 127 s. Both machines
-//! learn of the connection when the answer reaches the one that connects, one round trip after the
-//! SYN that got through; the acceptor is told first. A paused process still accepts connections
-//! (its kernel does), and learns of them when it resumes.
+//! are notified of the connection when the SYN-ACK reaches the client, one round trip after the
+//! successful SYN. The accepting side is notified first. A paused process still accepts connections
+//! (its kernel does), and sees them when it resumes.
 
 use std::collections::VecDeque;
 
@@ -35,15 +35,15 @@ use machine::{CloseReason, Conn, Context, Input, Peer};
 use crate::event_queue::{Cause, NodeInput, Queue, QueuedEvent, SocketId};
 use crate::network::{Interface, Link, Network, RTO_INITIAL, RTO_MAX};
 
-/// How often a SYN is retransmitted (`tcp_syn_retries`).
+/// The number of SYN retransmissions (`tcp_syn_retries`).
 const SYN_RETRIES: u32 = 6;
-/// The expiry of the retransmission timer at which Linux gives up, after 15 retransmissions
-/// (`tcp_retries2`).
+/// Linux gives up once the retransmission timer has expired this many times, that is, after 15
+/// retransmissions (`tcp_retries2`).
 const RETRANSMISSIONS_MAX: u32 = 16;
-/// How long until a zero-window probe replaces a lost window update, µs.
+/// The delay before a zero-window probe recovers from a lost window update, in µs.
 const WINDOW_PROBE_MICROS: u64 = 1_000_000;
 const SEND_BUFFER_LIMIT: usize = Context::<'static, ()>::SEND_BUFFER_LIMIT;
-/// Replaces a socket whose connection the machine has closed or knows to be closed.
+/// A placeholder for the socket of a connection that the machine has closed or knows to be closed.
 const NO_SOCKET: SocketId = SocketId::MAX;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,11 +52,11 @@ enum TcpState {
     Closed,
     SynSent,
     Established,
-    /// Closed by its process; the host sends what is left and a FIN.
+    /// Closed by its process. The host sends the remaining data and a FIN.
     FinWait,
 }
 
-/// A part of a stream; an empty one is the FIN.
+/// A segment of a stream. An empty segment represents the FIN.
 struct TcpSegment {
     bytes: Bytes,
     sent_at: u64,
@@ -65,30 +65,30 @@ struct TcpSegment {
 
 struct Retransmission {
     expiries: u32,
-    /// The data was lost, not only its acknowledgement.
+    /// Whether the data itself was lost, not just its acknowledgement.
     data_lost: bool,
 }
 
-/// One end of a connection and the direction that leaves it.
+/// One end of a connection, including its outgoing direction.
 #[derive(Default)]
 struct Socket {
     node: u32,
     host: u32,
     conn: u64,
     state: TcpState,
-    /// The machine has neither closed the connection nor been told that it is closed.
+    /// Whether the machine still holds the connection: it has neither closed it nor been notified
+    /// of its closure.
     is_owned: bool,
     /// Counts the connections that have used this slot.
     generation: u32,
     send_queue: VecDeque<TcpSegment>,
     in_flight: usize,
-    /// Incremented when everything in flight is lost, which makes the events of older flights
-    /// stale.
+    /// Incremented when all in-flight segments are lost, which invalidates their scheduled events.
     flight: u32,
     last_arrival: u64,
     /// Bytes sent and not yet handled by the peer's machine.
     queued_bytes: usize,
-    /// Bytes received that wait in the node's inbox.
+    /// Received bytes that are waiting in the node's inbox.
     unread_bytes: usize,
     was_full: bool,
     retransmission: Option<Retransmission>,
@@ -119,7 +119,7 @@ impl Socket {
         self.send_queue.push_back(TcpSegment { bytes, sent_at, cause });
     }
 
-    /// Sends the next segment of the queue.
+    /// Transmits the next queued segment.
     #[inline(always)]
     fn transmit(&mut self, id: SocketId, link: &mut Link, queue: &mut Queue) {
         let segment = &mut self.send_queue[self.in_flight];
@@ -159,7 +159,7 @@ struct Connections {
 }
 
 impl Connections {
-    /// Returns the socket of the connecting side.
+    /// Allocates a connection and returns the socket of the connecting side.
     fn add(&mut self, connect: PendingConnect, from: u32, to: u32) -> SocketId {
         let id = self.free.pop().unwrap_or_else(|| {
             let sockets = Default::default();
@@ -197,7 +197,8 @@ impl Connections {
         if id.is_multiple_of(2) { (first, second) } else { (second, first) }
     }
 
-    /// Frees the slot once neither end needs it. One packet can end both, and lead here twice.
+    /// Frees the slot once neither end needs it. May be called twice, because one packet can close
+    /// both ends.
     fn release(&mut self, id: SocketId) {
         let Connection { sockets, is_free, .. } = &mut self.connections[id as usize / 2];
         let is_done = |socket: &Socket| {
@@ -220,16 +221,16 @@ impl Connections {
     }
 }
 
-/// How a process ended, which decides what happens to its connections.
+/// How a process ended, which determines what happens to its connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProcessExit {
-    /// Killed or panicked: connections are reset. The reset travels like any packet, and drops what
-    /// was still queued.
+    /// The process was killed or panicked, so its connections are reset. The RST travels like any
+    /// other packet, and queued data is dropped.
     Killed,
-    /// The machine called `exit`: what was sent is delivered and ends with a FIN, but a connection
-    /// with unread input is reset.
+    /// The machine called `exit`. Sent data is delivered and followed by a FIN, except that a
+    /// connection with unread input is reset.
     Exited,
-    /// Nothing more is sent.
+    /// The host lost power, so nothing more is sent.
     PowerLoss,
 }
 
@@ -238,11 +239,11 @@ pub(crate) enum ProcessExit {
 pub(crate) struct Tcp {
     pub(crate) network: Network,
     connections: Connections,
-    /// The sockets of each node's process; `Conn(1)` is the first.
+    /// The sockets of each node's current process, indexed from `Conn(1)`.
     conns: Vec<Vec<SocketId>>,
 }
 
-/// Calls of machines.
+/// Calls made by machines.
 impl Tcp {
     pub(crate) fn new(seed: u64) -> Self {
         let network = Network::new(seed);
@@ -254,7 +255,7 @@ impl Tcp {
         self.conns.push(Vec::new());
     }
 
-    /// The socket of a connection that the machine knows and has not closed.
+    /// The socket for `conn`, if the machine still holds that connection.
     #[inline]
     pub(crate) fn socket_of(&self, node: u32, conn: Conn) -> Option<SocketId> {
         let place = usize::try_from(conn.0.wrapping_sub(1)).ok()?;
@@ -267,7 +268,7 @@ impl Tcp {
         Some((peer.node, Conn(peer.conn)))
     }
 
-    /// Whether a connection between two processes waits for its retransmission timer.
+    /// Whether any connection between the two nodes is waiting for its retransmission timer.
     pub(crate) fn is_retransmitting(&self, a: u32, b: u32) -> bool {
         self.conns[a as usize].iter().filter(|id| **id != NO_SOCKET).any(|id| {
             let ends = [*id, *id ^ 1].map(|id| self.connections.socket(id));
@@ -275,7 +276,7 @@ impl Tcp {
         })
     }
 
-    /// Whether a process still waits for an answer from a former address of a host.
+    /// Whether a process is still trying to connect to a stale address of `host`.
     pub(crate) fn is_connecting_to_old_address(&self, node: u32, host: u32) -> bool {
         self.conns[node as usize].iter().filter(|id| **id != NO_SOCKET).any(|id| {
             let Connection { connect, sockets: [own, peer], .. } =
@@ -286,7 +287,7 @@ impl Tcp {
         })
     }
 
-    /// Removes the connection from those that the machine knows.
+    /// Removes the connection from the machine's open connections and returns its socket.
     pub(crate) fn take_socket(&mut self, node: u32, conn: Conn) -> Option<SocketId> {
         let id = self.socket_of(node, conn)?;
         self.conns[node as usize][conn.0 as usize - 1] = NO_SOCKET;
@@ -335,7 +336,7 @@ impl Tcp {
         self.socket_of(node, conn).map_or(0, |id| self.connections.socket(id).queued_bytes)
     }
 
-    /// `bytes` must not be empty.
+    /// Queues data on a socket. `bytes` must not be empty.
     #[inline]
     pub(crate) fn send(&mut self, id: SocketId, mut bytes: Bytes, queue: &mut Queue) {
         let (socket, peer) = self.connections.ends(id);
@@ -365,8 +366,8 @@ impl Tcp {
         self.network.link(from, to).transfer(count, now);
     }
 
-    /// Sends the queue and then a FIN. Sends a RST instead if received bytes are unread, as Linux
-    /// does.
+    /// Sends the queued data and then a FIN. Like Linux, sends an RST instead if received bytes are
+    /// unread.
     pub(crate) fn close(&mut self, id: SocketId, queue: &mut Queue) {
         let socket = self.connections.socket_mut(id);
         if socket.state == TcpState::Established && socket.unread_bytes > 0 {
@@ -386,13 +387,13 @@ impl Tcp {
         }
     }
 
-    /// Drops the queue. A RST follows the segments in flight.
+    /// Discards the send queue and sends an RST after the in-flight segments.
     pub(crate) fn abort(&mut self, id: SocketId, queue: &mut Queue) {
         self.connections.socket_mut(id).is_owned = false;
         self.reset(id, queue.step, queue);
     }
 
-    /// Ends the connections and listeners of a process.
+    /// Closes a process's connections and listeners.
     pub(crate) fn end_process(
         &mut self,
         node: u32,
@@ -414,7 +415,8 @@ impl Tcp {
         }
     }
 
-    /// Drops all connections of a host that loses power, including those left by ended processes.
+    /// Drops all connections of a host that loses power, including those left behind by exited
+    /// processes.
     pub(crate) fn power_off(&mut self, host: u32) {
         self.network.hosts[host as usize].powered = false;
         for id in 0..self.connections.connections.len() as u32 * 2 {
@@ -448,7 +450,7 @@ impl Tcp {
         queue.push(at, QueuedEvent::Reset { socket: id ^ 1, generation, cause });
     }
 
-    /// Sends the next segment of the queue.
+    /// Transmits the next queued segment.
     fn transmit(&mut self, id: SocketId, queue: &mut Queue) {
         let (socket, peer) = self.connections.ends(id);
         socket.transmit(id, self.network.link(socket.host, peer.host), queue);
@@ -485,7 +487,7 @@ impl Tcp {
         socket.generation == generation && socket.state == TcpState::SynSent
     }
 
-    /// The SYN reaches the other host, which answers if it is on.
+    /// Handles a SYN reaching the remote host, which responds if it is powered on.
     pub(crate) fn syn_arrived(&mut self, id: SocketId, generation: u32, queue: &mut Queue) {
         let (from, to) = self.hosts_of(id);
         let begun_at = self.connections.connect(id).started_at;
@@ -498,9 +500,9 @@ impl Tcp {
         }
     }
 
-    /// The answer to the SYN arrives. If the port has a listener, both machines learn of the
-    /// connection, the acceptor first, and the caller then calls [`Self::transmit_all`]; otherwise
-    /// the connection is refused.
+    /// Handles the response to a SYN. If the port has a listener, both machines are notified of the
+    /// connection, the accepting side first, and the caller must then call [`Self::transmit_all`].
+    /// Otherwise the connection is refused.
     pub(crate) fn syn_ack_arrived(
         &mut self,
         id: SocketId,
@@ -561,8 +563,8 @@ impl Tcp {
 
 /// Receiving.
 impl Tcp {
-    /// The usual arrival of a segment: nothing is wrong with the connection, and the peer's machine
-    /// handles the bytes at once. The same as [`Self::segment_arrived`] followed by
+    /// The fast path for segment arrival, when the connection is healthy and the peer's machine can
+    /// handle the bytes immediately. Equivalent to [`Self::segment_arrived`] followed by
     /// [`Self::bytes_consumed`]. In all other cases it changes nothing and returns `None`.
     #[inline(always)]
     pub(crate) fn deliver_at_once(
@@ -589,7 +591,7 @@ impl Tcp {
         Some(NodeInput { node: peer.node, input, cause })
     }
 
-    /// The front segment of the socket's queue reaches the peer's host.
+    /// Handles the socket's front segment reaching the peer's host.
     pub(crate) fn segment_arrived(
         &mut self,
         id: SocketId,
@@ -613,7 +615,8 @@ impl Tcp {
         }
         let socket = self.connections.socket_mut(id);
         socket.in_flight -= 1;
-        let segment = socket.send_queue.pop_front().expect("an event stands for every segment");
+        let segment =
+            socket.send_queue.pop_front().expect("every arrival event has a queued segment");
         if segment.bytes.is_empty() {
             return self.fin_arrived(id, segment.cause);
         }
@@ -653,7 +656,7 @@ impl Tcp {
         None
     }
 
-    /// A FIN arrives: both ends are closed.
+    /// Handles an incoming FIN, which closes both ends.
     fn fin_arrived(&mut self, id: SocketId, cause: Cause) -> Option<NodeInput> {
         let (socket, peer) = self.connections.ends(id);
         socket.discard();
@@ -665,7 +668,7 @@ impl Tcp {
         self.closed(id ^ 1, CloseReason::EndOfStream, cause)
     }
 
-    /// A RST reaches this socket.
+    /// Handles an RST reaching this socket.
     pub(crate) fn reset_arrived(
         &mut self,
         id: SocketId,
@@ -681,7 +684,7 @@ impl Tcp {
         self.closed(id, CloseReason::Reset, cause)
     }
 
-    /// Closes the socket, and tells its machine if that still owns it.
+    /// Closes the socket and notifies the machine if it still owns the socket.
     fn closed(&mut self, id: SocketId, reason: CloseReason, cause: Cause) -> Option<NodeInput> {
         let socket = self.connections.socket_mut(id);
         if !socket.is_owned {
@@ -692,7 +695,7 @@ impl Tcp {
         Some(NodeInput { node: socket.node, input, cause })
     }
 
-    /// All segments in flight are lost; they stay queued.
+    /// Marks all in-flight segments as lost. They stay queued for retransmission.
     fn segments_lost(&mut self, id: SocketId, queue: &mut Queue) {
         let socket = self.connections.socket_mut(id);
         socket.lose_flight();
@@ -743,8 +746,8 @@ impl Tcp {
             self.transmit_all(id, queue);
             return None;
         }
-        // While acknowledgements are lost, a retransmission delivers the lost segment once; further
-        // ones are duplicates.
+        // While acknowledgements are being lost, only the first retransmission delivers the lost
+        // segment. Later ones are duplicates.
         if arrives
             && retransmission.data_lost
             && socket.in_flight == 0
@@ -759,10 +762,10 @@ impl Tcp {
     }
 }
 
-/// Backpressure, and inputs that reach their machines.
+/// Backpressure and delivery of inputs to machines.
 impl Tcp {
-    /// The machine handles `len` bytes, so they no longer count as queued at the peer. `None` if
-    /// the machine has closed the connection.
+    /// Records that the machine is handling `len` bytes, so they no longer count as queued at the
+    /// peer. Returns `None` if the machine has closed the connection.
     #[inline]
     pub(crate) fn bytes_consumed(
         &mut self,
@@ -785,7 +788,8 @@ impl Tcp {
         Some(())
     }
 
-    /// The machine learns that the connection is closed. `None` if it has already closed it itself.
+    /// Records that the machine was notified of the connection closing. Returns `None` if the
+    /// machine had already closed it.
     pub(crate) fn close_delivered(&mut self, node: u32, conn: Conn) -> Option<()> {
         let id = self.take_socket(node, conn)?;
         self.connections.socket_mut(id).is_owned = false;
@@ -793,7 +797,7 @@ impl Tcp {
         Some(())
     }
 
-    /// A window update reaches the socket, or is lost and probed for.
+    /// Handles a window update, which either reaches the socket or is lost and triggers a probe.
     pub(crate) fn window_opened(
         &mut self,
         id: SocketId,

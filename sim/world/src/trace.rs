@@ -6,7 +6,8 @@
 //! {"at":5000000,"fault":{"do":"kill","node":0}}
 //! ```
 //!
-//! Times are µs of world time. Bytes are given as their number and the first 64 in hexadecimal.
+//! Times are in µs of world time. Byte strings are shown as their length and the first 64 bytes in
+//! hexadecimal.
 
 use std::io::{self, Write};
 
@@ -24,17 +25,17 @@ impl<W: Write> Trace<W> {
     /// Writes the header.
     ///
     /// # Errors
-    /// Writing failed.
+    /// Fails if the write fails.
     pub fn new(mut writer: W, seed: u64) -> io::Result<Self> {
         let header = json!({ "format": "rehearsal-trace", "version": 1, "seed": seed });
         writeln!(writer, "{header}")?;
         Ok(Self(writer))
     }
 
-    /// Writes a step; `node` is its node's name.
+    /// Writes a step. `node` is the name of the node that handled it.
     ///
     /// # Errors
-    /// Writing failed.
+    /// Fails if the write fails.
     pub fn step<E: Event>(&mut self, node: &str, step: &Step<E>) -> io::Result<()> {
         let mut line = json!({
             "id": step.id,
@@ -55,15 +56,15 @@ impl<W: Write> Trace<W> {
     /// Writes a fault that was applied at `at`.
     ///
     /// # Errors
-    /// Writing failed.
+    /// Fails if the write fails.
     pub fn fault(&mut self, at: Instant, fault: &Fault) -> io::Result<()> {
         writeln!(self.0, "{}", json!({ "at": at, "fault": fault }))
     }
 
-    /// Ends the trace and returns the writer.
+    /// Flushes the trace and returns the writer.
     ///
     /// # Errors
-    /// Writing failed.
+    /// Fails if the flush fails.
     pub fn into_inner(mut self) -> io::Result<W> {
         self.0.flush()?;
         Ok(self.0)

@@ -1,4 +1,4 @@
-//! The world and its machines: steps, faults and queries.
+//! The simulation and the state machines of its nodes: steps, faults and queries.
 
 use bytes::Bytes;
 use machine::{Conn, Context, Duration, Input, Instant, Machine, WallTime};
@@ -19,7 +19,7 @@ pub use crate::step::{Output, Step};
 
 type MachineFactory<M> = Box<dyn Fn(&ProcessStart) -> M>;
 
-/// A simulated world of machines of one type (an enum, if there are several kinds).
+/// A simulation whose nodes are state machines of one type (an enum, if there are several kinds).
 pub struct World<M: Machine> {
     state: WorldState,
     machines: Vec<Option<M>>,
@@ -46,13 +46,13 @@ impl<M: Machine> World<M> {
         Self { state, machines: Vec::new(), factories: Vec::new(), step }
     }
 
-    /// From now on, steps show neither inputs nor outputs, except an exit.
-    /// The fingerprint still includes them.
+    /// Stops recording inputs and outputs in steps, except for exits. The fingerprint still
+    /// includes them.
     pub fn record_only_exits(&mut self) {
         self.state.records_io = false;
     }
 
-    /// Sets the speed of the links and disks of hosts and nodes that are added later.
+    /// Sets the link and disk speeds for hosts and nodes that are added later.
     pub fn set_hardware(&mut self, hardware: Hardware) {
         self.state.hardware = hardware;
         self.state.tcp.network.link_speed = hardware.link_speed;
@@ -64,19 +64,19 @@ impl<M: Machine> World<M> {
         self.state.tcp.network.add_host(spec)
     }
 
-    /// Publishes a port of `to` on `host`, as Docker does: connections to `port` there, by whatever
-    /// name, go to `to_port` of `to`.
+    /// Publishes a port of `to` on `host`, as Docker does. Connections to `port` on `host`, under
+    /// any of its names, go to `to_port` on `to`.
     pub fn forward_port(&mut self, host: HostId, port: u16, to: HostId, to_port: u16) {
         self.state.tcp.network.forward_port(host.0, port, to.0, to_port);
     }
 
-    /// Lets `host` use a port on the loopback of `to`, as if both were one machine.
+    /// Lets `host` use a loopback port of `to`, as if they were the same host.
     pub fn forward_to_loopback(&mut self, host: HostId, port: u16, to: HostId) {
         self.state.tcp.network.forward_to_loopback(host.0, port, to.0);
     }
 
-    /// Adds a node without starting it ([`Fault::Boot`]). `make` creates the machine of each
-    /// process. The name is the key of the node's randomness, so it should be unique.
+    /// Adds a node without starting it (see [`Fault::Boot`]). `make` creates the machine for each
+    /// process. The name seeds the node's random streams, so it should be unique.
     ///
     /// # Panics
     /// If the host does not exist.
@@ -99,51 +99,53 @@ impl<M: Machine> World<M> {
         NodeId(id)
     }
 
-    /// Sets how long each process of a node takes to start, uniformly distributed. Its first input
-    /// comes after that.
+    /// Sets the range of a node's process startup time, which is uniformly distributed. A process
+    /// receives its first input after that time.
     pub fn set_start_time(&mut self, node: NodeId, shortest: Duration, longest: Duration) {
         self.set_first_start_time(node, shortest, longest);
         let node = &mut self.state.nodes[node.0 as usize];
         node.start_time = node.first_start_time;
     }
 
-    /// Sets another time for the first process of the node.
+    /// Overrides the startup time for the node's first process.
     pub fn set_first_start_time(&mut self, node: NodeId, shortest: Duration, longest: Duration) {
         let range = (shortest.as_micros(), longest.as_micros().max(shortest.as_micros()));
         self.state.nodes[node.0 as usize].first_start_time = range;
     }
 
-    /// Handles the next input, whenever it is due. `None` if nothing is scheduled any more.
+    /// Handles the next input, however far in the future it is. Returns `None` if nothing is
+    /// scheduled.
     pub fn step(&mut self) -> Option<&Step<M::Event>> {
         self.step_until(Instant::NEVER)
     }
 
-    /// Handles the next input if it is due by `limit` (inclusive): exactly one input of one node.
+    /// Handles exactly one input on one node, if any is due by `limit` (inclusive).
     pub fn step_until(&mut self, limit: Instant) -> Option<&Step<M::Event>> {
         let due = self.state.next_input(limit.as_micros())?;
         self.handle(due);
         Some(&self.step)
     }
 
-    /// Takes the events of the last step, to read them while the world is changed.
+    /// Takes the events of the last step, so that the caller can read them while modifying the
+    /// world.
     pub fn take_events(&mut self) -> Vec<M::Event> {
         std::mem::take(&mut self.step.events)
     }
 
-    /// Returns the vector of [`Self::take_events`], so that its memory is reused.
+    /// Gives back the vector from [`Self::take_events`], so that its memory is reused.
     #[inline]
     pub fn recycle_events(&mut self, events: Vec<M::Event>) {
-        // The vector that is replaced is empty, and owns no memory.
+        // The replaced vector is empty and owns no memory.
         std::mem::forget(std::mem::replace(&mut self.step.events, events));
     }
 
     /// Advances the world's time to `at`.
     ///
     /// # Panics
-    /// If `at` is in the past, or an input is due before it: call [`Self::step_until`] until `None`
-    /// first.
+    /// If `at` is in the past, or an input is due before it. Call [`Self::step_until`] until it
+    /// returns `None` first.
     pub fn advance_to(&mut self, at: Instant) {
-        assert!(at >= self.now(), "the world is already later than {at}");
+        assert!(at >= self.now(), "the world time is already past {at}");
         let missed = self.state.next_input(at.as_micros());
         assert!(missed.is_none(), "an input is due before {at}");
         self.state.queue.advance_to(at.as_micros());
@@ -199,8 +201,8 @@ impl<M: Machine> World<M> {
         self.machines[node as usize] = None;
     }
 
-    /// Applies a fault now. A fault without effect (killing a dead process) is still included in
-    /// the fingerprint.
+    /// Applies a fault immediately. A fault with no effect, such as killing a dead process, is
+    /// still included in the fingerprint.
     pub fn apply(&mut self, fault: &Fault) {
         self.state.fingerprint_fault(fault);
         match fault {
@@ -228,36 +230,37 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Wakes a node now, regardless of its timer, because something outside the world has changed.
+    /// Wakes a node immediately, regardless of its timer. Use this when something outside the
+    /// simulation has changed.
     pub fn wake(&mut self, node: NodeId) {
         self.state.nodes[node.0 as usize].force_wake(&mut self.state.queue);
     }
 }
 
-/// Queries of observers.
+/// Read-only queries for observers.
 impl<M: Machine> World<M> {
     fn node(&self, node: NodeId) -> &Node {
         &self.state.nodes[node.0 as usize]
     }
 
-    /// The world's time.
+    /// The current world time.
     pub fn now(&self) -> Instant {
         Instant::from_micros(self.state.queue.now())
     }
 
-    /// The time of the next scheduled event. It need not be an input of a node, so step with
+    /// The time of the next scheduled event. The event may not be a node input, so step with
     /// [`Self::step_until`].
     pub fn next_at(&self) -> Option<Instant> {
         self.state.queue.next_at().map(Instant::from_micros)
     }
 
-    /// One number for everything that has happened: equal for equal seeds, machines and faults, on
-    /// every computer.
+    /// A hash of everything that has happened. The same seed, machines and faults give the same
+    /// fingerprint on every platform.
     pub fn fingerprint(&self) -> u64 {
         self.state.fingerprint.value()
     }
 
-    /// Inputs handled so far.
+    /// The number of inputs handled so far.
     pub fn step_count(&self) -> u64 {
         self.state.steps
     }
@@ -267,8 +270,8 @@ impl<M: Machine> World<M> {
         self.machines[node.0 as usize].as_ref()
     }
 
-    /// Whether [`Self::apply`] would change anything now. It does not if a process that is down
-    /// is killed, or a link that works is healed.
+    /// Whether [`Self::apply`] would have any effect now. For example, killing a dead process or
+    /// healing a working link has none.
     pub fn would_change(&self, fault: &Fault) -> bool {
         let network = &self.state.tcp.network;
         match fault {
@@ -296,7 +299,7 @@ impl<M: Machine> World<M> {
         self.node(node).incarnation
     }
 
-    /// The exit code and the reason, if a node's last process called `exit`.
+    /// The exit code and reason, if the node's last process called `exit`.
     pub fn exit_of(&self, node: NodeId) -> Option<(i32, &str)> {
         self.node(node).exit.as_ref().map(|(code, reason)| (*code, &**reason))
     }
@@ -326,28 +329,28 @@ impl<M: Machine> World<M> {
         &self.state.tcp.network.hosts[host.0 as usize].name
     }
 
-    /// Whether packets from `a` arrive at `b` now: both have power, share a network, and the link
-    /// is not cut.
+    /// Whether packets from `a` currently reach `b`: both hosts have power and share a network, and
+    /// the link is not partitioned.
     pub fn reachable(&self, a: HostId, b: HostId) -> bool {
         let net = &self.state.tcp.network;
         net.hosts[a.0 as usize].powered && net.can_deliver(a.0, b.0) && net.share_network(a.0, b.0)
     }
 
-    /// Resolves `address` (`host:port`) on a host to a host and a port; `None` if the name is
+    /// Resolves `address` (`host:port`) as seen from the host `from`. Returns `None` if the name is
     /// unknown there.
     pub fn resolve(&self, from: HostId, address: &str) -> Option<(HostId, u16)> {
         let (host, _, port) = self.state.tcp.network.resolve(from.0, address)?;
         Some((HostId(host), port))
     }
 
-    /// Whether the link from `a` to `b` is good: latency is at most half a second, and at most one
-    /// packet in a thousand is lost.
+    /// Whether the link from `a` to `b` is healthy: latency is at most half a second, and packet
+    /// loss is at most one in a thousand.
     pub fn has_good_link(&self, a: HostId, b: HostId) -> bool {
         self.reachable(a, b) && self.state.tcp.network.is_healthy(a.0, b.0)
     }
 
-    /// Whether `from` looks for `to` at a former address: the name is still cached, or an attempt
-    /// to connect from that time has not ended.
+    /// Whether `from` is using a stale address for `to`, because the name is still cached or a
+    /// connection attempt to that address is still pending.
     pub fn has_old_address(&self, from: NodeId, to: NodeId) -> bool {
         let tcp = &self.state.tcp;
         let host = self.node(to).host;
@@ -359,28 +362,32 @@ impl<M: Machine> World<M> {
             ) || tcp.is_connecting_to_old_address(from.0, host))
     }
 
-    /// The node that listens at `address` as `from` understands it, and the name of its listener.
+    /// The node listening on `address`, as resolved by `from`, and the name of its listener.
     pub fn listener_at(&self, from: NodeId, address: &str) -> Option<(NodeId, &'static str)> {
         let network = &self.state.tcp.network;
         let (host, interface, port) = network.resolve(self.host_of(from).0, address)?;
         network.listener(host, interface, port).map(|(node, name)| (NodeId(node), name))
     }
 
-    /// The node that has opened a connection which `node` has accepted, and its name for it.
+    /// For a connection that `node` accepted, returns the node that opened it and that node's
+    /// handle for it.
     pub fn peer_of(&self, node: NodeId, conn: Conn) -> Option<(NodeId, Conn)> {
         self.state.tcp.peer_of(node.0, conn).map(|(peer, conn)| (NodeId(peer), conn))
     }
 
-    /// Whether a connection between two nodes still waits to retransmit what a cut has lost.
+    /// Whether a connection between two nodes is still waiting to retransmit data lost in a network
+    /// partition.
     pub fn is_retransmitting(&self, a: NodeId, b: NodeId) -> bool {
         self.state.tcp.is_retransmitting(a.0, b.0)
     }
 
-    /// Whether a node is up, its disk works, and neither its processor nor its network card lags.
+    /// Whether a node is up, its disk works, and neither its CPU nor its network card is
+    /// overloaded.
     pub fn is_healthy(&self, node: NodeId) -> bool {
         let node = self.node(node);
         let card = &self.state.tcp.network.hosts[node.host as usize].card;
-        node.is_healthy() && card.as_ref().is_none_or(|it| !it.is_congested(self.state.queue.now()))
+        node.is_healthy()
+            && card.as_ref().is_none_or(|card| !card.is_congested(self.state.queue.now()))
     }
 
     /// Whether a node's disk is neither stalled nor failing.
@@ -393,8 +400,8 @@ impl<M: Machine> World<M> {
         self.node(node).clock.now(self.state.queue.now())
     }
 
-    /// The length of the prefix of this file that is certain to survive power loss, also where
-    /// syncs are ignored. `None` if even its name may be lost.
+    /// The length of the file's prefix that is guaranteed to survive power loss, taking ignored
+    /// syncs into account. `None` if even its directory entry may be lost.
     pub fn durable_len(&self, node: NodeId, path: &str) -> Option<u64> {
         self.node(node).disk.durable_len(path)
     }
@@ -419,7 +426,7 @@ impl<M: Machine> World<M> {
         self.node(node).disk.read(path, 0, usize::MAX).ok()
     }
 
-    /// A node's files as its machine sees them, by path, with their lengths.
+    /// The paths and lengths of a node's files, as its machine sees them.
     pub fn files(&self, node: NodeId) -> impl Iterator<Item = (&str, u64)> {
         self.node(node).disk.files()
     }

@@ -1,5 +1,5 @@
-//! The world without its machines: handles scheduled events until one of them is an input for a
-//! running node.
+//! The state of the world other than its machines. It processes scheduled events until one yields
+//! an input for a running node.
 
 use machine::{Input, Instant};
 
@@ -16,19 +16,20 @@ use crate::tcp::{ProcessExit, Tcp};
 pub(crate) struct WorldState {
     pub(crate) seed: u64,
     pub(crate) hardware: Hardware,
-    /// Inputs handled so far.
+    /// The number of inputs handled so far.
     pub(crate) steps: u64,
     pub(crate) queue: Queue,
     pub(crate) tcp: Tcp,
     pub(crate) nodes: Vec<Node>,
     pub(crate) recent_chunks: RecentChunks,
     pub(crate) fingerprint: Fingerprint,
-    /// Where machines write a message, and where it is kept while it travels.
+    /// The buffer into which machines write a message, and the arena that holds messages in
+    /// transit.
     pub(crate) send_buffer: Vec<u8>,
     pub(crate) messages: Arena,
     /// The outputs of the current step so far.
     pub(crate) outputs: Vec<Output>,
-    /// Whether steps show inputs and outputs; if not, only an exit.
+    /// Whether steps record inputs and outputs. If not, they only record exits.
     pub(crate) records_io: bool,
 }
 
@@ -53,8 +54,8 @@ impl WorldState {
         }
     }
 
-    /// Handles events up to `limit` until one of them is an input for a node that can handle it
-    /// now.
+    /// Processes events up to `limit` until one yields an input that its node can handle
+    /// immediately.
     #[inline(always)]
     pub(crate) fn next_input(&mut self, limit: u64) -> Option<NodeInput> {
         loop {
@@ -71,7 +72,7 @@ impl WorldState {
         }
     }
 
-    /// Returns an input that its node can handle now.
+    /// Processes an event. Returns the resulting input if its node can handle it immediately.
     fn handle_event(&mut self, event: QueuedEvent) -> Option<NodeInput> {
         let tcp = &mut self.tcp;
         let queue = &mut self.queue;
@@ -135,7 +136,7 @@ impl WorldState {
         None
     }
 
-    /// Takes the first input of a node's inbox, if it is still relevant.
+    /// Takes the first input from a node's inbox, if it is still relevant.
     fn serve(&mut self, node: u32, token: u32) -> Option<NodeInput> {
         let queued = self.nodes[node as usize].take_served(token)?;
         let due = self.deliver(node, queued);
@@ -151,7 +152,7 @@ impl WorldState {
         let QueuedInput { input, cause, is_forced } = queued;
         match &input {
             Input::Received { conn, bytes } => {
-                // The step that is about to begin has the next number.
+                // The step that is about to start gets the next number.
                 let next = self.steps + 1;
                 self.tcp.bytes_consumed(node, *conn, bytes.len(), next, &mut self.queue)?;
             }

@@ -1,4 +1,4 @@
-//! [`LiveCluster`]: processes, their exits, their folders and their log lines.
+//! Tests [`LiveCluster`]: processes, exits, data directories and logging.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ impl std::fmt::Display for Log {
     }
 }
 
-/// A machine that does one thing when it boots.
+/// A test machine with one fixed behaviour.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Behaviour {
     Exits,
@@ -34,7 +34,7 @@ enum Behaviour {
     /// Emits events, and exits when it is stopped.
     Stops,
     IgnoresStop,
-    LeavesItsFolder,
+    LeavesItsDirectory,
 }
 
 impl Machine for Behaviour {
@@ -44,13 +44,13 @@ impl Machine for Behaviour {
     fn handle(&mut self, input: Input, cx: &mut Context<'_, Log>) {
         match (*self, input) {
             (Self::Exits, Input::Booted) => cx.exit(3, "nothing to do"),
-            (Self::Panics, Input::Booted) => panic!("a defect"),
+            (Self::Panics, Input::Booted) => panic!("a bug"),
             (Self::Stops, Input::Booted) => {
                 cx.emit(Log(Level::Info, "is ready"));
                 cx.emit(Log(Level::Debug, "has details"));
             }
             (Self::Stops, Input::Stop) => cx.exit(0, "asked to stop"),
-            (Self::LeavesItsFolder, Input::Booted) => {
+            (Self::LeavesItsDirectory, Input::Booted) => {
                 assert_eq!(cx.disk().append("/../outside", b"x"), Err(DiskError::Io));
                 assert_eq!(cx.disk().list("/a/../.."), Err(DiskError::Io));
                 cx.exit(0, "not permitted");
@@ -67,9 +67,9 @@ impl Machine for Behaviour {
 }
 
 /// A cluster with a node called `node`.
-fn start(folder: &str, behaviour: Behaviour) -> LiveCluster {
+fn start(directory: &str, behaviour: Behaviour) -> LiveCluster {
     let mut live = LiveCluster::new(Options::default());
-    let root = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("live-{folder}"));
+    let root = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("live-{directory}"));
     let spec = NodeSpec::new("node", root);
     live.start(spec, move |_| behaviour).expect("the node starts");
     live
@@ -96,7 +96,7 @@ fn each_exit_is_reported_once() {
 #[test]
 fn a_panic_ends_only_its_node() {
     let mut live = start("panic", Behaviour::Panics);
-    assert_eq!(live.wait_any_exit(TIMEOUT), exit(1, ExitCause::Panicked("a defect".to_owned())));
+    assert_eq!(live.wait_any_exit(TIMEOUT), exit(1, ExitCause::Panicked("a bug".to_owned())));
     assert!(!live.is_running("node"));
 }
 
@@ -114,7 +114,7 @@ fn stop_waits_and_then_kills() {
 }
 
 #[test]
-fn a_running_node_can_be_restarted_also_in_async_code() {
+fn a_running_node_can_be_restarted_from_async_code() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.expect("a runtime").block_on(async {
         let mut live = start("restart", Behaviour::IgnoresStop);
@@ -142,15 +142,15 @@ fn run_until_signal_ends_with_sigterm() {
         }
         let pid = std::process::id().to_string();
         let kill = std::process::Command::new("kill").args(["-TERM", &pid]).status();
-        kill.expect("there is a `kill` command").success()
+        kill.expect("`kill` is installed").success()
     });
     assert!(result.is_ok());
     assert_eq!(exits, 2);
 }
 
 #[test]
-fn paths_stay_below_the_folder() {
-    let mut live = start("folder", Behaviour::LeavesItsFolder);
+fn paths_cannot_escape_the_root_directory() {
+    let mut live = start("folder", Behaviour::LeavesItsDirectory);
     assert_eq!(live.wait_any_exit(TIMEOUT), exit(1, exited(0, "not permitted")));
 }
 

@@ -1,10 +1,10 @@
-//! Connections: order, backpressure, the ways they end, names and listeners.
+//! Tests connections: ordering, backpressure, closing, name resolution and listeners.
 
 use machine::{CloseReason, Conn, Input, ListenError, Peer};
 
 use crate::harness::{Cx, Node, Test};
 
-/// `len` bytes of a pattern, from `at` on.
+/// Returns `len` bytes of a test pattern, starting at offset `at`.
 fn pattern(at: usize, len: usize) -> Vec<u8> {
     (at..at + len).map(|at| (at % 251) as u8).collect()
 }
@@ -32,7 +32,7 @@ fn start_counter(test: &mut Test) {
     test.wait("b", "listens");
 }
 
-/// Starts `b`, which sends back what it receives.
+/// Starts `b` as an echo server.
 fn start_echo(test: &mut Test) {
     test.start("b", |input, cx, me| match input {
         Input::Booted => listen(cx, me),
@@ -135,7 +135,7 @@ pub fn connecting_can_fail(test: &mut Test) {
     assert_eq!(test.lines("a"), ["Refused", "UnknownHost", "Refused", "done"]);
 }
 
-pub fn connecting_can_be_repeated(test: &mut Test) {
+pub fn connecting_can_be_retried(test: &mut Test) {
     test.start("b", |input, cx, me| match input {
         Input::Booted => me.wake_in(60, cx),
         Input::Woke => listen(cx, me),
@@ -158,7 +158,8 @@ pub fn connecting_can_be_repeated(test: &mut Test) {
 pub fn listeners_have_names(test: &mut Test) {
     test.start("b", |input, cx, me| match input {
         Input::Booted => {
-            // First, because the client starts as soon as `listen` has logged.
+            // Open this listener first, because the client starts as soon as `listen` logs its
+            // line.
             cx.listen("other", "b:1001").expect("a free port");
             listen(cx, me);
         }
@@ -185,7 +186,7 @@ pub fn listeners_have_names(test: &mut Test) {
             (2, Input::Opened { conn, .. }) => cx.send(conn, "close"),
             (3 | 5, Input::Received { .. }) => _ = cx.connect("b:1000"),
             (4, Input::Closed { reason: CloseReason::Refused, .. }) => {
-                cx.send(other.expect("it opened in step 2"), "open");
+                cx.send(other.expect("the connection opened in step 2"), "open");
             }
             (6, Input::Opened { .. }) => me.log("done"),
             (step, input) => panic!("unexpected in step {step}: {input:?}"),
@@ -211,7 +212,7 @@ pub fn listening_can_fail(test: &mut Test) {
 }
 
 /// Neither machine receives an input about the other's close.
-pub fn both_ends_can_close_at_once(test: &mut Test) {
+pub fn both_ends_can_close_simultaneously(test: &mut Test) {
     let close = |input, cx: &mut Cx<'_>, me: &mut Node| match input {
         Input::Opened { conn, .. } => {
             cx.send(conn, "goodbye");
@@ -291,7 +292,7 @@ pub fn a_closed_connection_drops_what_is_sent(test: &mut Test) {
     assert_eq!(test.lines("a")[0], "last");
 }
 
-/// What was sent before the exit still arrives.
+/// Bytes sent before the exit are still delivered.
 pub fn nothing_happens_after_exit(test: &mut Test) {
     test.start("b", |input, cx, me| match input {
         Input::Booted => listen(cx, me),
@@ -321,8 +322,8 @@ pub fn nothing_happens_after_exit(test: &mut Test) {
     test.wait("b", "process 2 exits");
 }
 
-/// A machine that asks to be woken all the time still receives bytes.
-pub fn constant_wakes_leave_room_for_other_inputs(test: &mut Test) {
+/// A machine that constantly requests wake-ups still receives bytes.
+pub fn constant_wake_ups_do_not_starve_other_inputs(test: &mut Test) {
     let mut received = false;
     test.start("b", move |input, cx, me| match input {
         Input::Booted => {
@@ -343,7 +344,7 @@ pub fn constant_wakes_leave_room_for_other_inputs(test: &mut Test) {
     test.wait("b", "done");
 }
 
-/// The simulated network has no flow control.
+/// Live only, because the simulated network has no flow control.
 #[test]
 fn nothing_is_received_while_reading_is_stopped() {
     let mut test = Test::live();
@@ -358,12 +359,12 @@ fn nothing_is_received_while_reading_is_stopped() {
         Input::Received { conn, .. } if Some(conn) == stopped => me.log("received"),
         Input::Closed { conn, .. } if Some(conn) != stopped => {
             me.log("resumes");
-            cx.set_reading(stopped.expect("it was opened first"), true);
+            cx.set_reading(stopped.expect("the paused connection was opened first"), true);
         }
         _ => {}
     });
     test.wait("b", "listens");
-    // The end of a second connection tells `b` that the byte was sent long ago.
+    // Closing a second connection signals to `b` that the byte was sent well before the close.
     test.start_client("a", |input, cx, _| match input {
         Input::Received { conn, .. } => {
             cx.send(conn, vec![1]);

@@ -1,4 +1,4 @@
-//! Files, syncs, clocks and randomness.
+//! Tests files, syncs, clocks and randomness.
 
 use machine::{Disk, DiskError, Duration, Input, Rng, RngKey};
 
@@ -24,7 +24,7 @@ pub fn files_keep_their_content(test: &mut Test) {
         assert_eq!(disk.append("/data/log", b"x"), Err(DiskError::NotFound), "no directory");
         assert_eq!(disk.list("/data"), Err(DiskError::NotFound));
         assert_eq!(disk.create_dir("/data/version-2"), Ok(()));
-        assert_eq!(disk.create_dir("/data/version-2"), Ok(()), "it exists");
+        assert_eq!(disk.create_dir("/data/version-2"), Ok(()), "the directory already exists");
         assert_eq!(disk.append("/data/log", b"hello"), Ok(()));
         assert_eq!(disk.append("/data/log", b" world"), Ok(()));
         assert_eq!(disk.len("/data/log"), Ok(11));
@@ -38,21 +38,21 @@ pub fn files_keep_their_content(test: &mut Test) {
 
         assert_eq!(disk.write("/data/log", 0, b"J"), Ok(()));
         assert_eq!(disk.write("/data/log", 11, b"!?"), Ok(()), "at the end");
-        assert_eq!(disk.write("/data/log", 14, b"x"), Err(DiskError::Io), "behind the end");
+        assert_eq!(disk.write("/data/log", 14, b"x"), Err(DiskError::Io), "past the end");
         assert_eq!(disk.write("/data/none", 0, b"x"), Err(DiskError::NotFound));
         assert_eq!(text(disk, "/data/log").as_deref(), Ok("Jello world!?"));
 
         assert_eq!(disk.truncate("/data/log", 5), Ok(()));
-        assert_eq!(disk.truncate("/data/log", 50), Ok(()), "never longer");
+        assert_eq!(disk.truncate("/data/log", 50), Ok(()), "truncation never extends a file");
         assert_eq!(disk.truncate("/data/none", 0), Err(DiskError::NotFound));
         assert_eq!(disk.append("/data/log", b"!"), Ok(()));
         assert_eq!(text(disk, "/data/log").as_deref(), Ok("Jello!"));
     });
 }
 
-pub fn names_can_change(test: &mut Test) {
+pub fn files_can_be_renamed_and_removed(test: &mut Test) {
     with_disk(test, |disk| {
-        let list = |disk: &mut dyn Disk| disk.list("/d").expect("it exists").join(" ");
+        let list = |disk: &mut dyn Disk| disk.list("/d").expect("the directory exists").join(" ");
         assert_eq!(disk.create_dir("/d/sub"), Ok(()));
         assert_eq!(disk.list("/"), Ok(vec!["d".into()]));
         for name in ["/d/zz", "/d/a", "/d/m.10", "/d/m.9", "/d/sub/inner"] {
@@ -72,7 +72,7 @@ pub fn names_can_change(test: &mut Test) {
     });
 }
 
-pub fn syncs_are_answered(test: &mut Test) {
+pub fn every_sync_completes(test: &mut Test) {
     let mut tickets = Vec::new();
     test.start("a", move |input, cx, me| match input {
         Input::Booted => {
@@ -86,7 +86,7 @@ pub fn syncs_are_answered(test: &mut Test) {
         }
         Input::Synced { ticket, result } => {
             let place = tickets.iter().position(|(requested, _)| *requested == ticket);
-            let (_, name) = tickets.remove(place.expect("each ticket is answered once"));
+            let (_, name) = tickets.remove(place.expect("each ticket completes once"));
             me.log(format!("{name}: {result:?}"));
         }
         other => panic!("unexpected: {other:?}"),
@@ -97,13 +97,13 @@ pub fn syncs_are_answered(test: &mut Test) {
     test.wait("a", "no directory: Err(NotFound)");
 }
 
-/// A sync concerns the file it was requested for, even if that is renamed at once.
+/// A sync applies to the file that it was requested for, even if the file is renamed immediately.
 pub fn a_sync_survives_a_rename(test: &mut Test) {
     test.start("a", |input, cx, me| match input {
         Input::Booted => {
             cx.disk().append("/new", b"hello").expect("a new disk accepts a file");
             cx.disk().sync("/new");
-            cx.disk().rename("/new", "/old").expect("it exists");
+            cx.disk().rename("/new", "/old").expect("the file exists");
         }
         Input::Synced { result, .. } => me.log(format!("{result:?}")),
         other => panic!("unexpected: {other:?}"),
@@ -111,8 +111,8 @@ pub fn a_sync_survives_a_rename(test: &mut Test) {
     test.wait("a", "Ok(())");
 }
 
-/// Whether or not they were synced.
-pub fn files_survive_the_process(test: &mut Test) {
+/// Files survive a process restart whether or not they were synced.
+pub fn files_survive_a_restart(test: &mut Test) {
     test.start("a", |input, cx, me| {
         if input == Input::Booted {
             let found = text(cx.disk(), "/log");
@@ -154,8 +154,8 @@ pub fn randomness_is_the_same_everywhere(test: &mut Test) {
     test.wait("a", &expected("a", 2));
 }
 
-/// Wakes are never early, and both clocks advance.
-pub fn wakes_come_in_time(test: &mut Test) {
+/// Wake-ups are never early, and both clocks advance.
+pub fn wake_ups_are_never_early(test: &mut Test) {
     let mut booted = None;
     test.start("a", move |input, cx, me| match (input, booted) {
         (Input::Booted, _) => {

@@ -1,7 +1,7 @@
-//! Nodes whose machines are closures, in the simulated world or on real sockets and files. They
-//! write into a common log, and tests wait for its lines.
+//! A test harness that runs closures as state machines, either in the simulator or on real sockets
+//! and files. The nodes write to a shared log, and tests wait for specific lines.
 //!
-//! A node called `b` runs on a host of that name; it may listen on the ports 1000 to 1002.
+//! Each node runs on a host with the same name, and may listen on ports 1000 to 1002.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +13,7 @@ use machine::testing::TextEvent;
 use machine::{Context, Input, Instant, Machine};
 use world::{Fault, HostSpec, NodeId, World};
 
-/// The seed of both environments.
+/// The seed used in both environments.
 pub const SEED: u64 = 7;
 
 const HOSTS: [&str; 3] = ["a", "b", "c"];
@@ -23,10 +23,10 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub type Cx<'a> = Context<'a, TextEvent>;
 
-/// Each line with the node that wrote it.
+/// Log lines as `(node, line)` pairs.
 type Lines = Vec<(String, String)>;
 
-/// Lines of all nodes.
+/// The log shared by all nodes.
 #[derive(Clone, Default)]
 struct Log(Arc<(Mutex<Lines>, Condvar)>);
 
@@ -36,12 +36,12 @@ impl Log {
     }
 }
 
-/// What a closure can use besides its context.
+/// The state that a closure can access in addition to its context.
 pub struct Node {
     name: String,
     log: Log,
     wake_at: Option<Instant>,
-    /// Which of the node's processes this is, from 1.
+    /// The process number within the node, starting at 1.
     pub incarnation: u64,
 }
 
@@ -51,7 +51,7 @@ impl Node {
         self.log.0.1.notify_all();
     }
 
-    /// Requests one wake.
+    /// Requests a single wake-up after `millis` milliseconds.
     pub fn wake_in(&mut self, millis: u64, cx: &Cx<'_>) {
         self.wake_at = Some(cx.now() + machine::Duration::from_millis(millis));
     }
@@ -59,7 +59,7 @@ impl Node {
 
 type Handler = Box<dyn FnMut(Input, &mut Cx<'_>, &mut Node)>;
 
-/// A machine that is a closure.
+/// A machine implemented by a closure.
 struct ClosureMachine {
     handle: Handler,
     node: Node,
@@ -71,7 +71,7 @@ impl Machine for ClosureMachine {
 
     fn handle(&mut self, input: Input, cx: &mut Cx<'_>) {
         if input == Input::Woke {
-            // Machines may be woken early; closures are called only when their time has come.
+            // Machines may be woken early, but closures are only called once their deadline is due.
             let Some(_) = self.node.wake_at.take_if(|at| *at <= cx.now()) else { return };
         }
         (self.handle)(input, cx, &mut self.node);
@@ -104,7 +104,7 @@ impl Test {
     pub fn live() -> Self {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
-        let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR"))
+        let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR"))
             .join(format!("conformance-{}-{count}", std::process::id()));
         let mut cluster = LiveCluster::new(Options { seed: Some(SEED) });
         for host in HOSTS {
@@ -112,10 +112,10 @@ impl Test {
                 cluster.reserve_port(host, port).expect("a free port");
             }
         }
-        Self { log: Log::default(), environment: Environment::Live(Box::new(cluster), folder) }
+        Self { log: Log::default(), environment: Environment::Live(Box::new(cluster), directory) }
     }
 
-    /// Adds and starts a node. Each of its processes begins with a copy of `handle`.
+    /// Adds and starts a node. Each of its processes starts with a fresh clone of `handle`.
     pub fn start(
         &mut self,
         name: &str,
@@ -134,8 +134,8 @@ impl Test {
                 let node = world.add_node(name, host, move |start| make(start.incarnation));
                 world.apply(&Fault::Boot { node });
             }
-            Environment::Live(cluster, folder) => {
-                let spec = NodeSpec::new(name, folder.join(name));
+            Environment::Live(cluster, directory) => {
+                let spec = NodeSpec::new(name, directory.join(name));
                 cluster.start(spec, make).expect("the node starts");
             }
         }
@@ -171,7 +171,7 @@ impl Test {
             Environment::Simulated(world) => {
                 world.apply(&Fault::Restart { node: find(world, name) });
             }
-            Environment::Live(cluster, _) => cluster.restart(name).expect("the node starts again"),
+            Environment::Live(cluster, _) => cluster.restart(name).expect("the node restarts"),
         }
     }
 
@@ -203,7 +203,7 @@ impl Test {
         assert!(is_done(&lines), "{node} never logged `{line}`: {lines:#?}");
     }
 
-    /// All lines of a node.
+    /// Returns all lines logged by `node`.
     pub fn lines(&self, node: &str) -> Vec<String> {
         let lines = self.log.lines();
         lines.iter().filter(|(of, _)| of == node).map(|(_, line)| line.clone()).collect()
@@ -212,18 +212,18 @@ impl Test {
 
 impl Drop for Test {
     fn drop(&mut self) {
-        let Environment::Live(cluster, folder) = &mut self.environment else { return };
+        let Environment::Live(cluster, directory) = &mut self.environment else { return };
         let killed: Vec<_> = HOSTS.iter().filter_map(|name| cluster.kill(name)).collect();
         let others = std::iter::from_fn(|| cluster.wait_any_exit(Duration::ZERO));
         let panicked = killed.into_iter().chain(others);
         let panicked = panicked.filter(|exit| matches!(exit.cause, ExitCause::Panicked(_)));
         let panicked: Vec<_> = panicked.collect();
-        // If this fails, the folder is left behind below `target`.
-        let _ = std::fs::remove_dir_all(folder);
+        // If this fails, the directory is left behind under `target`.
+        let _ = std::fs::remove_dir_all(directory);
         assert!(std::thread::panicking() || panicked.is_empty(), "{panicked:?}");
     }
 }
 
 fn find(world: &World<ClosureMachine>, name: &str) -> NodeId {
-    world.nodes().find(|node| world.name_of(*node) == name).expect("it was added")
+    world.nodes().find(|node| world.name_of(*node) == name).expect("the node was added")
 }

@@ -1,15 +1,16 @@
-//! A system call that the program has made, and how such calls are intercepted.
+//! Intercepts and represents the program's system calls.
 
 use crate::linux::*;
 use crate::syscall::{rehearsal_syscall, syscall};
 
 unsafe extern "C" {
-    /// Continues with the [`SignalContext`] at the stack pointer.
+    /// Resumes execution from the [`SignalContext`] at the stack pointer.
     pub fn rehearsal_sigreturn();
     fn rehearsal_syscalls_end();
 }
 
-/// From now on the program's calls raise SIGSYS, until `fork` or `execve`. False if unsupported.
+/// Makes the program's system calls raise SIGSYS, until the next `fork` or `execve`. Returns
+/// `false` if the kernel does not support this.
 pub fn intercept() -> bool {
     let start = rehearsal_syscall as *const () as i64;
     let end = rehearsal_syscalls_end as *const () as i64;
@@ -17,7 +18,8 @@ pub fn intercept() -> bool {
     unsafe { syscall(SYS_PRCTL, [PR_SET_SYSCALL_USER_DISPATCH, 1, start, end - start]) == 0 }
 }
 
-/// A call that is valid to make: the program has made it, or the runtime has changed it validly.
+/// A system call that is safe to execute: either the program made it, or the runtime derived it
+/// from such a call in a valid way.
 #[derive(Clone, Copy)]
 pub struct SystemCall {
     number: i64,
@@ -26,7 +28,7 @@ pub struct SystemCall {
 
 impl SystemCall {
     /// # Safety
-    /// The program has made this call, and waits for its result while the value is used.
+    /// The program must have made this call, and must stay blocked on it while the value is in use.
     pub unsafe fn new(number: i64, arguments: [i64; 6]) -> Self {
         Self { number, arguments }
     }
@@ -39,7 +41,7 @@ impl SystemCall {
         self.arguments
     }
 
-    /// Passes it to the kernel.
+    /// Executes the call in the kernel.
     pub fn run(self) -> i64 {
         // SAFETY: `new` and `with` require that the call is valid.
         unsafe { syscall(self.number, self.arguments) }
@@ -48,14 +50,14 @@ impl SystemCall {
     /// The same call with one argument replaced.
     ///
     /// # Safety
-    /// The changed call meets the requirements of [`syscall`] while the value is used.
+    /// The modified call must meet the requirements of [`syscall`] while the value is in use.
     pub unsafe fn with(mut self, index: usize, value: i64) -> Self {
         self.arguments[index] = value;
         self
     }
 }
 
-/// An argument of type `int`, whose register has an undefined upper half.
+/// Sign-extends an `int` argument, because the upper half of its register is undefined.
 pub fn int(argument: i64) -> i64 {
     (argument as i32).into()
 }

@@ -1,4 +1,4 @@
-//! The program's clocks and timeouts. A deadline is in microseconds of the supervisor's time.
+//! The program's clocks and timeouts. Deadlines are in microseconds on the supervisor's clock.
 
 use super::call::int;
 use super::memory::UserPtr;
@@ -6,11 +6,11 @@ use super::supervisor::{now_us, wall_us};
 use crate::linux::*;
 use crate::protocol::NEVER;
 
-/// A `timespec` or a `timeval`: seconds and their fraction.
+/// A `timespec` or `timeval`: whole seconds and a fractional part.
 pub type Time = [i64; 2];
 
 const SECOND_US: i64 = 1_000_000;
-/// Programs take a monotonic time near zero for "never".
+/// The initial uptime. Programs tend to treat a monotonic time near zero as "never".
 const UPTIME_US: i64 = 100_000 * SECOND_US;
 
 fn read_us(clock: i64) -> i64 {

@@ -1,4 +1,4 @@
-//! The handler of SIGSYS, with the table of the system calls that are emulated.
+//! The SIGSYS handler and the table of emulated system calls.
 
 use super::call::{SystemCall, int, rehearsal_sigreturn};
 use super::memory::{UserBytes, UserPtr};
@@ -9,7 +9,7 @@ use super::{clock, files, host, io, network, processes, random, signals, threads
 use crate::linux::*;
 use crate::protocol::NEVER;
 
-/// This much output counts as one unit of work, which limits a flood.
+/// The number of output bytes that count as one unit of work. This throttles output floods.
 const PRINTED_BYTES_PER_WORK: i64 = 16;
 const SYSCALL_INSTRUCTION_BYTES: i64 = 2;
 
@@ -18,7 +18,8 @@ const SYSCALL_INSTRUCTION_BYTES: i64 = 2;
 pub unsafe extern "C" fn handle_sigsys(_signal: i32, _info: i64, context: &mut SignalContext) {
     let SignalContext { rax: number, rdi, rsi, rdx, r10, r8, r9, .. } = *context;
     if number == SYS_RT_SIGRETURN {
-        // A handler of the program returns. Repeat the call from where it is not intercepted.
+        // One of the program's signal handlers is returning. Reissue the call from an address that
+        // is not intercepted.
         context.rip = rehearsal_sigreturn as *const () as i64;
         return;
     }
@@ -42,9 +43,9 @@ pub unsafe extern "C" fn handle_sigsys(_signal: i32, _info: i64, context: &mut S
 
 fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
     let [a, b, c, d, e, f] = call.arguments();
-    // SAFETY: Each arm takes the arguments of its calls as the manual of Linux defines them, and
-    // hands a call only to an `unsafe fn` that names it. The pointers are used before the call
-    // returns, and `with` replaces only process ids.
+    // SAFETY: Each arm interprets the arguments as the Linux man pages define them, and passes a
+    // call only to an `unsafe fn` that is documented to accept it. The pointers are used before the
+    // call returns, and `with` replaces only process ids.
     unsafe {
         match call.number() {
             // Time
@@ -128,10 +129,10 @@ fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
             SYS_OPENAT => files::open(call, 1),
             SYS_CLOSE | SYS_FCNTL | SYS_IOCTL if files::is_reserved(a) => 0,
             SYS_CLOSE_RANGE => files::close_range(call),
-            // Only the program crashes, never the machine.
+            // Syncing is unnecessary, because only the program can crash, never its host.
             SYS_FSYNC | SYS_FDATASYNC | SYS_SYNC_FILE_RANGE => 0,
 
-            // The machine
+            // Host information
             SYS_GETRANDOM => random::fill(UserBytes::new(a, b)),
             SYS_SCHED_GETAFFINITY => host::sched_getaffinity(UserPtr::new(c)),
             SYS_SYSINFO => host::sysinfo(UserPtr::new(a)),
@@ -139,25 +140,25 @@ fn emulate(call: SystemCall, context: &mut SignalContext) -> i64 {
             SYS_GETRUSAGE => answer(UserPtr::new(b), ResourceUsage::default()),
             SYS_TIMES => answer(UserPtr::new(a), [0_i64; 4]),
 
-            // Programs do without these, as they do on older kernels.
+            // Programs fall back to other calls when these are missing, as on older kernels.
             SYS_CLONE3 | SYS_EXECVEAT | SYS_PIDFD_OPEN | SYS_FUTEX_WAITV => -ENOSYS,
             SYS_IO_URING_SETUP | SYS_IO_SETUP | SYS_SPLICE => -ENOSYS,
 
-            // If one of the rest blocks, the supervisor names it.
+            // If any other call blocks, the supervisor reports it by name.
             _ => call.run(),
         }
     }
 }
 
 /// # Safety
-/// As for [`UserPtr::new`].
+/// See [`UserPtr::new`].
 unsafe fn read<T: Copy>(address: i64) -> Option<T> {
-    // SAFETY: The caller vouches for the address.
+    // SAFETY: The caller guarantees that the address is valid.
     unsafe { UserPtr::new(address) }.read()
 }
 
-/// Only the calls of which busy loops consist count. Loading code and allocating memory are free,
-/// since they differ from machine to machine.
+/// The work to charge for a call. Only calls that occur in busy loops count. Loading code and
+/// allocating memory are free, because they vary between machines.
 fn work(call: SystemCall, result: i64) -> i64 {
     let fd = int(call.arguments()[0]);
     match call.number() {
@@ -172,7 +173,7 @@ fn work(call: SystemCall, result: i64) -> i64 {
     }
 }
 
-/// The calls that wait without a timeout, to which `SA_RESTART` applies.
+/// Whether the call blocks without a timeout, so that `SA_RESTART` applies to it.
 fn is_restartable(call: SystemCall) -> bool {
     match call.number() {
         SYS_READ | SYS_READV | SYS_RECVFROM | SYS_RECVMSG | SYS_ACCEPT | SYS_ACCEPT4 => true,

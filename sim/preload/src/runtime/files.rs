@@ -1,4 +1,4 @@
-//! Opening and closing files. They are real, except those that describe the machine.
+//! Opening and closing files. All files are real, except those that describe the host.
 
 use super::call::{SystemCall, int};
 use super::memory::{format, string};
@@ -32,7 +32,8 @@ pub unsafe fn open(call: SystemCall, path_index: usize) -> i64 {
     call.run()
 }
 
-/// Whether the runtime needs a descriptor. Programs close all they find before they start a child.
+/// Whether `fd` is reserved for the runtime. Programs often close every descriptor before starting
+/// a child process.
 pub fn is_reserved(fd: i64) -> bool {
     (CONTROL_FD..=LAST_FD).contains(&int(fd))
 }
@@ -41,8 +42,8 @@ pub fn is_reserved(fd: i64) -> bool {
 /// `call` is a `close_range`.
 pub unsafe fn close_range(call: SystemCall) -> i64 {
     let [first, last, ..] = call.arguments().map(|fd| i64::from(fd as u32));
-    // An empty part fails, without harm.
-    // SAFETY: Both parts are within the range that the program closes.
+    // An empty subrange fails harmlessly.
+    // SAFETY: Both subranges are within the range that the program is closing.
     unsafe {
         call.with(1, last.min(CONTROL_FD - 1)).run();
         call.with(0, first.max(LAST_FD + 1)).run();

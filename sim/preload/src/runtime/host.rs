@@ -1,13 +1,13 @@
-//! The machine that the program sees: `localhost`, with two idle processors and 8 GiB of memory.
+//! The host as the program sees it: `localhost`, with two idle CPUs and 8 GiB of memory.
 
 use super::call::SystemCall;
 use super::memory::UserPtr;
 
-/// In `struct utsname`.
+/// The offset of `nodename` in `struct utsname`.
 pub const NODE_NAME_OFFSET: i64 = 65;
 const MEMORY_BYTES: i64 = 8 << 30;
 
-/// The content of a file that would tell the real machine's size or load.
+/// Returns fake content for files that would reveal the real host's size or load.
 pub fn file(path: &str) -> Option<&'static str> {
     Some(match path {
         "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => "0-1\n",
@@ -24,9 +24,11 @@ pub fn file(path: &str) -> Option<&'static str> {
     })
 }
 
-/// The files that lead to the limits and the usage of a container.
+/// Whether `path` is hidden because it would expose container limits and usage.
 pub fn is_hidden(path: &str) -> bool {
-    ["/proc/cgroups", "/proc/self/cgroup", "/sys/fs/cgroup"].iter().any(|it| path.starts_with(it))
+    ["/proc/cgroups", "/proc/self/cgroup", "/sys/fs/cgroup"]
+        .iter()
+        .any(|prefix| path.starts_with(prefix))
 }
 
 pub fn sched_getaffinity(result: UserPtr<u64>) -> i64 {
@@ -35,12 +37,12 @@ pub fn sched_getaffinity(result: UserPtr<u64>) -> i64 {
 }
 
 pub fn sysinfo(result: UserPtr<[i64; 14]>) -> i64 {
-    // Uptime, three loads, total and free memory, …, and last the unit of memory.
+    // Uptime, three load averages, total and free memory, …, and finally the memory unit.
     result.write([0, 0, 0, 0, MEMORY_BYTES, MEMORY_BYTES, 0, 0, 0, 0, 0, 0, 0, 1]);
     0
 }
 
-/// Programs look up their own name, and this one is known without the DNS.
+/// Reports `localhost`, because programs resolve their own host name and this one needs no DNS.
 pub fn uname(call: SystemCall, node_name: UserPtr<[u8; 10]>) -> i64 {
     let result = call.run();
     node_name.write(*b"localhost\0");

@@ -1,6 +1,7 @@
-//! Replaces the functions of libc that get their answer without a system call.
+//! Overrides the libc functions that complete without a system call.
 //!
-//! Only C code calls them, which passes each [`UserPtr`] as the manual of the function requires.
+//! They are only called from C code, which passes each [`UserPtr`] as the function's man page
+//! requires.
 
 use core::arch::asm;
 
@@ -9,7 +10,8 @@ use super::memory::{UserBytes, UserPtr};
 use super::{clock, random, scheduler};
 use crate::linux::*;
 
-/// Only the handler of SIGSYS can pause a thread, so a busy one makes a system call.
+/// Charges one unit of work. Only the SIGSYS handler can pause a thread, so a busy thread is forced
+/// to make a system call.
 fn charge() {
     if !scheduler::try_charge(1) {
         // SAFETY: With a null pointer, `time` writes nothing.
@@ -44,10 +46,10 @@ extern "C" fn time(result: UserPtr<i64>) -> i64 {
 }
 
 /// # Safety
-/// `buffer` has room for `length` bytes.
+/// `buffer` must have room for `length` bytes.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: i64, length: i64, _flags: u32) -> i64 {
-    // SAFETY: The caller vouches for the buffer.
+    // SAFETY: The caller guarantees that the buffer is valid.
     random::fill(unsafe { UserBytes::new(buffer, length) })
 }
 
@@ -56,8 +58,8 @@ extern "C" fn sched_getcpu() -> i32 {
     0
 }
 
-/// Ignores the caller's state. librdkafka derives that from addresses, which depend on the size of
-/// the environment, and then chooses brokers and delays with it.
+/// Ignores the caller's state. librdkafka seeds that state from memory addresses, which depend on
+/// the size of the environment, and then uses it to choose brokers and delays.
 #[unsafe(no_mangle)]
 extern "C" fn rand_r(_state: i64) -> i32 {
     random::next() as i32 & i32::MAX

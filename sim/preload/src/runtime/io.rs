@@ -1,4 +1,4 @@
-//! Reads, writes and polls. The kernel does them, but the scheduler does the waiting.
+//! Reads, writes and polls. The kernel performs the I/O, but the scheduler handles all blocking.
 
 use super::call::{SystemCall, int};
 use super::memory::{UserBytes, output};
@@ -11,7 +11,7 @@ use crate::syscall::{integer_syscall, syscall};
 /// `/dev/random` and `/dev/urandom`.
 const RANDOM_DEVICES: [u64; 2] = [0x108, 0x109];
 
-/// Any call that reads from the descriptor in its first argument. `flags` are those of `recv`.
+/// Handles any call that reads from the descriptor in its first argument. `flags` are `recv` flags.
 pub fn read(call: SystemCall, flags: i64) -> i64 {
     let [fd, buffer, length, ..] = call.arguments();
     let status = status(fd);
@@ -33,12 +33,12 @@ pub fn read(call: SystemCall, flags: i64) -> i64 {
     }
 }
 
-/// Any call that writes to the descriptor in its first argument. `flags` are those of `send`.
+/// Handles any call that writes to the descriptor in its first argument. `flags` are `send` flags.
 pub fn write(call: SystemCall, flags: i64) -> i64 {
     network::check_send(call);
     reports::before_write(call);
     match call.number() {
-        // SAFETY: The call is one of these two.
+        // SAFETY: The call is a `write` or `sendto`.
         SYS_WRITE | SYS_SENDTO => unsafe { transfer_all(call, flags, SO_SNDTIMEO) },
         _ => transfer(call, flags, SO_SNDTIMEO),
     }
@@ -61,7 +61,7 @@ unsafe fn transfer_all(call: SystemCall, flags: i64, timeout_option: i64) -> i64
     let [_, buffer, length, ..] = call.arguments();
     let mut done = 0;
     loop {
-        // SAFETY: This is the end of the same buffer.
+        // SAFETY: This is the remainder of the same buffer.
         let rest = unsafe { call.with(1, buffer + done).with(2, length - done) };
         let result = transfer(rest, flags, timeout_option);
         done += result.max(0);

@@ -1,7 +1,7 @@
 //! Access to the program's memory, and the runtime's own state.
 //!
-//! An address comes from a system call of the program, and is trusted to be what that call
-//! requires. A wrong one crashes the program, where the kernel would answer `EFAULT`.
+//! Addresses come from the program's system calls and are trusted to be valid for those calls. An
+//! invalid address crashes the program, whereas the kernel would return `EFAULT`.
 
 use core::cell::Cell;
 use core::ffi::CStr;
@@ -27,22 +27,22 @@ impl<T: Copy> UserPtr<T> {
         self.0
     }
 
-    /// `None` for a null pointer.
+    /// Returns `None` for a null pointer.
     pub fn read(self) -> Option<T> {
-        // SAFETY: `new` requires that an address other than null is valid.
+        // SAFETY: `new` requires a non-null address to be valid.
         (self.0 != 0).then(|| unsafe { (self.0 as *const T).read_unaligned() })
     }
 
-    /// Does nothing for a null pointer, with which a program declines a result.
+    /// Does nothing for a null pointer, which a program passes when it does not want the result.
     pub fn write(self, value: T) {
         if self.0 != 0 {
-            // SAFETY: `new` requires that an address other than null is valid.
+            // SAFETY: `new` requires a non-null address to be valid.
             unsafe { (self.0 as *mut T).write_unaligned(value) }
         }
     }
 }
 
-/// A buffer of the program.
+/// A buffer in the program's memory.
 #[derive(Clone, Copy)]
 pub struct UserBytes {
     address: i64,
@@ -50,10 +50,10 @@ pub struct UserBytes {
 }
 
 impl UserBytes {
-    /// Empty if the address is null or the length is an error.
+    /// The buffer is empty if the address is null or the length is negative (an error code).
     ///
     /// # Safety
-    /// As for [`UserPtr::new`], for `length` bytes.
+    /// Same as [`UserPtr::new`], for `length` bytes.
     pub unsafe fn new(address: i64, length: i64) -> Self {
         Self { address, length: if address == 0 { 0 } else { length.max(0) as usize } }
     }
@@ -62,18 +62,18 @@ impl UserBytes {
         self.length
     }
 
-    /// Copies as many bytes as fit from the start of the buffer.
+    /// Copies bytes from the start of the buffer into `target`, as many as fit.
     pub fn read(self, target: &mut [u8]) {
         let count = target.len().min(self.length);
-        // SAFETY: `new` vouches for the source, and `count` is within both.
+        // SAFETY: `new` guarantees that the source is valid, and `count` is within both buffers.
         unsafe { core::ptr::copy(self.address as *const u8, target.as_mut_ptr(), count) }
     }
 
-    /// Copies as many bytes as fit to `offset`.
+    /// Copies `source` into the buffer at `offset`, as many bytes as fit.
     pub fn write(self, offset: usize, source: &[u8]) {
         if offset < self.length {
             let count = source.len().min(self.length - offset);
-            // SAFETY: `new` vouches for the target, and `offset + count` is within it.
+            // SAFETY: `new` guarantees that the target is valid, and `offset + count` is within it.
             unsafe {
                 core::ptr::copy(source.as_ptr(), (self.address as *mut u8).add(offset), count)
             }
@@ -84,13 +84,14 @@ impl UserBytes {
         if self.length == 0 {
             return false;
         }
-        // SAFETY: `new` vouches for the buffer, and no other thread runs while the slice exists.
+        // SAFETY: `new` guarantees that the buffer is valid, and no other thread runs while the
+        // slice exists.
         let bytes = unsafe { core::slice::from_raw_parts(self.address as *const u8, self.length) };
         bytes.windows(part.len()).any(|window| window == part)
     }
 }
 
-/// A C string of the program. Empty if it is null or not UTF-8.
+/// Reads a C string from the program's memory. Returns an empty string if it is null or not UTF-8.
 ///
 /// # Safety
 /// `address` is null, or a C string that stays unchanged for `'a`.
@@ -98,16 +99,16 @@ pub unsafe fn string<'a>(address: i64) -> &'a str {
     if address == 0 {
         return "";
     }
-    // SAFETY: The caller vouches for the address.
+    // SAFETY: The caller guarantees that the address is valid.
     unsafe { CStr::from_ptr(address as *const _) }.to_str().unwrap_or_default()
 }
 
-/// The address of what the kernel writes.
+/// The address of an output argument, which the kernel writes to.
 pub fn output<T>(value: &mut T) -> i64 {
     core::ptr::from_mut(value).expose_provenance() as i64
 }
 
-/// Formats a C string. What does not fit is left out.
+/// Formats a C string, truncating it if it does not fit.
 pub fn format<const N: usize>(text: fmt::Arguments) -> [u8; N] {
     struct Rest<'a>(&'a mut [u8]);
     impl Write for Rest<'_> {
@@ -121,7 +122,7 @@ pub fn format<const N: usize>(text: fmt::Arguments) -> [u8; N] {
     bytes
 }
 
-/// A `Cell` for a `static` of the runtime.
+/// A `Cell` that the runtime can use in a `static`.
 pub struct Global<T: Copy>(Cell<T>);
 
 // SAFETY: The process has one kernel thread: the runtime starts before all other code, turns each

@@ -1,14 +1,15 @@
-//! The shared object: it takes over the system calls of the process in which it is loaded.
+//! The shared object, which intercepts the system calls of the process that loads it.
 //!
-//! With Linux's *syscall user dispatch*, each system call raises SIGSYS, also those inside libc.
-//! The handler emulates the calls that wait, tell the time or give randomness, and passes the rest
-//! on. It can interrupt any function of libc, so nothing here allocates or takes a lock.
+//! With Linux's *syscall user dispatch*, every system call raises SIGSYS, including those made
+//! inside libc. The handler emulates calls that block, read the clock or return random data, and
+//! forwards the rest to the kernel. It can interrupt any libc function, so nothing here allocates
+//! or takes a lock.
 //!
 //! # Safety
 //!
-//! The runtime trusts the program as libc does: the addresses in a system call are what that call
-//! requires. The trust enters in `dispatch` and `interposed`. From there an address travels as a
-//! `UserPtr` or `UserBytes`, or inside a `SystemCall` to an `unsafe fn` that names the calls it
+//! Like libc, the runtime trusts the program to pass valid addresses to system calls. These
+//! addresses enter through `dispatch` and `interposed`. From there they are passed as a `UserPtr`
+//! or `UserBytes`, or inside a `SystemCall` to an `unsafe fn` that documents which calls it
 //! accepts. No safe function dereferences an integer.
 
 mod call;
@@ -39,9 +40,12 @@ static CONSTRUCTOR: extern "C" fn() = start;
 
 extern "C" fn start() {
     if integer_syscall(SYS_PERSONALITY, [u32::MAX.into()]) & ADDR_NO_RANDOMIZE == 0 {
-        escape!("has random addresses, because this system refuses `personality`");
+        escape!(
+            "runs with address randomisation, because this system denies the `personality` call"
+        );
     }
-    // No other signal interrupts the handler: they arrive when a thread returns to the program.
+    // Other signals cannot interrupt the handler. They are delivered when a thread returns to the
+    // program.
     let action = SignalAction {
         handler: dispatch::handle_sigsys as *const () as i64,
         flags: SA_SIGINFO | SA_RESTORER,
@@ -56,5 +60,5 @@ extern "C" fn start() {
 #[cfg(shared_object)]
 #[panic_handler]
 fn panic(panic: &core::panic::PanicInfo) -> ! {
-    escape!("meets a defect of the simulated clock, which {panic}")
+    escape!("hit a bug in the simulated clock runtime: {panic}")
 }

@@ -1,7 +1,7 @@
-//! TCP sockets are Unix sockets in disguise, since those deliver at once and have no timers.
+//! Emulates TCP sockets with Unix sockets, which deliver immediately and have no timers.
 //!
-//! A connection leads to the supervisor, or to a port of the program itself: Tomcat calls its own
-//! to stop. Nobody else can reach those.
+//! A connection goes either to the supervisor or to one of the program's own ports (Tomcat connects
+//! to itself to shut down). No other process can reach those ports.
 
 use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -16,12 +16,13 @@ use crate::syscall::{input, integer_syscall, syscall};
 type AddressBytes = [u8; 28];
 
 const DNS_HEADER_BYTES: usize = 12;
-/// The header and the longest name.
+/// The size of a DNS header plus the longest possible name.
 const DNS_QUERY_BYTES: usize = DNS_HEADER_BYTES + 256;
 
 static PORTS_ASSIGNED: Global<u16> = Global::new(0);
 
-/// Kept in an option that means nothing to a Unix socket, so it follows `dup` and `execve`.
+/// The state of an emulated TCP socket. It is stored in a socket option that Unix sockets ignore,
+/// so it survives `dup` and `execve`.
 #[derive(Clone, Copy)]
 #[repr(C)]
 struct TcpSocket {
@@ -46,7 +47,7 @@ impl TcpSocket {
         unsafe { syscall(SYS_SETSOCKOPT, [fd, SOL_SOCKET, SO_MAX_PACING_RATE, input(&self), 8]) };
     }
 
-    /// Answers with the `sockaddr_in` or `sockaddr_in6` of a port on 127.0.0.1.
+    /// Writes the `sockaddr_in` or `sockaddr_in6` for `port` on 127.0.0.1 to `result`.
     fn store_address(self, port: u16, result: SizedResult) -> i64 {
         let mut address = [0; 28];
         address[0] = self.family as u8;
@@ -60,7 +61,8 @@ impl TcpSocket {
     }
 }
 
-/// A buffer for a result, with the variable that gives its room and gets the full length.
+/// An output buffer and its value-result length, which holds the capacity on input and the full
+/// length on output.
 #[derive(Clone, Copy)]
 struct SizedResult {
     buffer: UserBytes,
@@ -71,7 +73,7 @@ impl SizedResult {
     /// # Safety
     /// `length` is null or points to a `socklen_t`, and `buffer` is null or has that many bytes.
     unsafe fn new(buffer: i64, length: i64) -> Self {
-        // SAFETY: The caller vouches for both.
+        // SAFETY: The caller guarantees that both addresses are valid.
         unsafe {
             let length = UserPtr::<u32>::new(length);
             Self { buffer: UserBytes::new(buffer, length.read().unwrap_or(0).into()), length }
@@ -85,7 +87,7 @@ impl SizedResult {
     }
 }
 
-/// Zeros if `fd` is no socket.
+/// Reads a socket option. Returns zeros if `fd` is not a socket.
 pub fn option<const N: usize>(fd: i64, name: i64) -> [i64; N] {
     let mut value = [0; N];
     let mut length = size_of_val(&value);
@@ -142,7 +144,7 @@ fn with_own_port(call: AddressCall, fd: i64, family: i64, port: u16) -> i64 {
     supervisor::with_unix_address(call, fd, format_args!("\0rehearsal-{group}-{family}-{port}"))
 }
 
-/// `wait` makes the call once there is a connection.
+/// Accepts a connection. `wait` executes the call once a connection is pending.
 ///
 /// # Safety
 /// `call` is an `accept` or `accept4`.
@@ -170,7 +172,7 @@ fn ephemeral_port() -> u16 {
 }
 
 fn connect_unix(call: SystemCall, path: &str) -> i64 {
-    // libc asks these services for users and hosts, and reads files if they are absent.
+    // libc queries these services for users and hosts, and falls back to files if they are absent.
     if ["/nscd/", "/run/systemd/", "/sss/"].iter().any(|service| path.contains(service)) {
         return -ENOENT;
     }
@@ -180,7 +182,7 @@ fn connect_unix(call: SystemCall, path: &str) -> i64 {
     }
 }
 
-/// UDP sockets are real, because `getaddrinfo` connects some. They must not send.
+/// Aborts the program if it sends UDP. UDP sockets are real, because `getaddrinfo` connects some.
 pub fn check_send(call: SystemCall) {
     let fd = call.arguments()[0];
     if !is_internet(option::<1>(fd, SO_DOMAIN)[0]) {
@@ -216,7 +218,7 @@ fn queried_name(call: SystemCall, query: &mut [u8; DNS_QUERY_BYTES]) -> Option<&
         UserBytes::new(buffer, length)
     };
     message.read(query);
-    // Each label follows its length, which is replaced with a dot.
+    // Each label is preceded by its length. Replace the length with a dot.
     let name = &mut query[DNS_HEADER_BYTES..];
     let mut end = 0;
     while let label_length @ 1.. = *name.get(end)? {
@@ -226,7 +228,7 @@ fn queried_name(call: SystemCall, query: &mut [u8; DNS_QUERY_BYTES]) -> Option<&
     str::from_utf8(name.get(1..end)?).ok()
 }
 
-/// The calls that set or get the addresses and options of a socket.
+/// Handles the calls that get or set a socket's addresses and options.
 pub fn configure(call: SystemCall) -> i64 {
     let [fd, b, c, d, e, _] = call.arguments();
     let Some(socket) = TcpSocket::of(fd) else {

@@ -1,4 +1,4 @@
-//! Child processes. Each has a runtime of its own, and the supervisor lets one run at a time.
+//! Child processes. Each has its own runtime, and the supervisor runs one process at a time.
 
 use super::call::{self, SystemCall, int};
 use super::memory::{Global, UserPtr, format, output, string};
@@ -17,24 +17,24 @@ pub fn id() -> i64 {
     ID.get()
 }
 
-/// Translates the id that `call` returns. A process outside the program has the id 1.
+/// Translates the process id that `call` returns. Processes outside the program appear as id 1.
 pub fn related_id(call: SystemCall) -> i64 {
     let real = call.run();
     let simulated = request(RequestKind::SimulatedPid, real);
     if simulated == real { 1 } else { simulated }
 }
 
-/// Takes control of a new process, once it is its turn.
+/// Takes control of a new process once the supervisor schedules it.
 pub fn start() {
     random::set_seed(request(RequestKind::Start, 0));
     ID.set(request(RequestKind::SimulatedPid, integer_syscall(SYS_GETPID, [])));
     scheduler::start();
     if !call::intercept() {
-        escape!("needs syscall user dispatch (Linux 5.11), which this system does not offer");
+        escape!("needs syscall user dispatch (Linux 5.11), which this system does not support");
     }
 }
 
-/// The child always gets a copy of the memory, also after `vfork`: it has its own threads.
+/// The child always gets a copy of the memory, even with `vfork`, because it has its own threads.
 ///
 /// # Safety
 /// `stack` is null, or the stack on which the program wants the child to continue.
@@ -69,7 +69,7 @@ pub unsafe fn fork(
     0
 }
 
-/// Not inlined, because the other calls must get by with little stack.
+/// Not inlined, so that its large stack frame does not affect the other calls.
 ///
 /// # Safety
 /// `call` is an `execve`.
@@ -103,11 +103,12 @@ pub unsafe fn execve(call: SystemCall, context: &SignalContext) -> i64 {
 
     // SAFETY: The path is a C string.
     let program = unsafe { string(path) };
-    // A helper without the runtime runs to its end while nobody reads its output.
+    // Nothing reads the output of a helper that runs without the runtime until it exits, so enlarge
+    // the pipe.
     if supervisor::request_with_text(RequestKind::Execute, 0, program) != 0 {
         integer_syscall(SYS_FCNTL, [1, F_SETPIPE_SZ, 1 << 20]);
     }
-    // SAFETY: `variables` has C strings that outlive the call, and ends with a null.
+    // SAFETY: `variables` is a null-terminated array of C strings that outlive the call.
     let error =
         signals::with_mask(context.mask, || unsafe { call.with(2, input(&variables)) }.run());
     request(RequestKind::Start, 0);
@@ -146,14 +147,14 @@ pub unsafe fn waitid(call: SystemCall) -> i64 {
     child.min(0)
 }
 
-/// `attempt` gives the real id of a child, an error, or 0 if none has ended.
+/// `attempt` returns the real id of a child, an error, or 0 if no child has exited.
 fn wait_for_child(options: i64, mut attempt: impl FnMut() -> i64) -> i64 {
     let deadline = if options & WNOHANG == 0 { NEVER } else { 0 };
     let child = scheduler::poll(deadline, || Some(attempt()).filter(|&child| child != 0));
     child.map_or(0, |child| request(RequestKind::SimulatedPid, child))
 }
 
-/// All processes stay in one group, so a signal for a group goes to its leader.
+/// All processes stay in one process group, so a signal sent to a group goes to its leader.
 pub fn kill(pid: i64, signal: i64) -> i64 {
     let pid = if pid == 0 { id() } else { pid.abs() };
     let real = request(RequestKind::RealPid, pid);

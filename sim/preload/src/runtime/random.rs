@@ -1,4 +1,4 @@
-//! Random numbers from the seed, with SplitMix64.
+//! Seeded random numbers, generated with SplitMix64.
 
 use super::memory::{Global, UserBytes};
 
@@ -24,7 +24,7 @@ pub fn next() -> u64 {
     hash([-1, DRAWS.get()])
 }
 
-/// Returns the length of the buffer.
+/// Fills the buffer with random bytes and returns its length.
 pub fn fill(buffer: UserBytes) -> i64 {
     for offset in (0..buffer.length()).step_by(8) {
         buffer.write(offset, &next().to_ne_bytes());

@@ -1,7 +1,7 @@
-//! Holds up a thread that is about to report its work as done.
+//! Delays a thread that is about to report completed work.
 //!
-//! Computing and files take no time here. Without this wait no other thread could overtake such
-//! work, and a commit that races with it would always lose.
+//! Computation and file I/O take no simulated time. Without this delay no other thread could run
+//! during such work, and a commit that races with it would always lose.
 
 use super::call::{SystemCall, int};
 use super::memory::{Global, UserBytes, UserPtr};
@@ -10,7 +10,7 @@ use super::supervisor::{self, now_us};
 use crate::linux::*;
 use crate::protocol::{REPORT_PREFIX, RequestKind};
 
-/// Whether the process has read a report from a pipe. Like `tee`, it only passes them on.
+/// Whether the process has read a report from a pipe. If so, it only relays reports, like `tee`.
 static IS_RELAY: Global<bool> = Global::new(false);
 
 pub fn after_read(call: SystemCall, result: i64) {

@@ -1,9 +1,10 @@
 //! Runs the program's threads one at a time, as coroutines of a single kernel thread.
 //!
-//! A thread runs until it waits; when all wait, the supervisor moves the clock. The order of the
-//! threads is a hash of the seed and the time, not a sequence of random numbers, so that one more
-//! switch (for a garbage collection, say) does not change all later ones. For the same reason
-//! computing takes no time, except in a thread that never waits: see [`charge`].
+//! A thread runs until it blocks. When all threads are blocked, the supervisor advances the clock.
+//! Thread order is derived from a hash of the seed and the time rather than from a random sequence,
+//! so that one extra context switch (for a garbage collection, say) does not change all later ones.
+//! For the same reason computation takes no time, except in a thread that never blocks: see
+//! [`charge`].
 
 use super::memory::{Global, UserPtr, output};
 use super::supervisor::{self, escape, now_us};
@@ -13,16 +14,16 @@ use crate::protocol::{NEVER, RequestKind};
 use crate::syscall::syscall;
 
 const MAX_THREADS: usize = 4_096;
-/// As in Linux, a wait ends a little after its deadline.
+/// As on Linux, a wait ends slightly after its deadline.
 const TIMER_SLACK_US: i64 = 50;
 
-/// Work is counted in readings of the clock. This is the work of a call that could wait.
+/// The cost of a call that could block. One unit of work is one clock read.
 pub const CALL_WORK: i64 = 8;
-/// A thread is busy after this much work without waiting.
+/// A thread counts as busy after this much work without blocking.
 const BUSY_WORK: i64 = 4_000;
-/// A new thread has credit, because the work of starting depends on the environment.
+/// A new thread starts with credit, because its startup work depends on the environment.
 const INITIAL_WORK: i64 = -40_000;
-/// A busy thread pauses after each slice of work, longer each time.
+/// A busy thread pauses after each slice of work, and each pause is longer than the last.
 const SLICE_WORK: i64 = 200;
 const PAUSE_STEP_US: i64 = 50;
 const MAX_PAUSE_US: i64 = 10_000;
@@ -34,34 +35,34 @@ enum State {
     Waiting(Wait),
 }
 
-/// What ends a wait.
+/// The conditions that end a wait.
 #[derive(Clone, Copy, PartialEq)]
 pub struct Wait {
     pub deadline: i64,
-    /// A [`wake`] with this address.
+    /// If set, a [`wake`] on this address ends the wait.
     pub futex: Option<i64>,
-    /// Any [`notify`].
+    /// Whether any [`notify`] ends the wait.
     pub polls: bool,
 }
 
 pub struct Thread {
     state: Global<State>,
-    /// 0 for the main thread. Never reused.
+    /// The thread number, 0 for the main thread. Never reused.
     pub number: Global<i64>,
-    /// The signals that do not interrupt its current call.
+    /// The signals that do not interrupt the thread's current call.
     pub mask: Global<u64>,
     /// Signals that were sent to this thread, and not yet raised.
     pub signals: Global<u64>,
-    /// Where `pthread_join` waits for it.
+    /// The futex on which `pthread_join` waits for this thread.
     pub exit_futex: Global<UserPtr<i32>>,
     is_interrupted: Global<bool>,
     stack_pointer: Global<i64>,
     thread_pointer: Global<i64>,
-    /// Since it last waited for time to pass.
+    /// The work done since the thread last waited for time to pass.
     work: Global<i64>,
-    /// The value of `TICKETS` when it began to wait.
+    /// The value of `TICKETS` when the thread started waiting.
     ticket: Global<u64>,
-    /// Since the clock last moved.
+    /// Orders threads that have yielded since the clock last advanced. Lower values run first.
     yields: Global<u64>,
 }
 
@@ -80,7 +81,7 @@ static THREADS: [Thread; MAX_THREADS] = [const {
         yields: Global::new(0),
     }
 }; MAX_THREADS];
-/// The part of `THREADS` that was ever used.
+/// The number of `THREADS` slots that have ever been used.
 static LENGTH: Global<usize> = Global::new(1);
 static CURRENT: Global<&Thread> = Global::new(&THREADS[0]);
 static LAST_NUMBER: Global<i64> = Global::new(0);
@@ -103,7 +104,7 @@ fn waiting() -> impl Iterator<Item = (&'static Thread, Wait)> {
     })
 }
 
-/// Makes the caller the main thread, and the only one.
+/// Makes the caller the main and only thread.
 pub fn start() {
     threads().for_each(|thread| thread.state.set(State::Unused));
     let mut thread_pointer = 0_i64;
@@ -116,7 +117,7 @@ pub fn start() {
     notify();
 }
 
-/// Adds a thread that begins at the address `entry`.
+/// Adds a thread that starts executing at the address `entry`.
 ///
 /// # Safety
 /// `stack_pointer` is in a stack that only the new thread uses, with room below it. `entry` is
@@ -127,11 +128,11 @@ pub unsafe fn spawn(entry: i64, stack_pointer: i64, thread_pointer: i64) -> &'st
     };
     LENGTH.update(|length| length.max(index + 1));
     LAST_NUMBER.update(|number| number + 1);
-    // What `switch_stack` pops.
+    // The initial frame, which `switch_stack` pops.
     let frame = [0, 0, 0, 0, 0, 0, entry];
     let thread = &THREADS[index];
     thread.stack_pointer.set(stack_pointer - size_of_val(&frame) as i64);
-    // SAFETY: The caller vouches for the room below the stack pointer.
+    // SAFETY: The caller guarantees that there is room below the stack pointer.
     unsafe { UserPtr::new(thread.stack_pointer.get()) }.write(frame);
     thread.thread_pointer.set(thread_pointer);
     thread.number.set(LAST_NUMBER.get());
@@ -145,7 +146,7 @@ pub unsafe fn spawn(entry: i64, stack_pointer: i64, thread_pointer: i64) -> &'st
 pub fn exit() -> ! {
     current().state.set(State::Unused);
     switch();
-    unreachable!("a thread that has exited is not chosen")
+    unreachable!("an exited thread is never scheduled")
 }
 
 /// Lets all other runnable threads go first.
@@ -174,8 +175,8 @@ pub fn wait(wait: Wait) -> i64 {
     if wait.deadline <= now_us() { -ETIMEDOUT } else { 0 }
 }
 
-/// Repeats `attempt`, which must not block, until it has a result. Gives `-EINTR` after a signal,
-/// and `None` at the deadline.
+/// Retries `attempt`, which must not block, until it returns a result. Returns `-EINTR` after a
+/// signal, and `None` at the deadline.
 pub fn poll(deadline: i64, mut attempt: impl FnMut() -> Option<i64>) -> Option<i64> {
     let mut outcome = 0;
     loop {
@@ -192,7 +193,7 @@ pub fn poll(deadline: i64, mut attempt: impl FnMut() -> Option<i64>) -> Option<i
     }
 }
 
-/// Something may have changed in the kernel: the threads in [`poll`] try again.
+/// Makes the threads in [`poll`] retry, because kernel state may have changed.
 pub fn notify() {
     HAS_NOTIFIED.set(true);
     for (thread, _) in waiting().filter(|(_, wait)| wait.polls) {
@@ -200,7 +201,8 @@ pub fn notify() {
     }
 }
 
-/// Wakes the `limit` threads that have waited longest for a futex, and returns how many there were.
+/// Wakes up to `limit` threads waiting on a futex, longest-waiting first, and returns how many were
+/// woken.
 pub fn wake(futex: i64, limit: i64) -> i64 {
     for woken in 0..limit {
         let waiters = waiting().filter(|(_, wait)| wait.futex == Some(futex));
@@ -212,7 +214,7 @@ pub fn wake(futex: i64, limit: i64) -> i64 {
     limit
 }
 
-/// Ends the wait of a thread, if it does not block all of `signals`.
+/// Interrupts a thread's wait, unless the thread blocks all of `signals`.
 pub fn interrupt(thread: &Thread, signals: u64) {
     if signals & !thread.mask.get() != 0 && thread.state.get() != State::Runnable {
         thread.is_interrupted.set(true);
@@ -220,7 +222,7 @@ pub fn interrupt(thread: &Thread, signals: u64) {
     }
 }
 
-/// Interrupts the first thread that can take a signal that was sent to the process.
+/// Interrupts the first thread that can handle a signal pending for the process.
 pub fn interrupt_for_pending_signals() -> Option<&'static Thread> {
     let pending = signals::pending();
     let thread = threads().find(|thread| pending & !thread.mask.get() != 0)?;
@@ -232,7 +234,7 @@ pub fn is_busy() -> bool {
     current().work.get() >= BUSY_WORK
 }
 
-/// Counts work of the current thread, unless it would have to pause for it.
+/// Charges work to the current thread, unless that would require it to pause.
 pub fn try_charge(work: i64) -> bool {
     let before = current().work.get();
     let is_free = before + work < BUSY_WORK || before % SLICE_WORK + work < SLICE_WORK;
@@ -242,8 +244,8 @@ pub fn try_charge(work: i64) -> bool {
     is_free
 }
 
-/// Counts work of the current thread. A busy one pauses, so that a loop that reads the clock or
-/// polls sees time pass, and costs little.
+/// Charges work to the current thread. A busy thread pauses, so that a loop that polls or reads the
+/// clock sees time pass and stays cheap to simulate.
 pub fn charge(work: i64) {
     if try_charge(work) {
         return;
@@ -259,7 +261,7 @@ fn switch() {
     let next = choose();
     let previous = CURRENT.replace(next);
     if !core::ptr::eq(previous, next) {
-        // SAFETY: `start` or `spawn` has noted the thread pointer of `next`, which runs now. The
+        // SAFETY: `start` or `spawn` recorded the thread pointer of `next`, which runs now. The
         // runtime itself has no thread-local variables.
         unsafe { syscall(SYS_ARCH_PRCTL, [ARCH_SET_FS, next.thread_pointer.get()]) };
         // SAFETY: `switch_stack` or `spawn` has left a frame on the stack of `next`.
@@ -268,7 +270,8 @@ fn switch() {
 }
 
 fn choose() -> &'static Thread {
-    let order = |it: &&Thread| (it.yields.get(), random::hash([it.number.get(), now_us()]));
+    let order =
+        |thread: &&Thread| (thread.yields.get(), random::hash([thread.number.get(), now_us()]));
     loop {
         let runnable = threads().filter(|thread| thread.state.get() == State::Runnable);
         if let Some(thread) = runnable.min_by_key(order) {
@@ -285,17 +288,19 @@ fn choose() -> &'static Thread {
                 thread.state.set(State::Runnable);
             }
         }
-        // The kernel gives the signal to whichever thread returns to the program first.
+        // The kernel delivers the signal to whichever thread returns to the program first.
         if let Some(thread) = receiver {
             return thread;
         }
     }
 }
 
-/// Saves the registers that a function must preserve. The program's are in its signal frame.
+/// Switches stacks, saving the callee-saved registers. The program's own registers are in its
+/// signal frame.
 ///
 /// # Safety
-/// `previous` is writable, and `next` points to a frame that this function or [`spawn`] has left.
+/// `previous` must be writable, and `next` must point to a frame left by this function or by
+/// [`spawn`].
 #[unsafe(naked)]
 unsafe extern "C" fn switch_stack(previous: *mut i64, next: i64) {
     core::arch::naked_asm!(

@@ -31,7 +31,7 @@ pub unsafe fn sigaction(call: SystemCall) -> i64 {
         return call.run();
     };
     action.mask &= !bit(SIGSYS);
-    // SAFETY: This is the program's own action, with another mask.
+    // SAFETY: This is the program's own action with a different mask.
     unsafe { call.with(1, input(&action)) }.run()
 }
 
@@ -82,7 +82,7 @@ pub fn raise(set: u64) {
     }
 }
 
-/// The pending signals that have an effect.
+/// The pending signals that are not ignored.
 pub fn pending() -> u64 {
     let mut set = 0_u64;
     // SAFETY: The kernel writes the 8 bytes of `set`.
@@ -94,7 +94,7 @@ pub fn pending() -> u64 {
     members(set).filter(has_effect).map(bit).sum()
 }
 
-/// Whether a call is to be repeated after the pending signals outside of `mask`.
+/// Whether a call should be restarted after handling the pending signals that are not in `mask`.
 pub fn should_restart(mask: u64) -> bool {
     members(pending() & !mask).all(|signal| action(signal).flags & SA_RESTART != 0)
 }

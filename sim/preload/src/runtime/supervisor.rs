@@ -64,7 +64,8 @@ pub fn report_escape(reason: core::fmt::Arguments) -> ! {
     }
 }
 
-/// Ends the program, with a predicate that says what it does.
+/// Terminates the program because it cannot be simulated. The reason is a verb phrase, such as
+/// "sends UDP".
 macro_rules! escape {
     ($($reason:tt)*) => { $crate::runtime::supervisor::report_escape(format_args!($($reason)*)) };
 }

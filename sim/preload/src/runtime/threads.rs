@@ -1,4 +1,4 @@
-//! The system calls with which threads start, end, sleep, and wait for each other.
+//! The system calls for thread creation, exit, sleep and synchronisation.
 
 use super::call::{SystemCall, int, rehearsal_sigreturn};
 use super::clock::Time;
@@ -9,18 +9,19 @@ use super::{clock, processes, signals};
 use crate::linux::*;
 use crate::syscall::{input, integer_syscall};
 
-/// A sleep this short only lets other threads run. The JVM has one in many garbage collections,
-/// whose number would otherwise shift all later times.
+/// Sleeps up to this length only yield. The JVM sleeps briefly in many garbage collections, so the
+/// number of collections would otherwise shift all later times.
 const MAX_YIELD_US: i64 = 10;
 
 pub fn id(thread: &Thread) -> i64 {
     processes::id() + thread.number.get()
 }
 
-/// The new thread begins as if it returned from the handler, with a copy of the caller's context.
+/// Creates a thread that starts as if returning from the handler, with a copy of the caller's
+/// context.
 ///
 /// # Safety
-/// `call` is a `clone` with `CLONE_THREAD`, and `context` is that of its caller.
+/// `call` is a `clone` with `CLONE_THREAD`, and `context` is the calling thread's context.
 pub unsafe fn clone(call: SystemCall, context: &SignalContext) -> i64 {
     let [flags, stack, parent_id, child_id, thread_pointer, _] = call.arguments();
     let alternate_stack = [0, SS_DISABLE, 0];
@@ -68,7 +69,8 @@ pub unsafe fn futex(call: SystemCall) -> i64 {
         FUTEX_WAIT_BITSET => clock::at(CLOCK_MONOTONIC, timeout()),
         FUTEX_WAKE | FUTEX_WAKE_BITSET => {
             let woken = scheduler::wake(address, int(value).max(1));
-            // A busy thread might hold a lock in all its pauses. Now it has released it.
+            // A busy thread might be holding a lock every time it pauses, so yield now that it has
+            // released one.
             if woken > 0 && scheduler::is_busy() {
                 scheduler::yield_now();
             }
@@ -83,7 +85,8 @@ pub unsafe fn futex(call: SystemCall) -> i64 {
         return -EAGAIN;
     }
     if is_shared {
-        // Another process cannot wake this thread, but it changes the value before it tries.
+        // Another process cannot wake this thread, but it changes the futex value before trying to,
+        // so poll the value.
         return scheduler::poll(deadline, || has_changed().then_some(0)).unwrap_or(-ETIMEDOUT);
     }
     scheduler::wait(Wait { deadline, futex: Some(address), polls: false })
@@ -102,7 +105,7 @@ pub fn sleep(deadline: i64, remaining: UserPtr<Time>) -> i64 {
 }
 
 pub fn kill(thread_id: i64, signal: i64) -> i64 {
-    // libc has noted the real id of the main thread before the runtime started.
+    // libc cached the real id of the main thread before the runtime started.
     let is_main = thread_id == integer_syscall(SYS_GETPID, []);
     let thread_id = if is_main { processes::id() } else { thread_id };
     let Some(thread) = scheduler::threads().find(|thread| id(thread) == thread_id) else {

@@ -20,7 +20,7 @@ impl Control {
     }
 
     pub fn reply(&mut self, reply: Reply) {
-        // If the process has died, `receive` tells.
+        // If the process has died, `receive` reports it.
         let _ = self.socket.write_all(reply.encode().as_flattened());
     }
 
@@ -28,7 +28,7 @@ impl Control {
     pub fn receive(&mut self) -> Result<Option<(Request, String)>, Escape> {
         let mut message = Message::default();
         let mut watchdog = Watchdog::default();
-        // A request is written in one piece, so a timeout loses no part of it.
+        // A request is written atomically, so a timeout cannot lose part of it.
         while let Err(error) = self.socket.read_exact(message.as_flattened_mut()) {
             if error.kind() != ErrorKind::WouldBlock {
                 watchdog::wait_until_dead(self.pid)?;

@@ -1,4 +1,4 @@
-//! Finds a program, and tells from its file whether the library can be preloaded into it.
+//! Locates an executable and inspects it to determine whether the library can be preloaded.
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -9,20 +9,20 @@ use nix::unistd::{AccessFlags, access};
 
 const PT_INTERP: u64 = 3;
 const SETUID_OR_SETGID: u32 = 0o6000;
-/// Linux follows so many `#!` lines.
+/// The maximum number of nested `#!` interpreters that Linux follows.
 const INTERPRETERS_MAX: usize = 5;
 
-/// Searches as `execvp` does.
+/// Searches for a program in the same way as `execvp`.
 pub fn find(program: &str, search_path: &OsStr) -> Option<PathBuf> {
-    let is_executable = |it: &PathBuf| it.is_file() && access(it, AccessFlags::X_OK).is_ok();
+    let is_executable = |path: &PathBuf| path.is_file() && access(path, AccessFlags::X_OK).is_ok();
     if program.contains('/') {
         return Some(program.into()).filter(is_executable);
     }
     std::env::split_paths(search_path).map(|dir| dir.join(program)).find(is_executable)
 }
 
-/// Whether it may run without the library. These parts of glibc are statically linked, but only
-/// list libraries: Python runs the first, and RocksDB the others, through `ldd`.
+/// Whether `program` may run without the library. These glibc tools are statically linked, but only
+/// list libraries. Python runs `ldconfig`, and RocksDB runs the loaders through `ldd`.
 pub fn is_harmless(program: &str) -> bool {
     let names = ["ldconfig", "ldconfig.real", "ld-linux-x86-64.so.2", "ld-linux.so.2"];
     names.iter().any(|name| Path::new(program).ends_with(name))
@@ -36,14 +36,16 @@ fn interpreter(script: &Path) -> Option<String> {
     line.lines().next()?.split_whitespace().next().map(str::to_owned)
 }
 
-/// Whether the loader may run it in secure-execution mode, which ignores `LD_PRELOAD` (ld.so(8)).
+/// Whether the loader may run `program` in secure-execution mode, which ignores `LD_PRELOAD`
+/// (ld.so(8)).
 fn gains_privileges(program: &Path) -> bool {
     program.metadata().is_ok_and(|file| file.is_file() && file.mode() & SETUID_OR_SETGID != 0)
         || rustix::fs::getxattr(program, "security.capability", &mut [0_u8; 64]).is_ok()
 }
 
-/// What kind of program it is, if it is known not to work. For a script, its interpreter counts.
-/// A program that fails only after its start has run unconfined until then.
+/// Describes the kind of program if it is known to be unsupported. For a script, the interpreter is
+/// inspected. Checking up front matters because a program that is rejected only after it starts has
+/// already run outside the simulation.
 ///
 /// `locate` turns a path as the program sees it into a path that this process can open.
 pub fn obstacle(path: &Path, locate: &dyn Fn(&str) -> PathBuf) -> Option<&'static str> {

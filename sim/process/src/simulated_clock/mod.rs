@@ -1,7 +1,8 @@
-//! The simulated clock: the supervisor of the library in the crate `preload`.
+//! The simulated clock, implemented as the supervisor of the `preload` crate's library.
 //!
-//! The program and its children take turns. A turn ends when all threads of the process wait, and a
-//! `run` when no process has anything left to do. In between, all of them stand still.
+//! The program and its children take turns. A turn ends when all threads of the process are
+//! blocked, and a `run` ends when no process has anything left to do. Between runs, all processes
+//! are suspended.
 
 mod control;
 mod environment;
@@ -26,20 +27,21 @@ use crate::launch::Launch;
 use crate::process_group::ProcessGroup;
 use crate::sandbox::Sandbox;
 
-/// Simulated process ids are above all that Linux assigns.
+/// Simulated process ids are higher than any id that Linux assigns.
 const MIN_PID: u64 = 5_000_000;
-/// Leaves room for the ids of threads.
+/// The gap between process ids, which leaves room for thread ids.
 const PID_STEP: i64 = 1_000;
 const MAX_PROCESSES: usize = 256;
-/// For one `run`. Ends a loop such as a script that executes itself.
+/// The request limit for one `run`. It breaks endless loops, such as a script that executes itself.
 const MAX_REQUESTS: u32 = 50_000;
-/// Lets the other threads finish what they can do at once.
+/// A short delay that lets the other threads finish any work that is ready.
 const REPORT_DELAY: Duration = Duration::from_micros(100);
 
 /// The program, or one of its descendants.
 struct Member {
     control: Control,
-    /// Until when it waits, in microseconds. `None` before its first turn.
+    /// The deadline that the process is waiting for, in microseconds. `None` until it is first
+    /// scheduled.
     deadline: Option<i64>,
 }
 
@@ -51,18 +53,18 @@ enum Turn {
 }
 
 struct SimulatedClock {
-    /// In the order of their next turns.
+    /// The processes, in scheduling order.
     members: VecDeque<Member>,
-    /// The real ids of all members that there have been, in the order of their simulated ones.
+    /// The real process ids of all past and present members, ordered by simulated id.
     real_pids: Vec<i64>,
     first_pid: i64,
-    /// The program that is being executed, until the library in it reports.
+    /// The program being executed, until its preloaded library sends the first request.
     loading: Option<String>,
     listener: UnixListener,
     ports: Vec<u16>,
     rng: Rng,
     requests: u32,
-    /// For the next report.
+    /// The delay to apply to the next work report.
     report_delay: Duration,
 }
 
@@ -72,9 +74,9 @@ pub fn spawn(launch: Launch, sandbox: &Sandbox) -> io::Result<State> {
     if let Some(obstacle) = path.and_then(|path| executable::obstacle(&path, &|name| name.into())) {
         return Ok(State::Refused(Escape(format!("is {obstacle}"))));
     }
-    fs::create_dir_all(sandbox.dir().join(environment::TEMP_FOLDER))?;
+    fs::create_dir_all(sandbox.dir().join(environment::TEMP_DIRECTORY))?;
     let dir = sandbox.process_dir()?;
-    // The full path may be too long for a socket.
+    // The full path may be too long for a Unix socket address.
     let open_dir = File::open(&dir)?;
     let address = PathBuf::from(format!("/proc/self/fd/{}/listener", open_dir.as_raw_fd()));
     let listener = UnixListener::bind(&address)?;
@@ -109,13 +111,13 @@ impl Driver for SimulatedClock {
         let now_us = now.as_micros().cast_signed();
         let clocks = Reply { value: 0, now_us, wall_us: wall.as_micros().cast_signed() };
         self.requests = 0;
-        // How many members have seen all that has happened.
+        // The number of members that have observed all activity so far.
         let mut settled = 0;
         while settled < self.members.len() {
-            let mut member = self.members.pop_front().expect("one is not settled");
+            let mut member = self.members.pop_front().expect("a member has not settled yet");
             let turn = self.take_turn(&mut member, clocks, connections);
             if let Some(program) = self.loading.take() {
-                // The loader exits with 127 if a library is missing. Above that are signals.
+                // The loader exits with 127 if a library is missing. Higher codes indicate signals.
                 let code = group.exit_code().filter(|&code| code >= 127);
                 let reason = format!("runs `{program}`, which does not load preloaded libraries");
                 return code.map(Some).ok_or(Escape(reason));
@@ -124,7 +126,7 @@ impl Driver for SimulatedClock {
                 Turn::Idle => settled += 1,
                 Turn::Active => settled = 1,
                 Turn::Exited => {
-                    // This also waits for the kernel's lock under which SIGCHLD is being sent.
+                    // This also waits for the kernel lock that is held while SIGCHLD is sent.
                     if let Some(code) = group.exit_code() {
                         return Ok(Some(code));
                     }
@@ -157,7 +159,7 @@ impl SimulatedClock {
             self.loading = None;
             self.requests += 1;
             if self.requests > MAX_REQUESTS {
-                return Err(Escape("spins: its processes never all wait".to_owned()));
+                return Err(Escape("spins: its processes are never all blocked".to_owned()));
             }
             let value = match request.kind {
                 RequestKind::Wait | RequestKind::WaitAgain => {
@@ -188,7 +190,7 @@ impl SimulatedClock {
     }
 
     fn connect(&self, port: i64, connections: &mut Connections) -> Result<(), Escape> {
-        let Some(port_index) = self.ports.iter().position(|&it| i64::from(it) == port) else {
+        let Some(port_index) = self.ports.iter().position(|&known| i64::from(known) == port) else {
             return Err(Escape(format!("connects to 127.0.0.1:{port}")));
         };
         let (stream, _) = self.listener.accept()?;
@@ -197,7 +199,7 @@ impl SimulatedClock {
         Ok(())
     }
 
-    /// Returns its simulated id.
+    /// Registers a child process and returns its simulated id.
     fn add_child(&mut self, pid: i64) -> Result<i64, Escape> {
         if self.members.len() >= MAX_PROCESSES {
             return Err(Escape(format!("has more than {MAX_PROCESSES} processes")));

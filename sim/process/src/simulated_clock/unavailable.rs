@@ -1,4 +1,4 @@
-//! Stands in for this folder where there is no simulated clock.
+//! A stub that replaces this module in builds without the simulated clock.
 
 use std::io;
 
@@ -10,7 +10,7 @@ pub fn spawn(_: Launch, _: &Sandbox) -> io::Result<State> {
     let reason = if cfg!(feature = "simulated-clock") {
         "does not run on x86-64 Linux with glibc"
     } else {
-        "is tested by a build without the feature `simulated-clock`"
+        "is being tested by a build without the `simulated-clock` feature"
     };
     Ok(State::Refused(Escape(reason.to_owned())))
 }

@@ -1,7 +1,7 @@
-//! Notices a process that will never give control back.
+//! Detects a process that will never return control to the supervisor.
 //!
-//! It judges by the state and the CPU time of the process. On an overloaded machine that is
-//! runnable or waits for the disk, which raises no alarm however long it takes.
+//! Detection is based on process state and CPU time. On an overloaded machine a process is runnable
+//! or waiting for the disk, which never triggers the watchdog, however long it takes.
 
 use std::thread;
 use std::time::Duration;
@@ -42,7 +42,7 @@ impl Watchdog {
     }
 }
 
-/// Waits until a process that is exiting has closed all its files.
+/// Waits until an exiting process has closed all its files.
 pub fn wait_until_dead(pid: u32) -> Result<(), Escape> {
     const INTERVAL: Duration = Duration::from_micros(100);
     let mut watchdog = Watchdog::default();

@@ -17,16 +17,16 @@ pub fn compile(sandbox: &Sandbox, options: &[&str]) -> String {
     let path = sandbox.dir().join("program").display().to_string();
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/program.c");
     let status = Command::new("cc").args([source, "-pthread", "-o", &path]).args(options).status();
-    assert!(status.expect("there is a C compiler").success());
+    assert!(status.expect("a C compiler is installed").success());
     path
 }
 
 pub fn sandbox() -> Sandbox {
-    Sandbox::new().expect("there is a temporary folder")
+    Sandbox::new().expect("a temporary directory can be created")
 }
 
 pub fn launch(clock: Clock, seed: u64, command: &[&str]) -> Launch {
-    let ports = Ports::open(clock, 2).expect("there are free ports");
+    let ports = Ports::open(clock, 2).expect("free ports are available");
     let variables = vec![("PORT".to_owned(), ports.numbers()[1].to_string())];
     Launch {
         command: command.iter().map(|&word| word.to_owned()).collect(),
@@ -45,7 +45,7 @@ pub struct Harness {
 
 impl Harness {
     pub fn new(sandbox: &Sandbox, launch: Launch) -> Self {
-        let process = Process::spawn(launch, sandbox).expect("it can be executed");
+        let process = Process::spawn(launch, sandbox).expect("the program is executable");
         Self { process, now: Instant::ZERO, effects: Vec::new() }
     }
 
@@ -53,7 +53,7 @@ impl Harness {
         Self::new(sandbox, launch(clock, 1, &["sh", "-c", script]))
     }
 
-    /// Runs the process once, now.
+    /// Runs the process once at the current time.
     pub fn run(&mut self) {
         for effect in self.process.run(self.now, WallTime::from_micros(self.now.as_micros())) {
             if let Effect::Sent { socket, bytes } = &effect {
@@ -71,7 +71,7 @@ impl Harness {
         while !is_done(self) {
             let wake_at = self.process.wake_at();
             self.now = wake_at.unwrap_or_else(|| panic!("stuck after {:?}", self.effects.last()));
-            assert!(self.now < Instant::ZERO + Duration::from_secs(120), "it takes too long");
+            assert!(self.now < Instant::ZERO + Duration::from_secs(120), "the program timed out");
             self.run();
         }
     }
@@ -80,7 +80,8 @@ impl Harness {
         self.run_until(|harness| harness.lines().contains(&line));
     }
 
-    /// The exit code, or the reason of the escape.
+    /// Runs the process to completion. Returns the exit code, or the reason it could not be
+    /// simulated.
     pub fn finish(&mut self) -> Result<i32, String> {
         let end = |harness: &Self| match harness.effects.last()? {
             Effect::Exited { code } => Some(Ok(*code)),
@@ -88,7 +89,7 @@ impl Harness {
             _ => None,
         };
         self.run_until(|harness| end(harness).is_some());
-        end(self).expect("it has ended")
+        end(self).expect("the program has exited")
     }
 
     pub fn lines(&self) -> Vec<&str> {

@@ -1,4 +1,5 @@
-//! What holds on both clocks. The tests are inside the crate to get a less patient watchdog.
+//! Tests behaviour common to both clocks. The tests live inside the crate so that they get a
+//! shorter watchdog timeout.
 
 mod harness;
 #[cfg(all(feature = "simulated-clock", target_arch = "x86_64"))]
@@ -10,7 +11,7 @@ use self::harness::{CLOCKS, Harness, compile, launch, sandbox};
 use crate::{Effect, Process, Socket};
 
 #[test]
-fn megabytes_pass_in_both_directions_and_a_close_comes_after_them() {
+fn large_transfers_complete_in_both_directions_before_the_close() {
     let sandbox = sandbox();
     let program = compile(&sandbox, &[]);
     for &clock in CLOCKS {
@@ -31,7 +32,7 @@ fn a_missing_program_is_an_error() {
 }
 
 #[test]
-fn a_crash_comes_after_the_last_output() {
+fn a_crash_is_reported_after_the_last_output() {
     let sandbox = sandbox();
     let script = format!("ulimit -c 0; printf oops >&2; exec {} abort", compile(&sandbox, &[]));
     for &clock in CLOCKS {
@@ -71,7 +72,7 @@ fn a_program_that_ignores_sigterm_runs_until_it_is_killed() {
 }
 
 #[test]
-fn a_flood_comes_in_portions_and_long_lines_are_cut() {
+fn an_output_flood_is_chunked_and_long_lines_are_truncated() {
     let sandbox = sandbox();
     for &clock in CLOCKS {
         let mut harness = Harness::script(&sandbox, clock, "printf '%200000s\n' x; yes");
@@ -81,13 +82,13 @@ fn a_flood_comes_in_portions_and_long_lines_are_cut() {
     }
 }
 
-/// The children hold a lock, which is free once they are all dead.
+/// The children hold a lock, which is released once they have all exited.
 #[test]
 fn no_child_outlives_the_process_or_the_sandbox() {
     for &clock in CLOCKS {
         for drops_sandbox in [false, true] {
             let sandbox = sandbox();
-            let file = tempfile::NamedTempFile::new().expect("there is a temporary folder");
+            let file = tempfile::NamedTempFile::new().expect("a temporary file can be created");
             let lock = file.path().display().to_string();
             let children = "sleep 600 & (setsid sh -c 'echo ready; sleep 600' &); wait";
             let script = format!("exec 9<{lock}; flock 9; {children}");
@@ -100,7 +101,7 @@ fn no_child_outlives_the_process_or_the_sandbox() {
                 drop(harness);
             }
             let status = Command::new("flock").args(["--wait", "60", &lock, "true"]).status();
-            assert!(status.expect("there is flock").success());
+            assert!(status.expect("`flock` is installed").success());
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Determinism, the passing of time, and each kind of escape.
+//! Tests determinism, the passage of time, and each way in which a program can escape the
+//! simulation.
 
 use std::fs::{Permissions, set_permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -9,9 +10,9 @@ use super::harness::{Harness, compile, launch, sandbox};
 use crate::Clock::Simulated;
 
 #[test]
-fn the_seed_decides_the_order_of_threads_and_all_random_values() {
-    let folder = sandbox();
-    let program = compile(&folder, &[]);
+fn the_seed_determines_thread_order_and_all_random_values() {
+    let directory = sandbox();
+    let program = compile(&directory, &[]);
     let children = "for i in 1 2 3; do (echo $i | cat) & echo $! $TMPDIR; done; wait";
     for script in [&format!("{program} threads"), &format!("env -i {program} random"), children] {
         let effects = |seed| {
@@ -27,17 +28,17 @@ fn the_seed_decides_the_order_of_threads_and_all_random_values() {
 }
 
 #[test]
-fn time_jumps_when_all_wait() {
+fn time_advances_when_all_threads_are_blocked() {
     let sandbox = sandbox();
     let mut harness = Harness::script(&sandbox, Simulated, "sleep 86400; date +%s");
     harness.run();
-    harness.now = harness.process.wake_at().expect("it sleeps");
+    harness.now = harness.process.wake_at().expect("the program is sleeping");
     harness.run();
     assert_eq!(harness.lines(), ["86400"]);
 }
 
 #[test]
-fn the_static_helpers_of_glibc_may_run() {
+fn static_glibc_helpers_are_allowed() {
     let script = "/sbin/ldconfig -p | grep -q libc.so && ldd /bin/sh | grep -q libc.so";
     assert_eq!(Harness::script(&sandbox(), Simulated, script).finish(), Ok(0));
 }
@@ -52,7 +53,7 @@ fn a_child_can_be_killed() {
 }
 
 #[test]
-fn a_program_works_or_its_escape_is_named() {
+fn a_program_works_or_its_unsupported_behaviour_is_reported() {
     let sandbox = sandbox();
     let program = compile(&sandbox, &[]);
     for (behaviour, end) in [
@@ -72,7 +73,7 @@ fn a_program_works_or_its_escape_is_named() {
 }
 
 #[test]
-fn a_program_without_libc_is_named_also_behind_a_shell() {
+fn a_program_without_libc_is_detected_even_behind_a_shell() {
     let like_go = r#"-Dmain=__attribute__((section(".go.buildinfo"))) main"#;
     for (option, kind) in [
         ("-static", "a statically linked program"),

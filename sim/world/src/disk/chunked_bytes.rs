@@ -1,6 +1,6 @@
-//! The bytes of a file in chunks of equal size, so that a growing file is never copied. Equal
-//! chunks are in memory only once, because the replicas of a partition have the same bytes, and old
-//! chunks are compressed.
+//! Stores file content in fixed-size chunks, so that a growing file is never copied. Identical
+//! chunks are deduplicated, because the replicas of a partition hold the same bytes. Old chunks are
+//! compressed.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -14,14 +14,14 @@ use crate::arena::Arena;
 
 const CHUNK_BYTES: usize = 16 * 1024;
 
-/// How many of the last full chunks of a world are not compressed (16 MiB).
+/// The number of most recent full chunks per world that stay uncompressed (16 MiB).
 const RECENT_CHUNKS: usize = 1024;
 
-/// How many of the last full chunks are compared with a new one. The replicas of a partition fill
-/// the same chunk within moments.
+/// The number of most recent full chunks that a new chunk is compared with. The replicas of a
+/// partition fill the same chunk at almost the same time.
 const COMPARED_CHUNKS: usize = 24;
 
-/// A full chunk that several files may have.
+/// A full chunk that may be shared between files.
 #[derive(Clone)]
 struct SharedChunk(Rc<RefCell<ChunkContent>>);
 
@@ -42,7 +42,7 @@ impl SharedChunk {
         }
     }
 
-    /// Whether the chunk is not compressed and has this content.
+    /// Whether the chunk is uncompressed and equal to `content`.
     fn is_plain(&self, content: &[u8]) -> bool {
         matches!(&*self.0.borrow(), ChunkContent::Plain(bytes) if bytes == content)
     }
@@ -53,12 +53,13 @@ impl SharedChunk {
     }
 }
 
-/// The last full chunks of all disks of a world, and memory for reads of those that are not full.
+/// The most recent full chunks across all disks in a world, and an arena for reads from partial
+/// chunks.
 #[derive(Clone, Default)]
 pub(crate) struct RecentChunks(Rc<RefCell<VecDeque<SharedChunk>>>, Rc<RefCell<Arena>>);
 
 impl RecentChunks {
-    /// Returns a chunk with this content: a recent one, if there is one.
+    /// Returns a chunk with the given content, reusing a recent chunk if possible.
     fn share(&self, content: Vec<u8>) -> SharedChunk {
         let mut recent = self.0.borrow_mut();
         let mut compared = recent.iter().rev().take(COMPARED_CHUNKS);
@@ -79,7 +80,7 @@ impl RecentChunks {
 #[derive(Default)]
 pub(super) struct ChunkedBytes {
     full: Vec<SharedChunk>,
-    /// Never full.
+    /// The last chunk, which is never full.
     last: Vec<u8>,
     recent: RecentChunks,
 }
@@ -129,7 +130,7 @@ impl ChunkedBytes {
         self.append(beyond);
     }
 
-    /// Changes a chunk without changing those of others.
+    /// Modifies a chunk using copy-on-write, so that other files are unaffected.
     fn change(&mut self, chunk: usize, change: impl FnOnce(&mut [u8])) {
         match self.full.get_mut(chunk) {
             Some(shared) => {
@@ -141,7 +142,7 @@ impl ChunkedBytes {
         }
     }
 
-    /// The bytes of a range within the file.
+    /// Reads a range, which must lie within the file.
     pub(super) fn read(&self, range: Range<usize>) -> Bytes {
         let mut parts = chunk_ranges(range.clone());
         match (parts.next(), parts.next()) {
@@ -177,7 +178,7 @@ impl ChunkedBytes {
     }
 }
 
-/// The chunks that a range touches, and which part of each.
+/// Splits a byte range into chunk indexes and the range within each chunk.
 fn chunk_ranges(range: Range<usize>) -> impl Iterator<Item = (usize, Range<usize>)> {
     let mut at = range.start;
     std::iter::from_fn(move || {

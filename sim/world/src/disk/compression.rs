@@ -1,16 +1,17 @@
-//! Compresses bytes that repeat what came shortly before, as records do. It is fast rather than
-//! thorough.
+//! A simple LZ77-style compressor for repetitive data such as records. It favours speed over
+//! compression ratio.
 //!
-//! Compressed bytes are a sequence of: a number of new bytes, these bytes, a number of repeated
-//! bytes, and how far back they are. Numbers have 16 bits, so the input is shorter than 64 KiB.
+//! The output is a series of sequences, each with a literal length, the literal bytes, a match
+//! length and a match distance. Lengths and distances are 16 bits wide, so the input must be
+//! shorter than 64 KiB.
 
-/// Shorter repetitions are not worth their description.
+/// Shorter matches are not worth encoding.
 const MATCH_BYTES_MIN: usize = 8;
 
 pub(super) fn compress(input: &[u8]) -> Box<[u8]> {
-    assert!(input.len() <= usize::from(u16::MAX), "numbers have 16 bits");
+    assert!(input.len() <= usize::from(u16::MAX), "lengths must fit in 16 bits");
     let mut output = Vec::with_capacity(input.len() / 4);
-    // Where the last bytes with this hash are.
+    // The most recent input position for each hash value.
     let mut last_seen = [0_u16; 1024];
     let mut at = 0;
     let mut new_from = 0;
@@ -37,21 +38,22 @@ fn put_sequence(output: &mut Vec<u8>, new: &[u8], length: usize, distance: usize
     output.extend((distance as u16).to_le_bytes());
 }
 
-/// How many bytes at the beginning are equal.
-fn common_len(one: &[u8], other: &[u8]) -> usize {
-    let words = one.as_chunks::<8>().0;
-    let other_words = other.as_chunks::<8>().0;
-    let words = words.iter().zip(other_words).take_while(|(one, other)| one == other).count();
-    let rest = &one[words * 8..];
-    let other_rest = &other[words * 8..];
-    words * 8 + rest.iter().zip(other_rest).take_while(|(one, other)| one == other).count()
+/// The length of the common prefix of two slices.
+fn common_len(left: &[u8], right: &[u8]) -> usize {
+    let words = left.as_chunks::<8>().0;
+    let right_words = right.as_chunks::<8>().0;
+    let words = words.iter().zip(right_words).take_while(|(left, right)| left == right).count();
+    let rest = &left[words * 8..];
+    let right_rest = &right[words * 8..];
+    words * 8 + rest.iter().zip(right_rest).take_while(|(left, right)| left == right).count()
 }
 
-/// `length` is that of the result.
+/// `length` is the decompressed length.
 pub(super) fn decompress(mut input: &[u8], length: usize) -> Vec<u8> {
     let mut output = Vec::with_capacity(length);
     let number = |input: &mut &[u8]| {
-        let (number, rest) = input.split_first_chunk().expect("it was compressed here");
+        let (number, rest) =
+            input.split_first_chunk().expect("the input was produced by `compress`");
         *input = rest;
         usize::from(u16::from_le_bytes(*number))
     };
@@ -63,7 +65,7 @@ pub(super) fn decompress(mut input: &[u8], length: usize) -> Vec<u8> {
         let mut repeated = number(&mut input);
         let distance = number(&mut input);
         while repeated > 0 {
-            // The repetition may overlap its own beginning.
+            // A match may overlap the bytes that it produces.
             let part = repeated.min(distance);
             output.extend_from_within(output.len() - distance..output.len() - distance + part);
             repeated -= part;
@@ -80,7 +82,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn bytes_are_the_same_afterwards(
+        fn compression_round_trips(
             parts in prop::collection::vec((any::<u8>(), 0..5_u8, 0..300_usize), 0..40),
         ) {
             let part = |(first, step, length): (u8, u8, usize)| {
@@ -92,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn similar_records_need_a_tenth() {
+    fn similar_records_compress_well() {
         let record = |number: u32| format!("{number:012}{:.<90}", " 1600000000000000 p1");
         let bytes: Vec<u8> = (0..150).flat_map(|number| record(number).into_bytes()).collect();
         let compressed = compress(&bytes);

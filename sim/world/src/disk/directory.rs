@@ -1,5 +1,5 @@
-//! Names of files and directories: as the page cache has them, as the device has them, and the
-//! operations between the two.
+//! The directory tree in two versions, cached and durable, and the pending operations that separate
+//! them.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -13,7 +13,8 @@ use twox_hash::XxHash3_64;
 
 use super::FileId;
 
-/// A directory operation. It has no effect if the name belongs to another file by then.
+/// A directory operation. It has no effect if the path refers to a different file by the time it is
+/// applied.
 #[derive(Clone, Debug)]
 pub(super) enum DirectoryOp {
     Create { path: Arc<str>, file: FileId },
@@ -31,7 +32,7 @@ struct DirectoryView {
 }
 
 impl DirectoryView {
-    /// Returns the file that lost a name, if any.
+    /// Applies an operation. Returns the file that was unlinked, if any.
     fn apply(&mut self, op: DirectoryOp) -> Option<FileId> {
         match op {
             DirectoryOp::Create { path, file } => self.link(path, file),
@@ -50,7 +51,7 @@ impl DirectoryView {
         }
     }
 
-    /// Returns the file that had this name before.
+    /// Links `path` to `file`. Returns the file that `path` previously referred to.
     fn link(&mut self, path: Arc<str>, file: FileId) -> Option<FileId> {
         *self.links.entry(file).or_insert(0) += 1;
         self.files.insert(path, file).inspect(|before| self.remove_link(*before))
@@ -75,11 +76,11 @@ const RECENT_FILES: usize = 6;
 #[derive(Default)]
 pub(super) struct Directory {
     cached: DirectoryView,
-    /// The files of `cached` again, hashed for lookups: comparing thousands of long paths with a
-    /// common prefix would cost more than the disk call itself. Its order is never used.
+    /// A hash index of the files in `cached`. Comparing thousands of long paths with a common
+    /// prefix would cost more than the disk call itself. Its iteration order is never used.
     index: HashTable<(Arc<str>, FileId)>,
-    /// The last files that were found, with the address at which the caller keeps the path. Like a
-    /// file descriptor it saves the lookup; the name is still compared.
+    /// Recent lookups, keyed by the memory address of the caller's path string. Like a file
+    /// descriptor, this avoids a lookup, but the path is still compared.
     recent: RefCell<Vec<(usize, Arc<str>, FileId)>>,
     durable: DirectoryView,
     pending_ops: VecDeque<(u64, DirectoryOp)>,
@@ -111,7 +112,7 @@ impl Directory {
         Some(*file)
     }
 
-    /// Updates one name in the index.
+    /// Updates the index entry for `path`.
     fn update_index(&mut self, path: &Arc<str>) {
         self.recent.get_mut().clear();
         let hash_of = |(name, _): &(Arc<str>, FileId)| hash(name);
@@ -174,7 +175,7 @@ impl Directory {
         self.pending_ops.push_back((number, op));
     }
 
-    /// Whether this name is certain to survive power loss.
+    /// Whether the link from `path` to `file` is guaranteed to survive power loss.
     pub(super) fn is_durable(&self, path: &str, file: FileId) -> bool {
         self.durable.files.get(path) == Some(&file)
             && !self.pending_ops.iter().any(|(_, op)| match op {
@@ -189,15 +190,15 @@ impl Directory {
             })
     }
 
-    /// Whether the file has a name in the cache, on the device, or in an operation between the two.
+    /// Whether the file is linked in the cache, on the device, or by a pending operation.
     pub(super) fn is_linked(&self, file: FileId) -> bool {
         let named = |view: &DirectoryView| view.links.contains_key(&file);
         let made = |(_, op): &(u64, DirectoryOp)| matches!(op, DirectoryOp::Create { file: f, .. } if *f == file);
         named(&self.cached) || named(&self.durable) || self.pending_ops.iter().any(made)
     }
 
-    /// Makes the chosen operations up to `number` durable. Returns the files that lost a name,
-    /// which may have been their last one.
+    /// Makes the selected operations up to `number` durable. Returns the files that were unlinked,
+    /// which may now have no links left.
     pub(super) fn commit(
         &mut self,
         number: u64,
@@ -205,7 +206,7 @@ impl Directory {
     ) -> Vec<FileId> {
         let mut lost_name = Vec::new();
         let Self { durable, pending_ops, .. } = self;
-        // Usually all of them are chosen.
+        // Fast path: usually all operations are selected.
         while let Some((_, op)) = pending_ops.pop_front_if(|(at, op)| *at <= number && chosen(op)) {
             lost_name.extend(durable.apply(op));
         }
@@ -222,7 +223,7 @@ impl Directory {
         lost_name
     }
 
-    /// All files that still have a name after power loss.
+    /// All files that are still linked. Called after a power loss.
     pub(super) fn linked_files(&self) -> BTreeSet<FileId> {
         self.cached.files.values().copied().collect()
     }
@@ -231,7 +232,7 @@ impl Directory {
         self.pending_ops.len()
     }
 
-    /// Only the first `kept` operations that are not yet durable survive.
+    /// Simulates a power loss in which only the first `kept` pending operations survive.
     pub(super) fn power_loss(&mut self, kept: usize) {
         for (_, op) in self.pending_ops.drain(..).take(kept) {
             self.durable.apply(op);

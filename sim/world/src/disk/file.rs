@@ -1,4 +1,4 @@
-//! A file's content, and how to undo the changes that power loss may revert.
+//! A file's content, with an undo log of the changes that a power loss may revert.
 
 use std::collections::VecDeque;
 
@@ -12,7 +12,7 @@ pub(super) struct File {
     bytes: ChunkedBytes,
     /// Changes that are not durable, oldest first.
     undo: VecDeque<Undo>,
-    /// Length of the prefix that none of these changes has touched.
+    /// The length of the prefix that no pending change has touched.
     durable_prefix: usize,
 }
 
@@ -21,13 +21,13 @@ struct Undo {
     change: Change,
 }
 
-/// A change together with what it overwrote.
+/// A change and the data needed to undo it.
 enum Change {
-    /// The previous length.
+    /// An append, with the previous length.
     Appended { from: usize },
-    /// The previous bytes and the previous length.
+    /// An overwrite, with the previous bytes and length.
     Wrote { offset: usize, before: Box<Bytes>, len: usize },
-    /// The bytes that were cut off.
+    /// A truncation, with the bytes that were removed.
     Truncated { to: usize, tail: Box<Bytes> },
 }
 
@@ -51,8 +51,8 @@ impl File {
         self.bytes.len() as u64
     }
 
-    /// The length of the prefix that is certain to survive power loss, if changes up to `durable`
-    /// are durable.
+    /// The length of the prefix that is guaranteed to survive power loss, given that changes up to
+    /// `durable` are durable.
     pub(super) fn durable_len(&self, durable: u64) -> u64 {
         match self.undo.front() {
             None => self.len(),
@@ -116,14 +116,15 @@ impl File {
         self.bytes.flip((bit / 8) as usize, 1 << (bit % 8));
     }
 
-    /// A prefix of the changes survives; the last of them, if it is an append, may be torn.
+    /// Simulates a power loss. A prefix of the changes survives, and the last surviving change may
+    /// be torn if it is an append.
     pub(super) fn power_loss(&mut self, torn_tail: bool, damage: &mut Rng) {
         if self.undo.is_empty() {
             return;
         }
         let kept = damage.between(0, self.undo.len() as u64) as usize;
         while self.undo.len() > kept {
-            let undo = self.undo.pop_back().expect("there are more than are kept");
+            let undo = self.undo.pop_back().expect("the undo log is longer than the kept prefix");
             self.revert(undo.change);
         }
         if let Some(Undo { change: Change::Appended { from }, .. }) = self.undo.back()
@@ -145,8 +146,8 @@ impl File {
         }
     }
 
-    /// The append at `from` reached the device only in part: it is cut short, has a hole of zeros,
-    /// or is complete after all.
+    /// Simulates a torn write for the append at `from`: the appended data is truncated, gets a
+    /// zero-filled hole, or stays intact.
     fn tear(&mut self, from: usize, damage: &mut Rng) {
         let from = from as u64;
         let end = self.bytes.len() as u64;

@@ -1,17 +1,18 @@
-//! A node's disk: the page cache that calls act on, and what is left of it after power loss.
+//! A node's simulated disk: the page cache that calls operate on, and the state that survives a
+//! power loss.
 //!
-//! File contents are kept once, with an undo log of the changes that are not yet durable
-//! ([`file`]). Names are kept twice, cached and durable, with the operations between the two
-//! ([`directory`]). A sync covers the changes made before it was *requested*, and takes effect when
-//! it ends. After power loss, a random prefix of each file's unsynced changes is left, and a random
-//! prefix of the disk's unsynced directory operations.
+//! File contents are stored once, with an undo log of the changes that are not yet durable
+//! ([`file`]). The directory tree is stored twice, cached and durable, along with the pending
+//! operations ([`directory`]). A sync covers the changes made before it was *requested*, and takes
+//! effect when it completes. A power loss keeps a random prefix of each file's unsynced changes,
+//! and a random prefix of the disk's unsynced directory operations.
 //!
 //! Reads and syncs take time ([`Hardware`]). Writes only change the page cache.
 //!
-//! As on ext4, where directory operations go through one journal, any completed sync makes all
-//! earlier directory operations durable. Under `LoseRenames` it does not: syncing a file makes only
-//! the file's own creation durable (and the directories made so far). Renames and removals wait for
-//! the sync of their directory, and power loss always reverts them.
+//! As on ext4, where directory operations share one journal, any completed sync makes all earlier
+//! directory operations durable. The `LoseRenames` fault changes this: syncing a file then only
+//! persists the file's own creation and the directories created so far. Renames and removals need a
+//! sync of their directory, and a power loss before that always reverts them.
 
 mod chunked_bytes;
 mod compression;
@@ -39,35 +40,38 @@ use crate::hardware::Hardware;
 /// Identifies a file independently of its name.
 type FileId = u64;
 
-/// A read returns `WouldBlock` if the disk is busy for longer than this, µs. So a process that
-/// reads a large file in small parts does not wait for each of them.
+/// A read returns `WouldBlock` only if the disk is busy for longer than this, in µs. A process that
+/// reads a large file in small pieces therefore does not block on each piece.
 const READ_AHEAD_MICROS: u64 = 1_000;
-/// The same for bytes that are only counted, so that the disk and the network work side by side.
+/// The equivalent threshold for unstored (size-only) transfers, so that disk and network transfers
+/// overlap.
 const UNSTORED_BACKLOG_MICROS: u64 = 50_000;
 
 /// The disk of one node. It outlives the node's processes.
 pub(crate) struct SimDisk {
     node: u32,
     files: SortedMap<FileId, Box<File>>,
-    /// Shared with the other disks of the world.
+    /// Shared by all disks in the simulation.
     pub(crate) recent_chunks: RecentChunks,
     last_read: RefCell<LastRead>,
-    /// Files not used since power-on: their content is not in the page cache.
+    /// Files not accessed since power-on, whose content is therefore not in the page cache.
     uncached: BTreeSet<FileId>,
     directory: Directory,
-    /// Counts changes; a sync covers those up to the number at which it was requested.
+    /// The sequence number of the last change. A sync covers all changes up to the value at the
+    /// time of its request.
     last_change: u64,
     next_file: FileId,
     write_back: WriteBack,
-    /// Changes up to this one are durable, even if [`File::commit`] was not called for them yet.
+    /// Changes up to this sequence number are durable, even if [`File::commit`] has not been called
+    /// for them yet.
     written_back: u64,
     sync_latency_min: u64,
     sync_latency_max: u64,
     hardware: Hardware,
-    /// When the disk has transferred everything that was requested.
+    /// The time at which all requested transfers complete.
     busy_until: u64,
-    /// The files that existed when the process started, and how far it has read each of them;
-    /// `None` if it has not opened the file yet.
+    /// The read position in each file that existed when the process started, or `None` if the
+    /// process has not opened the file yet.
     unread: BTreeMap<FileId, Option<u64>>,
     slow: Option<SlowDisk>,
     is_stalled: bool,
@@ -80,17 +84,17 @@ pub(crate) struct SimDisk {
     sync_requests: BTreeMap<u32, SyncRequest>,
     last_request: u32,
     latency_rng: Rng,
-    /// Decides what power loss and bit rot damage.
+    /// Determines which data is damaged by power loss and bit rot.
     damage_rng: Rng,
-    /// The current or last process of the node.
+    /// The incarnation of the node's current or most recent process.
     incarnation: u64,
     last_ticket: u64,
-    /// Calls of this process that returned `WouldBlock`, and the steps that made them.
+    /// The current process's calls that returned `WouldBlock`, and the steps that made them.
     blocked: Vec<(Ticket, Cause)>,
 }
 
-/// The result of the last read. The followers and the consumers of a partition read the same
-/// records one after the other, and share this copy.
+/// The cached result of the last read. A partition's followers and consumers read the same records
+/// in quick succession and share this copy.
 #[derive(Default)]
 struct LastRead {
     file: FileId,
@@ -103,18 +107,18 @@ enum SyncTarget {
     File(FileId),
     Directory(Arc<str>),
     Missing,
-    /// Not a sync: the process waits to repeat a call, usually a read.
+    /// Not a sync: the process is waiting to retry a call, usually a read.
     Read,
 }
 
-/// A sync in progress. It continues if the process that requested it ends.
+/// A sync in progress. It continues even if the requesting process exits.
 struct SyncRequest {
     ticket: Ticket,
     incarnation: u64,
     cause: Cause,
     target: SyncTarget,
     covers_up_to: u64,
-    /// The sync was due during a stall and ends after it.
+    /// The sync fell due during a stall and completes once the stall ends.
     is_stalled: bool,
 }
 
@@ -167,7 +171,7 @@ impl SimDisk {
         self.hardware = hardware;
     }
 
-    /// Returns when the disk has also transferred this many bytes.
+    /// Queues a transfer of `bytes` bytes and returns its completion time.
     fn transfer(&mut self, bytes: u64, now: u64) -> u64 {
         let micros = bytes.saturating_mul(1_000_000).checked_div(self.hardware.disk_speed);
         self.busy_until = self.busy_until.max(now) + micros.unwrap_or(0);
@@ -178,7 +182,7 @@ impl SimDisk {
         self.blocked.clear();
     }
 
-    /// Whether the disk accepts writes, answers within 10 ms and completes syncs within a second.
+    /// Whether the disk accepts writes, responds within 10 ms and completes syncs within a second.
     pub(crate) fn is_healthy(&self) -> bool {
         let has_space = self.free_bytes.is_none_or(|free| free >= 1 << 20);
         let is_fast = self.slow.as_ref().is_none_or(|slow| slow.settings().2.as_micros() <= 10_000);
@@ -206,7 +210,7 @@ impl SimDisk {
         }
     }
 
-    /// Makes directory operations durable, and deletes files that have lost their last name.
+    /// Makes directory operations durable, and deletes files that have no links left.
     fn commit_directory(&mut self, covers_up_to: u64, chosen: impl FnMut(&DirectoryOp) -> bool) {
         for file in self.directory.commit(covers_up_to, chosen) {
             if !self.directory.is_linked(file) {
@@ -216,8 +220,8 @@ impl SimDisk {
         }
     }
 
-    /// Models the kernel's write-back of old changes. It is called at every access. Nothing becomes
-    /// durable on a device that fails, is stalled, or ignores syncs.
+    /// Models the kernel's write-back of old changes. Called on every access. Nothing becomes
+    /// durable on a device that is failing, stalled or ignoring syncs.
     #[inline]
     pub(crate) fn write_back(&mut self, now_micros: u64) {
         let is_time = self.write_back.check(now_micros, self.last_change);
@@ -241,11 +245,11 @@ impl SimDisk {
         self.last_change
     }
 
-    /// Prepares a change of a file, and returns the file with the number of the change.
+    /// Prepares to modify a file. Returns the change's sequence number and the file.
     #[inline(always)]
     fn begin_change(&mut self, id: FileId) -> (u64, &mut File) {
         let number = self.next_change();
-        let file = self.files.get_mut(&id).expect("every name has its file");
+        let file = self.files.get_mut(&id).expect("every directory entry refers to a file");
         file.commit(self.written_back);
         (number, file)
     }
@@ -255,7 +259,8 @@ impl SimDisk {
     }
 }
 
-/// Disk calls of machines. Each one begins with [`SimDisk::access`] or [`SimDisk::access_cached`].
+/// The disk calls that machines make. Each starts with [`SimDisk::access`] or
+/// [`SimDisk::access_cached`].
 impl SimDisk {
     /// Returns `WouldBlock` with a new ticket while the disk is stalled.
     #[inline]
@@ -284,7 +289,7 @@ impl SimDisk {
         Ok(())
     }
 
-    /// Loads a part of a file, if this process has not read it yet. Returns `WouldBlock` with a new
+    /// Loads part of a file if this process has not read it yet. Returns `WouldBlock` with a new
     /// ticket while the disk is busy.
     pub(crate) fn load(
         &mut self,
@@ -320,7 +325,7 @@ impl SimDisk {
         self.block_until(ready_at, queue)
     }
 
-    /// Returns `WouldBlock` with a new ticket until a slow disk answers.
+    /// Returns `WouldBlock` with a new ticket until a slow disk responds.
     #[inline(always)]
     pub(crate) fn wait_if_slow(
         &mut self,
@@ -356,7 +361,7 @@ impl SimDisk {
         Err(DiskError::WouldBlock(ticket))
     }
 
-    /// A file that does not exist is not cached either: the kernel has to read the directory.
+    /// A missing file counts as uncached, because the kernel has to read the directory.
     fn is_cached(&self, path: &str) -> bool {
         self.directory.find(path).is_some_and(|id| !self.uncached.contains(&id))
     }
@@ -381,7 +386,7 @@ impl SimDisk {
         Ok(self.files[&self.find(path)?].len())
     }
 
-    /// Returns the previous length.
+    /// Appends to a file and returns its previous length.
     pub(crate) fn append(&mut self, path: &str, bytes: &[u8]) -> Result<u64, DiskError> {
         self.ensure_writable()?;
         let found = self.directory.find(path);
@@ -430,12 +435,12 @@ impl SimDisk {
         Ok(last.bytes.clone())
     }
 
-    /// Called when bytes are changed that may have been read.
+    /// Invalidates the read cache. Called when bytes that may have been read are modified.
     fn forget_last_read(&mut self) {
         *self.last_read.get_mut() = LastRead::default();
     }
 
-    /// Returns the new length.
+    /// Truncates a file and returns its new length.
     pub(crate) fn truncate(&mut self, path: &str, length: u64) -> Result<u64, DiskError> {
         self.ensure_writable()?;
         let id = self.find(path)?;
@@ -474,7 +479,7 @@ impl SimDisk {
         Ok(())
     }
 
-    /// Requests a sync of a file, or of a directory.
+    /// Requests a sync of a file or directory.
     pub(crate) fn sync(&mut self, path: &str, is_dir: bool, queue: &mut Queue) -> Ticket {
         let ticket = self.next_ticket();
         let target = if !is_dir {
@@ -523,8 +528,8 @@ impl SimDisk {
             .push(written_at + latency + delay, QueuedEvent::SyncDone { node: self.node, request });
     }
 
-    /// Completes a sync, unless the disk is stalled. Returns the input for the process that
-    /// requested it, if that is still running, and the step that requested it.
+    /// Completes a sync unless the disk is stalled. If the requesting process is still running,
+    /// returns the input to deliver and the step that requested the sync.
     pub(crate) fn sync_done(&mut self, id: u32) -> Option<(Input, Cause)> {
         if self.is_stalled {
             self.sync_requests.get_mut(&id)?.is_stalled = true;
@@ -570,7 +575,7 @@ impl SimDisk {
 
 /// Faults.
 impl SimDisk {
-    /// Applies a fault. The end of a stall returns the calls that may be repeated.
+    /// Applies a fault. If it ends a stall, returns the blocked calls that can now be retried.
     pub(crate) fn apply(&mut self, fault: &DiskFault, queue: &mut Queue) -> Vec<(Ticket, Cause)> {
         match fault {
             DiskFault::SyncLatency { low, high } => {
@@ -598,7 +603,8 @@ impl SimDisk {
                 self.fail_writes = false;
                 self.fail_syncs = false;
                 if self.slow.take().is_some() {
-                    // What waits ends now. The events at the former times find no request.
+                    // Complete pending requests now. Their originally scheduled events will find no
+                    // request.
                     for &request in self.sync_requests.keys() {
                         queue.push(queue.now(), QueuedEvent::SyncDone { node: self.node, request });
                     }
@@ -612,19 +618,19 @@ impl SimDisk {
         Vec::new()
     }
 
-    /// Flips one bit of one byte, in the cache and on the device.
+    /// Flips one random bit, both in the cache and on the device.
     fn flip_random_bit(&mut self, path_contains: &str) {
         self.forget_last_read();
         let found = self.directory.files().filter(|(path, _)| path.contains(path_contains));
         let found: Vec<FileId> =
             found.map(|(_, id)| id).filter(|id| self.files[id].len() > 0).collect();
         if let Some(id) = self.damage_rng.choose(&found) {
-            let file = self.files.get_mut(id).expect("every name has its file");
+            let file = self.files.get_mut(id).expect("every directory entry refers to a file");
             file.flip(self.damage_rng.below(file.len() * 8));
         }
     }
 
-    /// Keeps what was synced, and a random prefix of the rest.
+    /// Simulates a power loss, keeping the synced data and a random prefix of the unsynced changes.
     pub(crate) fn power_loss(&mut self, now_micros: u64) {
         self.forget_last_read();
         self.write_back(now_micros);
@@ -652,7 +658,7 @@ impl SimDisk {
     }
 }
 
-/// Queries of observers.
+/// Read-only queries for observers.
 impl SimDisk {
     /// Whether [`Self::apply`] would change anything.
     pub(crate) fn would_change(&self, fault: &DiskFault) -> bool {
@@ -680,7 +686,7 @@ impl SimDisk {
         }
     }
 
-    /// The length of the prefix of this file that is certain to survive power loss.
+    /// The length of the file's prefix that is guaranteed to survive power loss.
     pub(crate) fn durable_len(&self, path: &str) -> Option<u64> {
         let id = self.directory.find(path)?;
         self.directory.is_durable(path, id).then(|| self.files[&id].durable_len(self.written_back))
@@ -692,7 +698,7 @@ impl SimDisk {
         self.durable_len(path).is_none_or(|durable| durable < self.files[&id].len())
     }
 
-    /// All files with their lengths, by path.
+    /// All files and their lengths, ordered by path.
     pub(crate) fn files(&self) -> impl Iterator<Item = (&str, u64)> {
         self.directory.files().map(|(path, id)| (path, self.files[&id].len()))
     }
@@ -705,8 +711,8 @@ mod tests {
     #[test]
     fn files_used_since_power_on_are_cached() {
         let mut disk = SimDisk::new(1, 0, "a");
-        disk.create_dir("/d").expect("there is space");
-        disk.append("/d/log", b"some").expect("there is space");
+        disk.create_dir("/d").expect("the disk has free space");
+        disk.append("/d/log", b"some").expect("the disk has free space");
         assert!(disk.is_cached("/d/log") && !disk.is_cached("/d/none"));
         (1..=60).for_each(|second| disk.write_back(second * 1_000_000));
         disk.power_loss(60_000_000);
@@ -726,14 +732,14 @@ mod tests {
             file_open_time,
             ..Hardware::default()
         });
-        disk.create_dir("/d").expect("there is space");
-        disk.append("/d/log", &vec![0; 20_000_000]).expect("there is space");
+        disk.create_dir("/d").expect("the disk has free space");
+        disk.append("/d/log", &vec![0; 20_000_000]).expect("the disk has free space");
         let mut read = |disk: &mut SimDisk| {
             for part in 0..20 {
                 while disk.load("/d/log", part * 1_000_000, 1_000_000, &mut queue).is_err() {
                     let due = queue.pop(u64::MAX);
                     let Some(QueuedEvent::SyncDone { request, .. }) = due else {
-                        panic!("the read ends")
+                        panic!("expected the read to complete")
                     };
                     assert!(matches!(disk.sync_done(request), Some((Input::DiskReady { .. }, _))));
                 }
@@ -743,6 +749,6 @@ mod tests {
         assert_eq!(read(&mut disk), 0, "the process has written the file itself");
         disk.start_process(2);
         assert_eq!(read(&mut disk), 101_000);
-        assert_eq!(read(&mut disk), 101_000, "it reads it only once");
+        assert_eq!(read(&mut disk), 101_000, "only the first read takes time");
     }
 }

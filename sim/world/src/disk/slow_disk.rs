@@ -1,6 +1,6 @@
-//! A disk that answers late. It works in rounds: the first call begins one, later calls join it,
-//! and at its end all of them are repeated and succeed. So a request that needs several calls waits
-//! once.
+//! Models a slow disk that serves calls in rounds. The first call starts a round, later calls join
+//! it, and all of them succeed when retried at the end of the round. A request that needs several
+//! calls therefore waits only once.
 
 use machine::{DiskAccess, Duration};
 
@@ -9,7 +9,8 @@ pub(super) struct SlowDisk {
     writes: bool,
     latency: Duration,
     round_ends_at: Option<u64>,
-    /// Calls succeed at this time: that of the first one after the last round.
+    /// The time of the first call after the last round ended. All calls made at that instant
+    /// succeed.
     answers_at: Option<u64>,
 }
 
@@ -22,7 +23,7 @@ impl SlowDisk {
         (self.reads, self.writes, self.latency)
     }
 
-    /// In µs.
+    /// The added latency for this kind of access, in µs.
     pub fn latency_of(&self, access: DiskAccess) -> u64 {
         let is_slow = match access {
             DiskAccess::Read => self.reads,
@@ -31,7 +32,7 @@ impl SlowDisk {
         if is_slow { self.latency.as_micros() } else { 0 }
     }
 
-    /// When a call has to be repeated; `None` if it succeeds now.
+    /// The time at which a call must be retried, or `None` if it succeeds now.
     pub fn blocked_until(&mut self, access: DiskAccess, now: u64) -> Option<u64> {
         let latency = self.latency_of(access);
         if latency == 0 {

@@ -11,12 +11,12 @@ const INTERVAL: Duration = Duration::from_secs(5);
 #[derive(Default)]
 pub(super) struct WriteBack {
     last_interval: u64,
-    /// Intervals with the number of the last change in each, oldest first.
+    /// Each interval and the sequence number of its last change, oldest first.
     dirty: VecDeque<(u64, u64)>,
 }
 
 impl WriteBack {
-    /// Records the last change if a new interval has begun, and returns whether one has.
+    /// Returns whether a new interval has started, and if so records the last change.
     pub(super) fn check(&mut self, now_micros: u64, last_change: u64) -> bool {
         let interval = now_micros / INTERVAL.as_micros();
         if interval == self.last_interval {
@@ -27,7 +27,7 @@ impl WriteBack {
         true
     }
 
-    /// The last change that has expired, if there is a new one.
+    /// Takes the sequence number of the most recent change that has newly expired, if any.
     pub(super) fn take_expired(&mut self) -> Option<u64> {
         let is_old = |interval: u64| {
             let age = self.last_interval.saturating_sub(interval + 1);

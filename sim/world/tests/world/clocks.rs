@@ -1,4 +1,4 @@
-//! Clocks that drift and jump, and their effect on processes.
+//! Tests clock drift and clock jumps, and their effect on processes.
 
 use bytes::Bytes;
 use machine::Duration;
@@ -11,7 +11,7 @@ fn sleeper() -> Script {
 }
 
 #[test]
-fn a_calendar_step_changes_no_wake_time() {
+fn a_wall_clock_step_does_not_affect_wake_times() {
     let mut test = TestWorld::new(1, [sleeper]);
     let node = test.nodes[0];
     let change = ClockFault::Step { micros: -3_600_000_000 };
@@ -31,7 +31,7 @@ fn a_fast_clock_wakes_early_and_a_slow_one_late() {
         test.apply(Fault::Clock { node, change: ClockFault::Drift { ppm } });
         let mut woken = Vec::new();
         test.run_seeing(secs(3), |step| woken.push(step.at));
-        assert_eq!(test.node(0).woke[0], secs(1), "by its own clock it is always on time");
+        assert_eq!(test.node(0).woke[0], secs(1), "the wake-up is on time by the node's own clock");
         woken[1]
     };
     assert_eq!(woken(0), secs(1));
@@ -53,7 +53,7 @@ fn a_change_of_drift_moves_the_wake_time() {
 }
 
 #[test]
-fn the_clock_keeps_running_between_two_processes() {
+fn the_clock_keeps_running_across_restarts() {
     let mut test = TestWorld::new(1, [Script::default]);
     test.run(secs(1)).kill(0).run(secs(5)).restart(0).run(secs(6));
     assert_eq!(test.world.clock_of(test.nodes[0]), secs(6));
@@ -82,12 +82,12 @@ fn a_paused_node_handles_its_inputs_when_it_resumes() {
             (ms(300), r#"Received { conn: c1, bytes: b"1" }"#),
             (ms(300), r#"Received { conn: c1, bytes: b"2" }"#),
         ],
-        "the alarm was due too, but the first input has already looked at the clock"
+        "the timer was also due, but the first input already checked the clock"
     );
 }
 
 #[test]
-fn with_service_time_inputs_wait_for_each_other() {
+fn service_time_makes_inputs_queue() {
     fn talker() -> Script {
         client().at(100, |me, cx| {
             for _ in 0..3 {
@@ -107,7 +107,7 @@ fn with_service_time_inputs_wait_for_each_other() {
 }
 
 #[test]
-fn a_stopped_machine_exits_by_itself() {
+fn a_stopped_machine_exits_cleanly() {
     let mut test = TestWorld::new(1, [Script::default]);
     let node = test.nodes[0];
     test.run(ms(5)).apply(Fault::Stop { node });
@@ -134,11 +134,11 @@ fn a_panic_is_reported_and_kills_only_its_node() {
 }
 
 #[test]
-fn a_new_process_gets_no_input_of_the_old_one() {
+fn a_new_process_receives_no_input_meant_for_the_old_one() {
     fn worker() -> Script {
         Script::default()
             .at(100, |_, cx| {
-                cx.disk().append("/f", b"x").expect("the disk is well");
+                cx.disk().append("/f", b"x").expect("the disk is healthy");
                 cx.disk().sync("/f");
             })
             .at(500, |_, _| {})
@@ -152,7 +152,7 @@ fn a_new_process_gets_no_input_of_the_old_one() {
 }
 
 #[test]
-fn somebody_outside_can_wake_a_node() {
+fn a_node_can_be_woken_externally() {
     let mut test = TestWorld::new(1, [Script::default]);
     test.run(ms(5)).world.wake(NodeId(0));
     test.run(ms(6));

@@ -14,7 +14,7 @@ fn fingerprint(seed: u64) -> u64 {
     test.world.fingerprint()
 }
 
-/// The expected number may change only together with the intended behaviour of the world.
+/// Update the expected fingerprint only when the world's behaviour is changed on purpose.
 #[test]
 fn the_fingerprint_depends_only_on_the_seed() {
     const SEVEN: u64 = 0x67b2_c771_1802_9bd4;
@@ -35,13 +35,16 @@ fn every_fault_is_included_in_the_fingerprint() {
 #[test]
 fn a_trace_has_a_line_for_each_step_and_fault() {
     let mut test = TestWorld::new(1, [talker, echo]);
-    let mut trace = Trace::new(Vec::new(), 1).expect("memory is enough");
+    let mut trace = Trace::new(Vec::new(), 1).expect("writing to memory cannot fail");
     test.run_seeing(ms(20), |step| {
         let node = ["a", "b"][step.node.0 as usize];
-        trace.step(node, step).expect("memory is enough");
+        trace.step(node, step).expect("writing to memory cannot fail");
     });
-    trace.fault(ms(20), &Fault::Kill { node: test.nodes[1] }).expect("memory is enough");
-    let text = String::from_utf8(trace.into_inner().expect("memory is enough")).expect("text");
+    trace
+        .fault(ms(20), &Fault::Kill { node: test.nodes[1] })
+        .expect("writing to memory cannot fail");
+    let text = String::from_utf8(trace.into_inner().expect("writing to memory cannot fail"))
+        .expect("text");
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(lines.len(), 10);
     assert_eq!(lines[0], r#"{"format":"rehearsal-trace","seed":1,"version":1}"#);

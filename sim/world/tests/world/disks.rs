@@ -1,4 +1,4 @@
-//! What disks keep, lose and corrupt.
+//! Tests disk durability, data loss and corruption.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use world::{DiskFault, Fault};
 
 use crate::scripted::{Script, TestWorld, ms, on_disk, within};
 
-/// Writes 100 bytes of `a` and syncs them, then 1000 bytes of `b` that it does not sync.
+/// Writes and syncs 100 `a` bytes, then writes 1000 `b` bytes without syncing.
 fn writer() -> Script {
     Script::default()
         .at(1, |me, cx| {
@@ -36,10 +36,10 @@ fn names(test: &TestWorld) -> Vec<String> {
 }
 
 #[test]
-fn a_sync_takes_its_time_and_then_the_bytes_are_durable() {
+fn data_is_durable_only_after_the_sync_completes() {
     let mut test = TestWorld::new(1, [writer]);
     test.run(ms(1));
-    assert_eq!(durable(&test, "/d/log"), None, "not even the name");
+    assert_eq!(durable(&test, "/d/log"), None, "not even the directory entry is durable");
     test.run(ms(50));
     let (at, _, result) = test.node(0).synced[0];
     assert_eq!(result, Ok(()));
@@ -77,31 +77,32 @@ fn a_sync_covers_what_was_written_before_it() {
     assert_eq!(durable(&test, "/f"), Some(6));
 }
 
-/// The states of the log after power loss over many seeds: its lengths, and whether it has a hole.
+/// The possible states of the log after a power loss across many seeds, classified by length and by
+/// whether it has a hole.
 fn left_by_power_loss(torn: bool) -> BTreeSet<&'static str> {
-    let one = |seed| {
+    let outcome = |seed| {
         let mut test = TestWorld::new(seed, [writer]);
         disk(&mut test, DiskFault::TornTail(torn)).run(ms(101)).power_loss(0).restart(0);
-        let bytes = file(&test, "/d/log").expect("it was synced");
+        let bytes = file(&test, "/d/log").expect("the file was synced");
         assert!(bytes.len() >= 100 && bytes[..100].iter().all(|byte| *byte == b'a'));
         match bytes.len() {
             _ if bytes.contains(&0) => "a hole",
-            100 => "nothing of it",
-            1_100 => "all of it",
-            _ => "its beginning",
+            100 => "nothing",
+            1_100 => "everything",
+            _ => "a prefix",
         }
     };
-    (0..40).map(one).collect()
+    (0..40).map(outcome).collect()
 }
 
 #[test]
 fn power_loss_keeps_a_prefix_of_what_was_not_synced() {
-    assert_eq!(left_by_power_loss(false), ["all of it", "nothing of it"].into());
+    assert_eq!(left_by_power_loss(false), ["everything", "nothing"].into());
 }
 
 #[test]
 fn with_torn_tails_the_last_write_may_be_incomplete() {
-    let all = ["a hole", "all of it", "its beginning", "nothing of it"];
+    let all = ["a hole", "everything", "a prefix", "nothing"];
     assert_eq!(left_by_power_loss(true), all.into());
 }
 
@@ -119,7 +120,7 @@ fn power_loss_can_undo_overwrites_and_truncations() {
                 on_disk(me, cx, |disk| disk.append("/f", b"new"));
             })
     }
-    let one = |seed| {
+    let outcome = |seed| {
         let mut test = TestWorld::new(seed, [editor]);
         test.run(ms(101));
         assert_eq!(file(&test, "/f").as_deref(), Some(&b"0123new"[..]));
@@ -127,12 +128,12 @@ fn power_loss_can_undo_overwrites_and_truncations() {
         test.power_loss(0);
         String::from_utf8(file(&test, "/f").expect("synced")).expect("text")
     };
-    let left: BTreeSet<String> = (0..40).map(one).collect();
+    let left: BTreeSet<String> = (0..40).map(outcome).collect();
     let expected = ["0123456789", "01234567WXYZ", "0123", "0123new"];
     assert_eq!(left, expected.map(String::from).into());
 }
 
-/// Writes a temporary file, syncs it and renames it; if `dir`, also syncs the directory.
+/// Writes a temporary file, syncs it and renames it. Also syncs the directory if `dir` is set.
 fn replacer(dir: bool) -> Script {
     let me = Script::default()
         .at(1, |me, cx| {
@@ -155,14 +156,14 @@ fn replacer(dir: bool) -> Script {
 
 #[test]
 fn a_rename_without_a_sync_may_be_lost() {
-    let one = |seed| {
+    let outcome = |seed| {
         let mut test = TestWorld::new(seed, [|| replacer(false)]);
         test.run(ms(120));
-        assert_eq!(durable(&test, "/f"), None, "which file has that name is not sure");
+        assert_eq!(durable(&test, "/f"), None, "the path may refer to either file");
         test.power_loss(0);
-        file(&test, "/f").expect("one of them")
+        file(&test, "/f").expect("one of the two versions survives")
     };
-    let left: BTreeSet<Vec<u8>> = (0..20).map(one).collect();
+    let left: BTreeSet<Vec<u8>> = (0..20).map(outcome).collect();
     assert_eq!(left, [b"old".to_vec(), b"new".to_vec()].into());
 }
 
@@ -181,7 +182,7 @@ fn a_strict_disk_loses_renames_without_a_directory_sync() {
 }
 
 #[test]
-fn any_sync_saves_earlier_directory_operations() {
+fn any_sync_persists_earlier_directory_operations() {
     fn remover() -> Script {
         Script::default()
             .at(1, |me, cx| {
@@ -235,13 +236,13 @@ fn a_broken_device_fails_until_it_is_repaired() {
 }
 
 #[test]
-fn a_lying_sync_succeeds_and_saves_nothing() {
+fn a_lying_sync_succeeds_and_persists_nothing() {
     let mut lost = false;
     for seed in 0..10 {
         let mut test = TestWorld::new(seed, [writer]);
         disk(&mut test, DiskFault::LyingSync(true)).run(ms(50));
         assert_eq!(test.node(0).synced[0].2, Ok(()));
-        assert_eq!(durable(&test, "/d/log"), None, "the truth");
+        assert_eq!(durable(&test, "/d/log"), None, "nothing is actually durable");
         test.power_loss(0);
         lost |= file(&test, "/d/log").is_none();
     }
@@ -277,7 +278,11 @@ fn a_stalled_disk_blocks_calls_and_holds_syncs() {
     let Err(DiskError::WouldBlock(ticket)) = test.node(0).disk[2] else {
         panic!("the append at 100 ms would block");
     };
-    assert_eq!(file(&test, "/d/log").map(|bytes| bytes.len()), Some(100), "it did not happen");
+    assert_eq!(
+        file(&test, "/d/log").map(|bytes| bytes.len()),
+        Some(100),
+        "the blocked append had no effect"
+    );
     disk(&mut test, DiskFault::Resume).run(ms(600));
     assert_eq!(test.node(0).ready, [(ms(500), ticket)]);
     assert!(within(test.node(0).synced[0].0, 501, 504));
@@ -296,11 +301,11 @@ fn the_page_cache_can_be_read_while_the_disk_is_stalled() {
     }
     let mut test = TestWorld::new(1, [reader]);
     disk(test.run(ms(50)), DiskFault::Stall).run(ms(150));
-    assert_eq!(test.node(0).disk[2], Ok(()), "it was written since the power came on");
+    assert_eq!(test.node(0).disk[2], Ok(()), "the file was written since power-on");
 }
 
 #[test]
-fn sync_latency_is_what_the_fault_says() {
+fn sync_latency_matches_the_fault() {
     let mut test = TestWorld::new(1, [writer]);
     let low = Duration::from_millis(40);
     let high = Duration::from_millis(45);

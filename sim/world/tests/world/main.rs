@@ -1,5 +1,4 @@
-//! The simulated world, tested with small machines: every behaviour has a test that fails without
-//! it.
+//! Tests the simulator with small state machines. Every behaviour has a test that fails without it.
 
 mod clocks;
 mod determinism;

@@ -1,5 +1,5 @@
-//! Name resolution: networks, aliases, `localhost`, published ports, and the interface that a
-//! listener is bound to.
+//! Tests name resolution: networks, aliases, `localhost`, published ports and listener bind
+//! addresses.
 
 use machine::{CloseReason, Peer};
 use world::{Fault, HostId, HostSpec, NodeId, World};
@@ -16,8 +16,8 @@ const DB: usize = 0;
 const APP: usize = 1;
 const CRON: usize = 2;
 
-/// `db` is on both networks, `app` on the front one, `cron` on the back one. A server on `db`
-/// listens on `address`; port 8 of `app` is forwarded to port 1 of `db`.
+/// `db` is on both networks, `app` only on `front`, and `cron` only on `back`. A server on `db`
+/// listens on `address`. Port 8 on `app` is forwarded to port 1 on `db`.
 fn two_networks(address: &'static str) -> TwoNetworks {
     let mut world = World::new(1);
     let mut add_host = |name: &str, networks: &[(&str, &[&str])]| {
@@ -36,29 +36,31 @@ fn two_networks(address: &'static str) -> TwoNetworks {
     TwoNetworks { world, server, hosts: [db, app, cron] }
 }
 
-/// Connects from a host. Returns the source address that the server sees, or why it failed.
+/// Connects from a host. Returns the source address that the server sees, or the reason the
+/// connection failed.
 fn connect(listen: &'static str, from: usize, to: &'static str) -> Result<String, CloseReason> {
     let TwoNetworks { mut world, server, hosts } = two_networks(listen);
     let script = move |_: &_| Script { connects: Some(to), ..Script::default() };
     let client = world.add_node("client", hosts[from], script);
     world.apply(&Fault::Boot { node: client });
     while world.step_until(ms(50)).is_some() {}
-    if let Some((_, _, reason)) = world.machine(client).expect("it runs").closed.first() {
+    if let Some((_, _, reason)) = world.machine(client).expect("the node is running").closed.first()
+    {
         return Err(*reason);
     }
-    match &world.machine(server).expect("it runs").opened[0].2 {
+    match &world.machine(server).expect("the node is running").opened[0].2 {
         Peer::Accepted { from, .. } => Ok(from.to_string()),
-        Peer::Connected => unreachable!("the server connects to nobody"),
+        Peer::Connected => unreachable!("the server makes no outgoing connections"),
     }
 }
 
 #[test]
-fn addresses_lead_where_networks_names_and_listeners_say() {
+fn addresses_resolve_by_network_alias_and_bind_address() {
     let refused = Err(CloseReason::Refused);
     let unknown = Err(CloseReason::UnknownHost);
     let ok = |from: &str| Ok(from.to_owned());
     for (listen, from, to, expected) in [
-        // Names are known only on a shared network.
+        // Names resolve only on a shared network.
         ("0.0.0.0:1", APP, "db:1", ok("app")),
         ("0.0.0.0:1", APP, "sql:1", ok("app")),
         ("0.0.0.0:1", APP, "store:1", unknown.clone()),
@@ -68,7 +70,7 @@ fn addresses_lead_where_networks_names_and_listeners_say() {
         ("0.0.0.0:1", DB, "localhost:1", ok("127.0.0.1")),
         ("0.0.0.0:1", APP, "localhost:1", refused.clone()),
         ("0.0.0.0:1", DB, "db:2", refused.clone()),
-        // A published port is forwarded to another host, by whatever name.
+        // A published port is forwarded to another host, whichever name is used to reach it.
         ("0.0.0.0:1", APP, "localhost:8", ok("app")),
         ("0.0.0.0:1", DB, "app:8", ok("db")),
         ("sql:1", APP, "localhost:8", ok("app")),

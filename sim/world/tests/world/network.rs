@@ -1,4 +1,5 @@
-//! How links affect streams: cuts, silence, retransmission, loss, bandwidth, backpressure.
+//! Tests how links affect streams: partitions, silent failures, retransmission, loss, bandwidth and
+//! backpressure.
 
 use bytes::Bytes;
 use machine::{CloseReason, Conn, Duration, Peer};
@@ -12,7 +13,7 @@ fn talker() -> Script {
 }
 
 #[test]
-fn both_sides_open_after_one_round_trip_and_the_acceptor_first() {
+fn both_sides_open_after_one_round_trip_acceptor_first() {
     let mut test = TestWorld::new(1, [client, echo]);
     let mut order = Vec::new();
     test.run_seeing(ms(10), |step| order.push((step.node, step.input.clone(), step.cause)));
@@ -22,7 +23,7 @@ fn both_sides_open_after_one_round_trip_and_the_acceptor_first() {
     assert_eq!(opened(1).2, Peer::Accepted { listener: "0.0.0.0:1", from: "a".into() });
     let last: Vec<_> = order[order.len() - 2..].iter().map(|(node, ..)| node.0).collect();
     assert_eq!(last, [1, 0]);
-    assert_eq!(order[order.len() - 1].2, Some(3), "caused by the step that dialled");
+    assert_eq!(order[order.len() - 1].2, Some(3), "caused by the step that connected");
 }
 
 #[test]
@@ -37,16 +38,19 @@ fn after_healing_the_next_syn_connects() {
     let mut test = TestWorld::new(1, [client, echo]);
     test.cut(1, 0).run(secs(4)).heal(1, 0).run(secs(20));
     let (at, ..) = test.node(0).opened[0];
-    assert!(within(at, 7_001, 7_004), "the SYN is repeated 1, 3 and 7 s after the first: {at}");
+    assert!(
+        within(at, 7_001, 7_004),
+        "the SYN is retransmitted 1, 3 and 7 s after the first: {at}"
+    );
 }
 
 #[test]
-fn after_a_cut_a_connection_resumes_at_the_next_retransmission() {
+fn after_a_partition_a_connection_resumes_at_the_next_retransmission() {
     let mut test = TestWorld::new(1, [talker, echo]);
     test.run(ms(500)).cut_both(0, 1).run(ms(2_200));
     assert_eq!(test.node(1).text(), "");
     test.heal_both(0, 1).run(secs(10));
-    // "one" was sent at 1 s: repeated after 0.2, 0.6 and 1.4 s. "two" waits behind it.
+    // "one" was sent at 1 s and retransmitted after 0.2, 0.6 and 1.4 s. "two" is queued behind it.
     let at: Vec<_> = test.node(1).arrivals.iter().map(|(at, _)| *at).collect();
     assert_eq!(test.node(1).text(), "onetwo");
     assert!(at.iter().all(|at| within(*at, 2_400, 2_402)), "{at:?}");
@@ -54,11 +58,11 @@ fn after_a_cut_a_connection_resumes_at_the_next_retransmission() {
 }
 
 #[test]
-fn connections_stay_apart_after_one_that_both_ends_have_given_up() {
-    // The answer of the killed process reaches a socket that is closing.
+fn connections_do_not_share_a_slot_after_both_ends_abandon_one() {
+    // The killed process's response reaches a socket that is closing.
     fn impatient() -> Script {
         client()
-            .at(1_000, |me, cx| cx.close(me.conn.expect("it has connected")))
+            .at(1_000, |me, cx| cx.close(me.conn.expect("the client has connected")))
             .at(5_000, |me, cx| me.conn = Some(cx.connect("b:1")))
             .at(5_000, |_, cx| _ = cx.connect("b:1"))
             .at(6_000, |me, cx| send(me, cx, "first"))
@@ -84,9 +88,9 @@ fn without_acknowledgements_only_the_first_segments_arrive() {
     }
     let mut test = TestWorld::new(1, [chatty, listener]);
     test.run(ms(500)).cut(1, 0).run(ms(1_350));
-    assert_eq!(test.node(1).text(), "12", "sent before the first time-out");
+    assert_eq!(test.node(1).text(), "12", "sent before the first timeout");
     test.run(ms(1_700));
-    assert_eq!(test.node(1).text(), "12", "a repetition of what is there brings nothing new");
+    assert_eq!(test.node(1).text(), "12", "retransmitting delivered data adds nothing");
     test.heal(1, 0).run(secs(3));
     assert_eq!(test.node(1).text(), "1234");
     let at: Vec<_> = test.node(1).arrivals[2..].iter().map(|(at, _)| *at).collect();
@@ -94,10 +98,10 @@ fn without_acknowledgements_only_the_first_segments_arrive() {
 }
 
 #[test]
-fn without_acknowledgements_only_the_lost_segment_is_repeated() {
+fn without_acknowledgements_only_the_lost_segment_is_retransmitted() {
     let mut test = TestWorld::new(1, [talker, listener]);
     test.run(ms(500)).cut_both(0, 1).run(ms(2_200)).heal(0, 1).run(secs(20));
-    assert_eq!(test.node(1).text(), "one", "nobody can acknowledge it");
+    assert_eq!(test.node(1).text(), "one", "the acknowledgement cannot get through");
     let (at, _) = test.node(1).arrivals[0];
     assert!(within(at, 2_400, 2_402), "{at}");
     test.heal(1, 0).run(secs(60));
@@ -105,20 +109,20 @@ fn without_acknowledgements_only_the_lost_segment_is_repeated() {
 }
 
 #[test]
-fn a_one_way_cut_loses_the_data_of_its_direction() {
+fn a_one_way_partition_drops_data_in_that_direction() {
     let mut test = TestWorld::new(1, [talker, echo]);
     test.run(ms(500)).cut(0, 1).run(secs(3));
     assert!(!test.world.reachable(test.hosts[0], test.hosts[1]));
     assert!(test.world.reachable(test.hosts[1], test.hosts[0]));
-    assert_eq!(test.node(1).text(), "", "nothing of a arrives at b");
+    assert_eq!(test.node(1).text(), "", "no data from a reaches b");
 }
 
 #[test]
-fn tcp_gives_up_after_fifteen_repetitions() {
+fn tcp_gives_up_after_fifteen_retransmissions() {
     let mut test = TestWorld::new(1, [talker, echo]);
     test.run(ms(500)).cut_both(0, 1).run(secs(2_000));
     assert_eq!(test.node(0).closed, [(ms(925_600), Conn(1), CloseReason::TimedOut)]);
-    assert!(test.node(1).closed.is_empty(), "who has nothing to say learns nothing");
+    assert!(test.node(1).closed.is_empty(), "an idle peer does not notice the failure");
 }
 
 #[test]
@@ -138,12 +142,12 @@ fn after_power_loss_the_next_bytes_are_reset() {
     test.restart(1).run(secs(3));
     let (at, _, why) = test.node(0).closed[0];
     assert_eq!(why, CloseReason::Reset);
-    assert!(within(at, 1_600, 1_602), "sent at 1 s, repeated after 0.2 and 0.6 s: {at}");
-    assert_eq!(test.node(1).text(), "", "nothing addressed to an old life arrives");
+    assert!(within(at, 1_600, 1_602), "sent at 1 s, retransmitted after 0.2 and 0.6 s: {at}");
+    assert_eq!(test.node(1).text(), "", "data for a previous process is not delivered");
 }
 
 #[test]
-fn a_fin_is_repeated_over_a_cut() {
+fn a_fin_is_retransmitted_after_a_partition() {
     fn closer() -> Script {
         client().at(1_000, |me, cx| cx.close(me.conn.expect("connected")))
     }
@@ -159,7 +163,7 @@ fn closing_a_connection_with_unread_bytes_resets_it() {
     fn sender() -> Script {
         client().at(10, |me, cx| send(me, cx, "x"))
     }
-    // The wake comes before the bytes, but is handled only after they have arrived.
+    // The wake-up is queued before the bytes, but is only handled after they have arrived.
     fn slow() -> Script {
         listener().at(9, |me, cx| cx.close(me.opened[0].1))
     }
@@ -202,7 +206,7 @@ fn a_full_connection_drains_when_the_peer_reads() {
     let node = test.nodes[1];
     test.run(ms(9)).apply(Fault::Pause { node }).run(secs(1));
     assert_eq!(test.node(0).queued, [100 * 1024, 200 * 1024, 300 * 1024]);
-    assert!(test.node(0).drained.is_empty(), "a paused peer pushes back");
+    assert!(test.node(0).drained.is_empty(), "a paused peer applies backpressure");
     test.apply(Fault::Resume { node }).run(secs(2));
     assert_eq!(test.node(1).text().len(), 300 * 1024);
     let drained = &test.node(0).drained;
@@ -224,7 +228,7 @@ fn a_lost_segment_delays_those_behind_it() {
 }
 
 #[test]
-fn bandwidth_makes_bytes_wait_for_each_other() {
+fn a_bandwidth_limit_queues_bytes() {
     fn bulk() -> Script {
         client().at(1_000, |me, cx| {
             for _ in 0..2 {
@@ -248,7 +252,7 @@ fn bandwidth_makes_bytes_wait_for_each_other() {
 }
 
 #[test]
-fn a_connection_keeps_no_message_boundaries() {
+fn a_connection_does_not_preserve_message_boundaries() {
     fn bulk() -> Script {
         client().at(1_000, |me, cx| {
             for _ in 0..1_000 {
@@ -267,7 +271,7 @@ fn a_connection_keeps_no_message_boundaries() {
 }
 
 #[test]
-fn latency_is_what_the_fault_says() {
+fn latency_matches_the_fault() {
     let mut test = TestWorld::new(1, [talker, listener]);
     let from = test.hosts[0];
     let to = test.hosts[1];
@@ -303,25 +307,25 @@ fn a_paused_process_accepts_and_acknowledges_but_handles_nothing() {
     assert_eq!(test.node(0).opened.len(), 1);
     assert!(test.node(1).opened.is_empty() && !test.world.is_up(node));
     test.apply(Fault::Resume { node }).run(ms(2_510));
-    assert_eq!(test.node(0).text(), "onetwo", "nothing was lost, nothing waited for a repetition");
+    assert_eq!(test.node(0).text(), "onetwo", "nothing was lost or had to be retransmitted");
 }
 
 #[test]
-fn a_link_has_the_speed_of_its_hardware() {
+fn link_speed_matches_the_hardware() {
     fn sender() -> Script {
         client().at(1_000, |me, cx| {
-            cx.send(me.conn.expect("connected before"), vec![0; 25_000_000]);
+            cx.send(me.conn.expect("the client has connected"), vec![0; 25_000_000]);
         })
     }
     let hardware = Hardware { link_speed: 125_000_000, ..Hardware::default() };
     let mut test = TestWorld::with_hardware(hardware, 1, [sender, listener]);
     test.run(secs(2));
-    let (last, _) = test.node(1).arrivals.last().expect("it has arrived");
+    let (last, _) = test.node(1).arrivals.last().expect("the data arrived");
     assert!(within(*last, 1_200, 1_202), "25 MB in a fifth of a second: {last}");
 }
 
 #[test]
-fn a_process_takes_its_time_to_start() {
+fn process_startup_takes_the_configured_time() {
     fn connecting() -> Script {
         Script { connects: Some("b:1"), ..Script::default() }
     }

@@ -1,5 +1,5 @@
-//! Random schedules of faults: the world never panics, connections deliver a prefix of what was
-//! sent, and disks keep what was synced.
+//! Tests random fault schedules: the world never panics, connections deliver a prefix of what was
+//! sent, and disks keep synced data.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use world::{ClockFault, DiskFault, Fault, HostId, HostSpec, NodeId, Output, Step
 
 use machine::testing::TextEvent;
 
-/// Keeps sending to all nodes, and appends to a log file.
+/// A machine that continuously sends to all nodes and appends to a log file.
 struct Chatter {
     me: u64,
     incarnation: u64,
@@ -29,7 +29,7 @@ impl Chatter {
             return;
         };
         let bytes: Vec<u8> = (len..len + 40).map(|place| (place * 31) as u8).collect();
-        // This may fail: the disk has faults.
+        // This may fail because of injected disk faults.
         let _ = cx.disk().append(LOG, &bytes);
         if cx.rng("sync").random_ratio(1, 3) {
             cx.disk().sync(LOG);
@@ -100,7 +100,7 @@ impl Machine for Chatter {
     fn view(&self) {}
 }
 
-/// What was sent and received, by connection.
+/// The bytes sent and received, keyed by connection.
 #[derive(Default)]
 struct Traffic {
     sent: BTreeMap<u64, Vec<u8>>,
@@ -118,7 +118,7 @@ impl Traffic {
             let received = self.received.entry(Self::key(step, *conn)).or_default();
             let from = received.len();
             received.extend_from_slice(bytes);
-            // A connection begins with the key of its sender, which the first segment may split.
+            // Each stream starts with its sender's key, which may be split across segments.
             if let Some(sender) = received.first_chunk() {
                 let sent = &self.sent[&u64::from_be_bytes(*sender)];
                 let expected = sent.get(from..received.len());
@@ -235,7 +235,7 @@ proptest! {
         plan in prop::collection::vec((0..2_000u64, any_fault()), 1..30),
     ) {
         let first = run(seed, &plan);
-        prop_assert_eq!(first, run(seed, &plan), "the same again");
+        prop_assert_eq!(first, run(seed, &plan), "a replay gives the same result");
     }
 }
 

@@ -1,4 +1,5 @@
-//! Scripted machines, and a small world for them: each test states in a few lines who does what.
+//! Scripted machines and a small world to run them in, so that each test can describe its actions
+//! in a few lines.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +11,15 @@ use machine::{
 };
 use world::{Fault, Hardware, HostId, HostSpec, NodeId, Step, World};
 
-/// What a scripted machine does at a given time of its own clock.
+/// An action that a scripted machine performs at a given time on its own clock.
 pub type Act = fn(&mut Script, &mut Context<'_, TextEvent>);
 
-/// Listens, acts at given times, and records its inputs with their times on its own clock.
+/// A machine that listens, performs scheduled actions, and records its inputs with timestamps from
+/// its own clock.
 #[derive(Default)]
 pub struct Script {
     pub listens: Option<&'static str>,
-    /// Where it connects when it boots.
+    /// The address to connect to on boot.
     pub connects: Option<&'static str>,
     pub acts: Vec<(Instant, Act)>,
     pub echo: bool,
@@ -41,7 +43,7 @@ impl Script {
         Self { listens: Some(address), ..Self::default() }
     }
 
-    /// Calls `act` when its own clock reads `millis`.
+    /// Schedules `act` for when the machine's own clock reads `millis`.
     pub fn at(mut self, millis: u64, act: Act) -> Self {
         self.acts.push((ms(millis), act));
         self
@@ -117,7 +119,7 @@ pub struct TestWorld {
 }
 
 impl TestWorld {
-    /// Boots all nodes at time 0. A restarted node has no acts.
+    /// Boots all nodes at time 0. A restarted node performs no scripted actions.
     pub fn new<const N: usize>(seed: u64, scripts: [fn() -> Script; N]) -> Self {
         Self::with_hardware(Hardware::default(), seed, scripts)
     }
@@ -145,12 +147,12 @@ impl TestWorld {
         test
     }
 
-    /// Runs the world until `at`.
+    /// Runs the simulation until `at`.
     pub fn run(&mut self, at: Instant) -> &mut Self {
         self.run_seeing(at, |_| {})
     }
 
-    /// Runs the world until `at` and calls `see` for every step.
+    /// Runs the simulation until `at` and calls `see` for every step.
     pub fn run_seeing(&mut self, at: Instant, mut see: impl FnMut(&Step<TextEvent>)) -> &mut Self {
         while let Some(step) = self.world.step_until(at) {
             see(step);
@@ -165,7 +167,7 @@ impl TestWorld {
     }
 
     pub fn node(&self, place: usize) -> &Script {
-        self.world.machine(self.nodes[place]).expect("this node runs")
+        self.world.machine(self.nodes[place]).expect("the node is running")
     }
 
     pub fn cut(&mut self, from: usize, to: usize) -> &mut Self {
@@ -197,7 +199,7 @@ impl TestWorld {
     }
 }
 
-/// Whether a time is in a span of milliseconds, both ends included.
+/// Whether `at` is within an inclusive range of milliseconds.
 pub fn within(at: Instant, from_millis: u64, to_millis: u64) -> bool {
     (ms(from_millis)..=ms(to_millis)).contains(&at)
 }
@@ -212,17 +214,17 @@ pub fn listener() -> Script {
     Script::listening("0.0.0.0:1")
 }
 
-/// Sends back what it receives on port 1.
+/// Listens on port 1 and echoes what it receives.
 pub fn echo() -> Script {
     Script { echo: true, ..listener() }
 }
 
-/// Sends `text` on the remembered connection.
+/// Sends `text` on the script's stored connection.
 pub fn send(me: &mut Script, cx: &mut Context<'_, TextEvent>, text: &'static str) {
-    cx.send(me.conn.expect("connected before"), Bytes::from_static(text.as_bytes()));
+    cx.send(me.conn.expect("the script has connected"), Bytes::from_static(text.as_bytes()));
 }
 
-/// Calls the disk and records the result.
+/// Makes a disk call and records the result.
 pub fn on_disk(
     me: &mut Script,
     cx: &mut Context<'_, TextEvent>,
