@@ -1,5 +1,5 @@
-//! The events of ZooKeeper servers and clients: typed facts, emitted where they become true. Checks
-//! evaluate them, the timeline prints them, live mode logs them.
+//! Typed events from ZooKeeper servers and clients, emitted at the point where they occur.
+//! Invariants evaluate them, the timeline prints them, and live mode logs them.
 
 mod client;
 
@@ -18,14 +18,14 @@ pub use client::{ClientCnxnEvent, Operation, OperationOutcome};
 /// The context of a server and its components.
 pub(crate) type Cx<'a> = Context<'a, QuorumPeerEvent>;
 
-/// What happens in a server.
+/// An event from a ZooKeeper server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum QuorumPeerEvent {
-    /// The server has read its history from disk.
+    /// The server recovered its history from disk.
     Recovered {
         /// The snapshot that was loaded (`ZERO` for none).
         snapshot: Zxid,
-        /// The transactions replayed over it, in order: zxid and digest.
+        /// The zxid and digest of each transaction replayed over the snapshot, in order.
         replayed: Arc<[(Zxid, u64)]>,
         last_zxid: Zxid,
         tree_digest: u64,
@@ -34,34 +34,34 @@ pub enum QuorumPeerEvent {
     },
     /// A log file has no header, so the server will not start (ZOOKEEPER-2332).
     EmptyLogRefused { file: Arc<str> },
-    /// The server cannot start, and why.
+    /// The server failed to start, for the given reason.
     StartupFailed(String),
-    /// The server serves clients without an ensemble.
+    /// The server started in standalone mode.
     StandaloneStarted,
 
-    /// A round of leader election begins.
+    /// A round of leader election started.
     LookingForLeader { round: u64 },
-    /// The server votes for this candidate, which has this last transaction and current epoch.
+    /// The server voted for this candidate, which has this last zxid and current epoch.
     VoteChanged { leader: ServerId, zxid: Zxid, epoch: Epoch, round: u64 },
-    /// A quorum votes for this server.
+    /// A quorum voted for `leader`.
     Elected { leader: ServerId, round: u64 },
 
-    /// `acceptedEpoch` is on disk: the server will follow no leader of an older epoch.
+    /// `acceptedEpoch` is on disk, so the server will not follow a leader with an older epoch.
     AcceptedEpochPersisted { epoch: Epoch },
     /// `currentEpoch` is on disk.
     CurrentEpochPersisted { epoch: Epoch },
-    /// A file with this epoch was renamed, and its directory is not synced.
+    /// An epoch file was renamed into place, but its directory was not synced.
     EpochRenameLeftUnsynced { epoch: Epoch },
-    /// A follower writes `currentEpoch` although transactions of its leader are not on disk yet.
+    /// A follower wrote `currentEpoch` before the leader's transactions were on its disk.
     EpochEnteredEarly { epoch: Epoch },
-    /// A follower saves what it got from its leader in a snapshot that it will not sync.
+    /// A follower saved the state from its leader in a snapshot that it will not sync.
     SnapshotLeftUnsynced { zxid: Zxid },
-    /// The server has told others that it accepts this epoch: a follower its leader, or a leader
+    /// The server announced that it accepts this epoch: a follower to its leader, or a leader to
     /// its followers.
     EpochPromised { epoch: Epoch },
-    /// A quorum has accepted the epoch of this leader, which begins to synchronise followers.
+    /// A quorum accepted this leader's epoch, and the leader started to synchronise followers.
     DiscoveryCompleted { epoch: Epoch, last_zxid: Zxid },
-    /// The leader begins to synchronise a follower.
+    /// The leader started to synchronise a follower.
     FollowerSyncStarted {
         follower: ServerId,
         /// `DIFF`, `TRUNC` or `SNAP`.
@@ -69,35 +69,36 @@ pub enum QuorumPeerEvent {
         follower_last_zxid: Zxid,
         leader_last_zxid: Zxid,
     },
-    /// The follower has acknowledged NEWLEADER: it has the leader's history, as far as its version
-    /// guarantees that.
+    /// The follower acknowledged NEWLEADER. It has the leader's history, to the extent that its
+    /// version guarantees this.
     NewLeaderAcked { leader: ServerId, epoch: Epoch },
-    /// A quorum has acknowledged NEWLEADER: the leader's history up to here is committed, and it
-    /// serves clients.
+    /// A quorum acknowledged NEWLEADER. The leader's history up to `last_zxid` is committed, and
+    /// the leader now serves clients.
     LeaderEstablished { epoch: Epoch, last_zxid: Zxid },
-    /// UPTODATE has arrived: this follower serves clients.
+    /// The follower received UPTODATE and now serves clients.
     FollowerServing { leader: ServerId, epoch: Epoch },
-    /// The server no longer leads or follows, and why.
+    /// The server stopped leading or following, for the given reason.
     RoleLost(Phrase),
-    /// The leader no longer counts this follower, and why.
+    /// The leader dropped this follower, for the given reason.
     FollowerLost { follower: ServerId, reason: Phrase },
     /// The leader proposed a transaction.
     Proposed(Arc<TxnLogEntry>),
-    /// A transaction is in the log file (page cache), which now ends at this offset.
+    /// A transaction was written to the log file (in the page cache), which now ends at this
+    /// offset.
     Logged { zxid: Zxid, digest: u64, file: Arc<str>, end_offset: u64 },
     /// The log is synced up to this transaction, according to the disk.
     Synced { last_zxid: Zxid },
-    /// The server has acknowledged a transaction (a leader acknowledges its own).
+    /// The server acknowledged a transaction. A leader also acknowledges its own proposals.
     Acknowledged { zxid: Zxid },
-    /// A quorum has acknowledged this transaction.
+    /// A quorum acknowledged this transaction.
     Committed { zxid: Zxid },
     /// A committed transaction was applied to the tree, which now has this digest.
     Applied { record: Arc<TxnLogEntry>, tree_digest: u64, ephemerals_removed: u32 },
     /// The log was truncated after this transaction.
     Truncated { last_kept: Zxid },
-    /// The leader's tree has replaced that of this server.
+    /// The server replaced its tree with the leader's.
     SnapshotInstalled { leader: ServerId, zxid: Zxid, tree_digest: u64 },
-    /// The snapshot begun at this zxid is complete.
+    /// The snapshot started at this zxid is complete.
     SnapshotTaken { zxid: Zxid, file: Arc<str> },
     /// A disk operation failed.
     DiskFailed(Phrase),
@@ -106,17 +107,17 @@ pub enum QuorumPeerEvent {
     SessionCreated { session: SessionId, timeout_ms: u64 },
     /// A session was active, on the leader or on a follower.
     SessionTouched { session: SessionId },
-    /// The leader lets a client continue its session on this server.
+    /// The leader allowed a client to resume its session on `server`.
     SessionRevalidated { session: SessionId, server: ServerId },
-    /// The leader refuses a write from this server, because the session has moved to another one.
+    /// The leader rejected a write from `server` because the session has moved to another server.
     MovedSessionRejected { session: SessionId, server: ServerId },
-    /// The leader expires a session that was inactive for this long by the leader's clock.
+    /// The leader expired a session that had been idle for `idle_ms` on the leader's clock.
     SessionExpired { session: SessionId, idle_ms: u64, timeout_ms: u64 },
-    /// The server has refused a client whose session has expired.
+    /// The server rejected a client whose session has expired.
     ExpiredSessionRejected { session: SessionId },
-    /// A client's connection was closed, and why.
+    /// The server closed a client connection, for the given reason.
     ClientRefused(&'static str),
-    /// A server or client sent something that cannot be read.
+    /// A server or client sent a message that could not be decoded.
     MalformedMessage(&'static str),
 }
 
@@ -140,7 +141,7 @@ impl Event for QuorumPeerEvent {
         }
     }
 
-    fn coverage_mark(&self) -> Option<&'static str> {
+    fn coverage_point(&self) -> Option<&'static str> {
         use QuorumPeerEvent::*;
         Some(match self {
             Elected { .. } => "elected",
@@ -161,14 +162,15 @@ impl Event for QuorumPeerEvent {
 }
 
 impl QuorumPeerEvent {
-    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    /// Describes the event as a phrase that follows the node name. Debug events are not translated.
     pub fn message(&self) -> Message {
         use QuorumPeerEvent::*;
         match self {
             Recovered { snapshot, replayed, last_zxid, .. } => {
                 let count = replayed.len();
                 verbatim!(
-                    "recovers up to {last_zxid}: snapshot {snapshot}, {count} logged after it"
+                    "recovers up to {last_zxid}: snapshot {snapshot} plus {count} from the \
+                     transaction log"
                 )
             }
             EmptyLogRefused { file } => verbatim!("finds no header in {file}"),
@@ -186,9 +188,11 @@ impl QuorumPeerEvent {
             AcceptedEpochPersisted { epoch } => verbatim!("accepts epoch {epoch}"),
             CurrentEpochPersisted { epoch } => verbatim!("enters epoch {epoch}"),
             EpochRenameLeftUnsynced { epoch } => {
-                verbatim!("does not sync the directory of its file with epoch {epoch}")
+                verbatim!("writes epoch {epoch} without syncing the directory")
             }
-            EpochEnteredEarly { epoch } => verbatim!("enters epoch {epoch} before its history"),
+            EpochEnteredEarly { epoch } => {
+                verbatim!("enters epoch {epoch} before the leader's history is on disk")
+            }
             SnapshotLeftUnsynced { zxid } => verbatim!("does not sync its snapshot at {zxid}"),
             EpochPromised { epoch } => verbatim!("promises to follow no epoch before {epoch}"),
             DiscoveryCompleted { epoch, last_zxid } => {
@@ -240,12 +244,15 @@ impl QuorumPeerEvent {
             SessionCreated { session, timeout_ms } => {
                 verbatim!("opens session {session} with a timeout of {timeout_ms} ms")
             }
-            SessionTouched { session } => verbatim!("hears from session {session}"),
+            SessionTouched { session } => verbatim!("renews session {session}"),
             SessionRevalidated { session, server } => {
-                verbatim!("lets session {session} continue on server {server}")
+                verbatim!("revalidates session {session} on server {server}")
             }
             MovedSessionRejected { session, server } => {
-                verbatim!("refuses a write of session {session}, which has left server {server}")
+                verbatim!(
+                    "rejects a write from session {session}, which has moved away from server \
+                     {server}"
+                )
             }
             SessionExpired { session, idle_ms, timeout_ms } => {
                 message!(
@@ -257,7 +264,7 @@ impl QuorumPeerEvent {
             ExpiredSessionRejected { session } => {
                 verbatim!("tells a client that session {session} has expired")
             }
-            ClientRefused(why) => verbatim!("refuses a client: {why}"),
+            ClientRefused(why) => verbatim!("rejects a client: {why}"),
             MalformedMessage(what) => verbatim!("closes a connection: cannot read {what}"),
         }
     }

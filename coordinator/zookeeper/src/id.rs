@@ -1,4 +1,4 @@
-//! The identifiers of ZooKeeper, each with its own type.
+//! Newtypes for ZooKeeper identifiers.
 
 use std::fmt;
 
@@ -36,7 +36,7 @@ impl Zxid {
 }
 
 impl fmt::Display for Zxid {
-    /// As ZooKeeper prints it: `0x100000002`.
+    /// Formats the zxid as ZooKeeper does: `0x100000002`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:#x}", self.0)
     }
@@ -85,7 +85,7 @@ impl SessionId {
 }
 
 impl fmt::Display for SessionId {
-    /// As ZooKeeper prints it: `0x100001a2b3c0000`.
+    /// Formats the session id as ZooKeeper does: `0x100001a2b3c0000`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:#x}", self.0)
     }

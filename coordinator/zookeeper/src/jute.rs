@@ -1,8 +1,8 @@
 //! Jute, the serialisation format of ZooKeeper: big-endian integers, and buffers, strings and
 //! vectors with a length prefix.
 //!
-//! The reader never allocates memory for an announced length before the bytes are there. It reads
-//! whole messages as well as the beginning of a stream, where an incomplete value means "wait for
+//! The reader never allocates memory for a declared length until the bytes have arrived. It can
+//! read either a whole message or the start of a stream, where an incomplete value means "wait for
 //! more".
 
 use std::fmt;
@@ -12,11 +12,11 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::id::Zxid;
 
-/// The longest accepted buffer: 1 MiB, the default of `jute.maxbuffer`, with a margin for what
-/// surrounds it.
+/// The maximum buffer length: the `jute.maxbuffer` default of 1 MiB, plus a margin for the
+/// enclosing data.
 const MAX_BUFFER_LEN: usize = 2 * 1_024 * 1_024;
 
-/// The bytes are invalid; says what was expected.
+/// An error for invalid bytes. The string describes what was expected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Malformed(pub &'static str);
 
@@ -33,7 +33,7 @@ impl std::error::Error for Malformed {}
 pub enum ReadError {
     /// The bytes end before the value does. On a stream, more may arrive.
     Incomplete(&'static str),
-    /// The bytes are invalid, whatever follows.
+    /// The bytes are invalid, regardless of what follows.
     Malformed(&'static str),
 }
 
@@ -50,7 +50,7 @@ impl From<Malformed> for ReadError {
     }
 }
 
-/// Removes one value from the front of a stream; `None` until it has arrived completely.
+/// Removes one value from the front of a stream. Returns `None` until the whole value has arrived.
 pub fn take_whole<T>(
     stream: &mut BytesMut,
     read: impl FnOnce(&mut InputArchive) -> Result<T, ReadError>,
@@ -74,17 +74,17 @@ pub struct InputArchive<'a> {
 }
 
 impl<'a> InputArchive<'a> {
-    /// Reads a whole message; buffers share its memory.
+    /// Creates a reader for a whole message. Buffers share the message's memory.
     pub fn new(message: &'a Bytes) -> Self {
         Self { rest: message, message: Some(message) }
     }
 
-    /// Reads the beginning of a stream; buffers are copied.
+    /// Creates a reader for the start of a stream. Buffers are copied.
     pub fn partial(stream: &'a [u8]) -> Self {
         Self { rest: stream, message: None }
     }
 
-    /// How many bytes have not been read yet.
+    /// The number of unread bytes.
     pub fn remaining(&self) -> usize {
         self.rest.len()
     }
@@ -106,17 +106,17 @@ impl<'a> InputArchive<'a> {
         self.array("long").map(i64::from_be_bytes)
     }
 
-    /// A zxid has 64 bits; Java reads it as a signed number.
+    /// Reads a 64-bit zxid, which Java treats as a signed number.
     pub fn zxid(&mut self) -> Result<Zxid, ReadError> {
         self.array("zxid").map(|bytes| Zxid(u64::from_be_bytes(bytes)))
     }
 
-    /// A buffer; length −1 is null.
+    /// Reads a buffer; a length of −1 means null.
     pub fn buffer(&mut self) -> Result<Option<Bytes>, ReadError> {
         Ok(self.slice(MAX_BUFFER_LEN)?.map(|slice| self.to_bytes(slice)))
     }
 
-    /// A buffer of at most `max` bytes, without copying.
+    /// Reads a buffer of at most `max` bytes without copying it.
     pub fn slice(&mut self, max: usize) -> Result<Option<&'a [u8]>, ReadError> {
         let length = match self.int()? {
             -1 => return Ok(None),
@@ -128,18 +128,18 @@ impl<'a> InputArchive<'a> {
         Ok(Some(split.0))
     }
 
-    /// A string; null is read as empty, as ZooKeeper's own clients treat it.
+    /// Reads a string. Null is read as empty, as in ZooKeeper's own clients.
     pub fn string(&mut self) -> Result<Arc<str>, ReadError> {
         self.str().map(Arc::from)
     }
 
-    /// A string, without copying.
+    /// Reads a string without copying it.
     pub fn str(&mut self) -> Result<&'a str, ReadError> {
         let bytes = self.slice(MAX_BUFFER_LEN)?.unwrap_or_default();
         std::str::from_utf8(bytes).map_err(|_| ReadError::Malformed("string"))
     }
 
-    /// The number of items in a vector, at most `max`; 0 for null.
+    /// Reads the number of items in a vector, which must not exceed `max`. Returns 0 for null.
     pub fn count(&mut self, max: i32) -> Result<i32, ReadError> {
         match self.int()? {
             -1 => Ok(0),
@@ -148,7 +148,8 @@ impl<'a> InputArchive<'a> {
         }
     }
 
-    /// A vector. Memory is allocated for the items that are there, not for the announced count.
+    /// Reads a vector. Memory is allocated for the items actually present, not for the declared
+    /// count.
     pub fn vector<T>(
         &mut self,
         mut item: impl FnMut(&mut Self) -> Result<T, ReadError>,
@@ -204,7 +205,7 @@ impl OutputArchive {
         self.raw(&zxid.0.to_be_bytes())
     }
 
-    /// A buffer; `None` is null.
+    /// Writes a buffer; `None` is written as null.
     pub fn buffer(&mut self, value: Option<&[u8]>) -> &mut Self {
         match value {
             None => self.int(-1),
@@ -232,13 +233,13 @@ impl OutputArchive {
         self.vector(items, |out, item| out.string(item))
     }
 
-    /// Bytes without a length prefix.
+    /// Writes bytes without a length prefix.
     pub fn raw(&mut self, bytes: &[u8]) -> &mut Self {
         self.0.put_slice(bytes);
         self
     }
 
-    /// How many bytes were written.
+    /// The number of bytes written.
     pub fn written(&self) -> usize {
         self.0.len()
     }
@@ -247,7 +248,8 @@ impl OutputArchive {
         self.0.freeze()
     }
 
-    /// The bytes with a length prefix. Only for an archive made by [`Self::framed`].
+    /// Returns the bytes with a length prefix. Valid only for an archive created by
+    /// [`Self::framed`].
     pub fn frame(mut self) -> Bytes {
         let body = length(self.0.len() - 4);
         self.0[..4].copy_from_slice(&body.to_be_bytes());

@@ -1,10 +1,10 @@
-//! Differences between versions of ZooKeeper: an enum for each one, with the versions of each
-//! variant. The default is the safest variant. A release sets them together.
+//! Version-dependent ZooKeeper behaviour. Each mechanism is an enum, and each variant documents the
+//! versions that use it. The default is the safest variant. A release selects one variant of each.
 
 use machine::SortedSet;
 use serde::{Deserialize, Serialize};
 
-use crate::defect::InjectedDefect;
+use crate::defect::InjectedBug;
 
 /// What a follower has on disk when it acknowledges NEWLEADER.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -29,7 +29,8 @@ pub enum Synchronisation {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum SessionClock {
-    /// Up to 3.4.6: the wall clock. A jump forward expires every session at once (ZOOKEEPER-1366).
+    /// Up to 3.4.6: the wall clock. A jump forward immediately expires every session
+    /// (ZOOKEEPER-1366).
     Wall,
     /// Since 3.4.7 and 3.5.1.
     #[default]
@@ -67,9 +68,11 @@ pub enum DatabaseRetention {
     /// Up to 3.4.9: every new role loads from disk.
     #[default]
     Reloaded,
-    /// 3.4.10–3.4.11, 3.5.3: kept, without what is logged and not committed (ZOOKEEPER-2845).
+    /// 3.4.10–3.4.11, 3.5.3: the tree is kept, but lacks transactions that are logged and not yet
+    /// committed (ZOOKEEPER-2845).
     Retained,
-    /// 3.4.12, 3.5.4 and later: kept, and brought up to the end of the log when the role ends.
+    /// 3.4.12, 3.5.4 and later: the tree is kept, and fast-forwarded to the end of the log when the
+    /// role ends.
     RetainedAndFastForwarded,
 }
 
@@ -84,14 +87,14 @@ pub enum DiskFailure {
     LeavesTheRole,
 }
 
-/// What recovery does with a log file without a header. A disk that is full when a log begins
-/// leaves such a file, and a power loss may.
+/// How recovery handles a log file without a header. Such a file is left behind if the disk is full
+/// when a new log is created, and may be left by a power loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum EmptyLog {
-    /// Up to 3.9: the server exits at every start, with an `EOFException`, until an administrator
+    /// Up to 3.9: the server exits with an `EOFException` on every start, until an administrator
     /// removes the file (ZOOKEEPER-1621, ZOOKEEPER-2332). This is also the default, because no
-    /// image that runs with Kafka contains a later version.
+    /// image used with Kafka contains a later version.
     #[default]
     Refused,
     /// 3.10 and later: the file is removed, because it never contained a transaction.
@@ -106,36 +109,36 @@ pub enum MissingSnapshot {
     /// (ZOOKEEPER-2325).
     StartsEmpty,
     /// The server does not start, unless the logs begin with the first transaction of an epoch, as
-    /// on a server that never needed a snapshot. 3.5.3 and later always refuse, and take a snapshot
-    /// at the first start (ZOOKEEPER-3056).
+    /// on a server that never needed a snapshot. 3.5.3 and later always refuse to start, and take a
+    /// snapshot on first startup (ZOOKEEPER-3056).
     #[default]
     Refused,
 }
 
-/// What recovery does if the last transaction is of a newer epoch than the file `currentEpoch`. A
-/// crash leaves a server like this after it has saved the leader's snapshot and before it has
-/// written the epoch.
+/// What recovery does if the last transaction belongs to a newer epoch than the `currentEpoch`
+/// file. This happens if a server crashes after saving the leader's snapshot but before writing the
+/// epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum OutdatedEpoch {
-    /// 3.5 and later: the server does not start, unless the crash has also left the temporary file
-    /// of the new epoch (`QuorumPeer.loadDataBase`).
+    /// 3.5 and later: the server does not start, unless the crash also left the new epoch's
+    /// temporary file behind (`QuorumPeer.loadDataBase`).
     Refused,
-    /// 3.4.6 to 3.4.14 have a marker file for this case (`updatingEpoch`, ZOOKEEPER-1653) and enter
+    /// 3.4.6 to 3.4.14 have a marker file for this case (`updatingEpoch`, ZOOKEEPER-1653) and adopt
     /// the epoch of the last transaction.
     #[default]
     Corrected,
 }
 
-/// For how long a server tries to connect to its leader (`Learner.connectToLeader`).
+/// How long a server tries to connect to its leader (`Learner.connectToLeader`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum LeaderConnection {
-    /// 3.4: five attempts of syncLimit each, a second apart. A leader that has vanished costs 54 s
-    /// with the sample configuration.
+    /// 3.4: five attempts of syncLimit each, one second apart. With the sample configuration,
+    /// giving up on an unreachable leader takes 54 s.
     FiveAttempts,
-    /// 3.6 and later: five attempts, 100 ms apart, and no longer than initLimit altogether: 20 s
-    /// with the sample configuration.
+    /// 3.6 and later: five attempts, 100 ms apart, limited to initLimit in total. With the sample
+    /// configuration, this is 20 s.
     #[default]
     WithinInitLimit,
 }
@@ -154,13 +157,13 @@ pub struct Mechanisms {
     pub missing_snapshot: MissingSnapshot,
     pub outdated_epoch: OutdatedEpoch,
     pub leader_connection: LeaderConnection,
-    pub injected_defects: SortedSet<InjectedDefect>,
+    pub injected_bugs: SortedSet<InjectedBug>,
 }
 
 impl Mechanisms {
-    /// Whether this defect is enabled.
-    pub fn has_defect(&self, defect: InjectedDefect) -> bool {
-        self.injected_defects.contains(&defect)
+    /// Whether this injected bug is enabled.
+    pub fn has_defect(&self, defect: InjectedBug) -> bool {
+        self.injected_bugs.contains(&defect)
     }
 
     /// Whether a server has synced its whole history when it votes or acknowledges NEWLEADER.

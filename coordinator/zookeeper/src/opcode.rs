@@ -10,17 +10,17 @@ pub const SET_ACL: i32 = 7;
 pub const GET_CHILDREN: i32 = 8;
 pub const SYNC: i32 = 9;
 pub const PING: i32 = 11;
-/// With the stat of the parent.
+/// Like getChildren, but also returns the parent's stat.
 pub const GET_CHILDREN2: i32 = 12;
-/// Only inside a multi.
+/// Valid only inside a multi.
 pub const CHECK: i32 = 13;
 pub const MULTI: i32 = 14;
-/// Since 3.5: with the stat of the new znode.
+/// Since 3.5: like create, but also returns the new znode's stat.
 pub const CREATE2: i32 = 15;
 pub const CHECK_WATCHES: i32 = 17;
 pub const REMOVE_WATCHES: i32 = 18;
 pub const CREATE_CONTAINER: i32 = 19;
-/// Only from the leader itself.
+/// Issued only by the leader itself.
 pub const DELETE_CONTAINER: i32 = 20;
 pub const CREATE_TTL: i32 = 21;
 pub const MULTI_READ: i32 = 22;
@@ -28,11 +28,11 @@ pub const AUTH: i32 = 100;
 pub const SET_WATCHES: i32 = 101;
 pub const GET_EPHEMERALS: i32 = 103;
 pub const GET_ALL_CHILDREN_NUMBER: i32 = 104;
-/// Since 3.6: with persistent watches.
+/// Since 3.6: like setWatches, but includes persistent watches.
 pub const SET_WATCHES2: i32 = 105;
 pub const ADD_WATCH: i32 = 106;
 pub const WHO_AM_I: i32 = 107;
-/// Only between servers and in the log.
+/// Used only between servers and in the log.
 pub const CREATE_SESSION: i32 = -10;
 pub const CLOSE_SESSION: i32 = -11;
 /// A failed operation, in a multi or in the log.

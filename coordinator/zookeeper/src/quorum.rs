@@ -3,7 +3,7 @@
 use crate::id::ServerId;
 use machine::{SortedMap, SortedSet};
 
-/// How many of `voters` are a quorum: strictly more than half.
+/// The quorum size for this number of voters: strictly more than half.
 pub const fn majority_of(voters: usize) -> usize {
     voters / 2 + 1
 }
@@ -15,10 +15,10 @@ pub struct Voters {
     rule: QuorumRule,
 }
 
-/// Which voters are a quorum.
+/// The rule that determines which sets of voters form a quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum QuorumRule {
-    /// At least this many (`QuorumMaj`).
+    /// At least this number of voters (`QuorumMaj`).
     Count(usize),
     /// More than half of the weight in more than half of the groups (`QuorumHierarchical`).
     Groups(ServerGroups),
@@ -56,7 +56,7 @@ impl ServerGroups {
         totals
     }
 
-    /// Groups without any weight are not counted.
+    /// Whether these servers form a quorum. Groups with a total weight of zero are not counted.
     fn is_quorum(&self, servers: impl Iterator<Item = ServerId>) -> bool {
         let mut groups = self.weigh(self.group_of.keys().copied());
         groups.retain(|_, total| *total > 0);
@@ -69,19 +69,19 @@ impl ServerGroups {
 }
 
 impl Voters {
-    /// A quorum is a majority of these servers.
+    /// Creates a voter set whose quorum is a majority of its members.
     pub fn majority(members: impl IntoIterator<Item = ServerId>) -> Self {
         let members: SortedSet<_> = members.into_iter().collect();
         let quorum_size = majority_of(members.len());
         Self::with_quorum_size(members, quorum_size)
     }
 
-    /// A quorum is a majority of the groups of these servers.
+    /// Creates a voter set whose quorum is a majority of its groups.
     pub fn hierarchical(members: impl IntoIterator<Item = ServerId>, groups: ServerGroups) -> Self {
         Self { members: members.into_iter().collect(), rule: QuorumRule::Groups(groups) }
     }
 
-    /// Any `quorum_size` of these servers are a quorum.
+    /// Creates a voter set in which any `quorum_size` members form a quorum.
     pub fn with_quorum_size(
         members: impl IntoIterator<Item = ServerId>,
         quorum_size: usize,
@@ -93,7 +93,7 @@ impl Voters {
         self.members.contains(&server)
     }
 
-    /// Whether this server may become the leader. One of weight 0 may not
+    /// Whether this server may become the leader. A server with weight 0 may not
     /// (`FastLeaderElection.totalOrderPredicate`).
     pub fn may_lead(&self, server: ServerId) -> bool {
         match &self.rule {
@@ -102,7 +102,7 @@ impl Voters {
         }
     }
 
-    /// Whether these servers are a quorum. Non-voting servers are ignored, and duplicates are
+    /// Whether these servers form a quorum. Non-voting servers are ignored, and duplicates are
     /// counted once.
     pub fn is_quorum(&self, servers: impl IntoIterator<Item = ServerId>) -> bool {
         let voting: SortedSet<_> =
@@ -113,7 +113,7 @@ impl Voters {
         }
     }
 
-    /// All members, ascending.
+    /// All members, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = ServerId> + '_ {
         self.members.iter().copied()
     }
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_without_weight_is_no_group() {
+    fn a_group_with_zero_weight_is_ignored() {
         let group_of = [(1, 1), (2, 1), (3, 1), (4, 2)].map(|(id, group)| (ServerId(id), group));
         let groups = ServerGroups { group_of: group_of.into(), weights: [(ServerId(4), 0)].into() };
         let voters = Voters::hierarchical((1..=4).map(ServerId), groups);

@@ -1,5 +1,5 @@
-//! One ZooKeeper server: it recovers, looks for a leader, follows or leads, and looks again when
-//! that role ends.
+//! A ZooKeeper server. It recovers from disk, runs a leader election, follows or leads, and starts
+//! a new election when that role ends.
 //!
 //! ```text
 //!            recovered             elected
@@ -37,18 +37,19 @@ pub struct QuorumPeer {
     running: Option<RunningPeer>,
 }
 
-/// A server while its process runs.
+/// The state of a running server process.
 struct RunningPeer {
     server: ZooKeeperServer,
     election: Option<FastLeaderElection>,
     role: Role,
-    /// What the server begins next, and when: while it looks for a leader, see
+    /// The server's next role and when it starts. Set during leader election; see
     /// [`machine::WorkTime`].
     next_role: Option<(Instant, NextRole)>,
-    /// The epoch sent to other servers in election votes, once this server serves in it.
+    /// The epoch sent to other servers in election votes, once this server is serving clients in
+    /// that epoch.
     announced_epoch: Option<Epoch>,
     client_port_open: bool,
-    /// When it begins to serve read-only clients, unless the election has ended by then.
+    /// When the server starts serving read-only clients, unless the election has ended by then.
     read_only_at: Option<Instant>,
 }
 
@@ -63,9 +64,9 @@ enum Role {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NextRole {
-    /// The next election.
+    /// Start a new election.
     Looking,
-    /// Following this server, or leading.
+    /// Follow the elected server, or lead if it is this server.
     Elected(ServerId),
 }
 
@@ -76,7 +77,7 @@ pub struct QuorumPeerView {
     pub id: ServerId,
     /// `recovering`, `looking`, `following`, `observing`, `leading`, `standalone` or `dead`.
     pub state: &'static str,
-    /// Whether it serves clients.
+    /// Whether the server is serving clients.
     pub serving: bool,
     /// The known leader, which may be this server.
     pub leader: Option<ServerId>,
@@ -90,10 +91,10 @@ pub struct QuorumPeerView {
     pub last_synced_zxid: Zxid,
     pub tree_digest: u64,
     pub znodes: usize,
-    /// Open sessions of the whole ensemble, according to this server's tree.
+    /// The number of open sessions in the whole ensemble, according to this server's tree.
     pub sessions: usize,
     pub client_connections: usize,
-    /// Requests waiting for a reply.
+    /// The number of requests awaiting a reply.
     pub pending_requests: usize,
 }
 
@@ -106,14 +107,18 @@ impl QuorumPeer {
         &self.config
     }
 
-    /// Lists how long it still waits for its leader, or as the leader for each session.
+    /// Lists the time left until a follower gives up on its leader or, on the leader, until each
+    /// session expires.
     pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
         let Some(RunningPeer { role, server, election, .. }) = &self.running else { return };
         countdowns.tally = election.as_ref().and_then(FastLeaderElection::tally);
         match role {
             Role::Following(follower) => countdowns.add(Timeout::Leader, follower.deadline()),
             Role::Leading(leader) => {
-                leader.processor.iter().for_each(|it| it.list_countdowns(server, countdowns));
+                leader
+                    .processor
+                    .iter()
+                    .for_each(|processor| processor.list_countdowns(server, countdowns));
             }
             Role::Standalone(alone) => alone.processor.list_countdowns(server, countdowns),
             Role::Recovering | Role::Looking | Role::Exited => {}
@@ -131,7 +136,7 @@ impl Machine for QuorumPeer {
     type View = QuorumPeerView;
 
     fn handle(&mut self, input: Input, cx: &mut Context<'_, QuorumPeerEvent>) {
-        cx.inject_defects(&self.config.mechanisms.injected_defects);
+        cx.inject_defects(&self.config.mechanisms.injected_bugs);
         if input == Input::Booted {
             self.running = Some(RunningPeer::start(&self.config, cx));
         }
@@ -230,7 +235,7 @@ impl RunningPeer {
         }
     }
 
-    /// `None` while no clients are served.
+    /// The server mode; `None` while the server is not serving clients.
     fn mode(&self) -> Option<ServerMode> {
         let ZooKeeperServer { config, cnxn_factory, .. } = &self.server;
         Some(match &self.role {
@@ -360,8 +365,8 @@ impl RunningPeer {
         self.end_role_on_error(result, cx);
     }
 
-    /// Opens the client port, which stays open in all roles: clients that connect while there is no
-    /// leader are refused.
+    /// Opens the client port, which stays open in all roles. Clients that connect while there is no
+    /// leader are rejected.
     fn finish_recovery(&mut self, cx: &mut Cx) {
         let is_first = !std::mem::replace(&mut self.client_port_open, true);
         if is_first
@@ -380,8 +385,8 @@ impl RunningPeer {
         }
     }
 
-    /// Looks for a leader again, once the threads of the last role have ended. A vote that arrives
-    /// before is not counted, and is repeated after 200 ms.
+    /// Starts a new election once the previous role's threads have stopped. A vote that arrives
+    /// earlier is not counted, and is resent after 200 ms.
     fn return_to_election(&mut self, cx: &mut Cx) {
         self.role = Role::Looking;
         let shutdown = cx.work_time(1);
@@ -393,8 +398,8 @@ impl RunningPeer {
         if self.server.cnxn_factory.is_read_only() {
             self.server.cnxn_factory.stop_serving(&mut self.server.db, cx);
         }
-        // A leader opens its port when it is created. A follower is created, and then connects; it
-        // is refused if it is the first.
+        // A leader opens its port as soon as it is created, whereas a follower is created and then
+        // connects. The connection is refused if the follower gets there first.
         let start = cx.work_time(if leader == self.server.config.id { 1 } else { 2 });
         self.next_role = Some((cx.now() + start, NextRole::Elected(leader)));
     }
@@ -437,11 +442,14 @@ impl RunningPeer {
     fn end_role_on_error(&mut self, result: RoleResult, cx: &mut Cx) {
         let Err(RoleLost(why)) = result else { return };
         cx.emit(QuorumPeerEvent::RoleLost(why));
-        let truncating = matches!(&self.role, Role::Following(one) if one.is_truncating());
-        // Since ZOOKEEPER-3642, a tree that is on no disk is not retained.
+        let truncating =
+            matches!(&self.role, Role::Following(follower) if follower.is_truncating());
+        // Since ZOOKEEPER-3642, a tree that exists only in memory is not retained.
         let mechanisms = &self.server.config.mechanisms;
-        let mut is_unsaved = matches!(&self.role, Role::Following(one) if one.has_unsaved_tree())
-            && mechanisms.synchronisation != Synchronisation::DiffNolog;
+        let mut is_unsaved = matches!(
+            &self.role,
+            Role::Following(follower) if follower.has_unsaved_tree()
+        ) && mechanisms.synchronisation != Synchronisation::DiffNolog;
         defect!(cx, Zookeeper3642 => is_unsaved = false);
         let reloads = is_unsaved || mechanisms.database == DatabaseRetention::Reloaded;
         self.leave_role(cx);

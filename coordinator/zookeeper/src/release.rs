@@ -1,5 +1,5 @@
-//! The simulated releases of ZooKeeper, as data. Code asks its [`ZooKeeperRelease`] for a fact, and
-//! never which release it is: releases have no order.
+//! The simulated ZooKeeper releases, described as data. Code looks up a property of its
+//! [`ZooKeeperRelease`], and never tests which release it is. Releases are therefore not ordered.
 
 use std::fmt;
 
@@ -9,15 +9,15 @@ use crate::mechanism::Mechanisms;
 #[derive(Clone, Copy)]
 pub struct ZooKeeperRelease {
     name: &'static str,
-    /// The first version that it stands for in each branch.
+    /// The first version that this row covers in each release branch.
     first_versions: &'static [[u32; 3]],
-    /// The version in `srvr` and `stat`. Clients choose their requests by it.
+    /// The version reported by `srvr` and `stat`. Clients use it to decide which requests to send.
     pub reported_version: &'static str,
     mechanisms: fn() -> Mechanisms,
-    /// The syntax of its own files.
+    /// The `zoo.cfg` syntax of this release.
     pub syntax: ZooCfgSyntax,
     pub four_letter_words: FourLetterWords,
-    /// Whether a server sends its address when it connects to the election port of another.
+    /// Whether a server sends its own address when it connects to another server's election port.
     pub sends_election_address: bool,
     /// Features that are not modelled. Reports list them, because the verdict does not cover them.
     pub not_modelled: &'static [&'static str],
@@ -35,25 +35,26 @@ pub enum ZooCfgSyntax {
     V3_5,
 }
 
-/// Which four-letter words a server answers, besides `srvr` and `isro`.
+/// Which four-letter words a server accepts, in addition to `srvr` and `isro`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FourLetterWords {
     /// Up to 3.4.9: there is no `4lw.commands.whitelist`.
     All,
-    /// 3.4.10 (ZOOKEEPER-2693): those of the whitelist; without one, all but `wchc` and `wchp`.
+    /// 3.4.10 (ZOOKEEPER-2693): the whitelisted commands or, if there is no whitelist, all except
+    /// `wchc` and `wchp`.
     ListedOrMost,
-    /// Since 3.5.3: those of the whitelist.
+    /// Since 3.5.3: only the whitelisted commands.
     Listed,
 }
 
-/// The table of releases. Each row is the one before it, with what has changed since.
+/// The release table. Each row lists the changes from the previous row.
 pub mod table {
     use super::{FourLetterWords, ZooCfgSyntax, ZooKeeperRelease};
     use crate::mechanism::*;
 
     pub(super) const ROWS: &[&ZooKeeperRelease] = &[V3_4_6, V3_4_14, V3_6_3];
 
-    /// Of 2014: used by the wurstmeister image.
+    /// Released in 2014; used by the wurstmeister image.
     pub const V3_4_6: &ZooKeeperRelease = &ZooKeeperRelease {
         name: "3.4.6",
         first_versions: &[[0, 0, 0], [3, 5, 0]],
@@ -75,12 +76,13 @@ pub mod table {
         four_letter_words: FourLetterWords::All,
         sends_election_address: false,
         not_modelled: &[
-            "one waiting write blocks all later requests of a server (CommitProcessor before 3.5)",
+            "a pending write blocks all later requests on the same server (CommitProcessor \
+             before 3.5)",
             "NEWLEADER queued before the snapshot stream (ZOOKEEPER-3104)",
         ],
     };
 
-    /// Of 2019: used by Confluent Platform 5.3.
+    /// Released in 2019; used by Confluent Platform 5.3.
     pub const V3_4_14: &ZooKeeperRelease = &ZooKeeperRelease {
         name: "3.4.14",
         first_versions: &[[3, 4, 10], [3, 5, 3], [3, 6, 0]],
@@ -96,7 +98,7 @@ pub mod table {
         ..*V3_4_6
     };
 
-    /// Of 2021: used by Confluent Platform 7.0.
+    /// Released in 2021; used by Confluent Platform 7.0.
     pub const V3_6_3: &ZooKeeperRelease = &ZooKeeperRelease {
         name: "3.6.3",
         first_versions: &[[3, 5, 10], [3, 6, 3]],
@@ -116,7 +118,7 @@ pub mod table {
 }
 
 impl ZooKeeperRelease {
-    /// The row that stands for 3.8.4, which Kafka 3.9 ships with.
+    /// The row that covers 3.8.4, which ships with Kafka 3.9.
     pub const DEFAULT: &Self = table::V3_6_3;
 
     pub fn all() -> impl Iterator<Item = &'static Self> {
@@ -127,17 +129,17 @@ impl ZooKeeperRelease {
     /// protocol, or else the closest older one.
     pub fn for_version(version: [u32; 3]) -> &'static Self {
         let latest_start =
-            |row: &&Self| row.first_versions.iter().filter(|it| **it <= version).max();
+            |row: &&Self| row.first_versions.iter().filter(|first| **first <= version).max();
         Self::all().max_by_key(latest_start).expect("the table has rows")
     }
 
-    /// The release that is assumed for files in this syntax that name no version.
+    /// The release assumed for a file in this syntax if no version is specified.
     pub fn for_syntax(syntax: ZooCfgSyntax) -> &'static Self {
         let rows = Self::all().filter(|row| row.syntax == syntax);
-        rows.last().expect("every syntax is that of a release")
+        rows.last().expect("every syntax belongs to a release")
     }
 
-    /// Its name in scenario files.
+    /// The release name used in scenario files.
     pub const fn name(&self) -> &'static str {
         self.name
     }

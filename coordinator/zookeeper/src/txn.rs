@@ -13,17 +13,17 @@ use crate::id::{SessionId, Zxid};
 use crate::jute::{InputArchive, Malformed, OutputArchive, ReadError};
 use crate::opcode;
 
-/// The longest accepted access control list.
+/// The maximum number of entries in an ACL.
 const MAX_ACL_ENTRIES: i32 = 65_536;
 
-/// Who requested a transaction, and its position in the order of all transactions.
+/// The session that submitted a transaction, and the transaction's position in the total order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct TxnHeader {
     pub session: SessionId,
-    /// The client's number of the request.
+    /// The client's request id.
     pub cxid: i32,
     pub zxid: Zxid,
-    /// The leader's wall clock when it was proposed, ms since 1970.
+    /// The leader's wall-clock time at proposal, in ms since the Unix epoch.
     pub time_ms: i64,
 }
 
@@ -39,7 +39,7 @@ pub enum Txn {
         data: Option<Bytes>,
         acl: Arc<[Acl]>,
         ephemeral: EphemeralType,
-        /// How many children the parent has ever had, including this one.
+        /// The total number of children ever created under the parent, including this one.
         parent_cversion: i32,
     },
     /// Deletes a znode.
@@ -60,16 +60,16 @@ pub enum Txn {
     Multi(Vec<Txn>),
 }
 
-/// Whether and when the server deletes a znode by itself.
+/// Whether and when the server deletes a znode automatically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum EphemeralType {
-    /// Never: it is persistent.
+    /// Never; the znode is persistent.
     Void,
     /// When the session that created it ends.
     Normal,
     /// When its last child has been deleted (ZOOKEEPER-2163).
     Container,
-    /// When it has no children, and its data has not changed for this time (ZOOKEEPER-2169).
+    /// When it has no children, and its data has not changed for the TTL (ZOOKEEPER-2169).
     Ttl { ms: i64 },
 }
 
@@ -78,7 +78,7 @@ impl EphemeralType {
     const CONTAINER_OWNER: i64 = i64::MIN;
     const TTL_OWNER: i64 = -1 << 56;
 
-    /// The type is stored in the field `ephemeralOwner`.
+    /// Decodes the type from the `ephemeralOwner` field.
     pub fn of_owner(owner: SessionId) -> Self {
         match owner.0 {
             0 => Self::Void,
@@ -122,7 +122,7 @@ pub struct Acl {
     pub id: Arc<str>,
 }
 
-/// Who a client is, according to one authentication scheme (`org.apache.zookeeper.data.Id`).
+/// A client's identity under one authentication scheme (`org.apache.zookeeper.data.Id`).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Identity {
     /// `ip`, `digest`.
@@ -136,7 +136,7 @@ impl Acl {
         Arc::new([Self { perms: 31, scheme: "world".into(), id: "anyone".into() }])
     }
 
-    /// Reads a list; null is read as empty.
+    /// Reads an ACL. Null is read as empty.
     pub fn read_list(r: &mut InputArchive) -> Result<Arc<[Self]>, ReadError> {
         let entries = (0..r.count(MAX_ACL_ENTRIES)?)
             .map(|_| Ok(Self { perms: r.int()?, scheme: r.string()?, id: r.string()? }));
@@ -170,8 +170,8 @@ impl TxnLogEntry {
         Self { header, txn, bytes, digest }
     }
 
-    /// Decodes a transaction that fills all of `bytes`; its data shares their memory. Bytes after a
-    /// closeSession are ignored: 3.6 and later list the paths to delete there.
+    /// Decodes a transaction that occupies all of `bytes`, without copying its data. Bytes after a
+    /// closeSession are ignored, because 3.6 and later list the paths to delete there.
     pub fn decode(bytes: Bytes) -> Result<Self, Malformed> {
         let r = &mut InputArchive::new(&bytes);
         let session = SessionId(r.long()?);
@@ -239,7 +239,7 @@ impl Txn {
         }
     }
 
-    /// Transactions that may occur both on their own and in a multi.
+    /// Reads a transaction type that may occur either on its own or in a multi.
     fn read(code: i32, r: &mut InputArchive) -> Result<Self, ReadError> {
         Ok(match code {
             opcode::CREATE => Self::Create {
@@ -272,16 +272,17 @@ impl Txn {
         })
     }
 
-    /// Only what clients can request in a multi is accepted, so multis cannot be nested.
+    /// Reads one operation of a multi. Only operations that clients can request in a multi are
+    /// accepted, so multis cannot be nested.
     fn read_multi_part(r: &mut InputArchive) -> Result<Self, ReadError> {
         let code = r.int()?;
         let body = r.buffer()?.unwrap_or_default();
         let body = &mut InputArchive::new(&body);
         let part = Self::read(code, body)?;
-        // `DataTree.processTxn` turns the parts of a failed multi into errors, and leaves their
-        // bytes. A follower may log them afterwards.
+        // `DataTree.processTxn` turns the operations of a failed multi into errors but keeps their
+        // bytes, and a follower may log them afterwards.
         if body.remaining() > 0 && code != opcode::ERROR {
-            return Err(ReadError::Malformed("end of a part of a multi"));
+            return Err(ReadError::Malformed("end of a multi operation"));
         }
         Ok(part)
     }

@@ -1,17 +1,15 @@
 //! One session and its successive connections (`ClientCnxn`).
 //!
 //! ```text
-//!                 start             pause over               opened            ConnectResponse
-//!   NotConnected ───────► Pausing ────────────► Connecting ────────► Handshaking ───────►
-//!   Connected
-//!     ▲                      ▲                      │ fails              │ fails           │
-//!   fails,
-//!     │                      └──────────────────────┴────────────────────┴─────────────────┘
-//!   timeout
+//!               start        delay over        opened          ConnectResponse
+//!   NotConnected ───► Pausing ───────► Connecting ───► Handshaking ───────► Connected
+//!     ▲                  ▲                 │ fails          │ fails             │ fails or
+//!     │                  └─────────────────┴────────────────┴───────────────────┘ times out
 //!     └── expired (while Handshaking), closed
 //! ```
 //!
-//! Timeouts and pauses are those of 3.4. Authentication and read-only servers are not supported.
+//! Timeouts and reconnect delays match ZooKeeper 3.4. Authentication and read-only servers are not
+//! supported.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,26 +29,27 @@ use crate::wire::client::{
     Response, WatcherEvent, xid,
 };
 
-/// Before every connection attempt, except those of the first connection, a client waits for a
-/// random time below this, in ms.
+/// The upper bound, in ms, of the random delay before each connection attempt. There is no delay
+/// until the session has connected once.
 const MAX_RECONNECT_PAUSE_MS: u64 = 1_000;
 
-/// The longest interval between pings, whatever the session timeout.
+/// The maximum interval between pings, regardless of the session timeout.
 const MAX_SEND_PING_INTERVAL: Duration = Duration::from_millis(10_000);
 
 const NO_PASSWORD: Bytes = Bytes::from_static(&[0; PASSWORD_LENGTH]);
 
-/// What happens to a session, reported to its owner.
+/// A session event, reported to the client's owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SessionEvent {
-    /// The session has a connection, with the negotiated timeout.
+    /// The session is connected, with the negotiated timeout.
     Connected { session: SessionId, new_session: bool, timeout_ms: u64 },
-    /// The connection is lost; the client tries to reconnect. Follows only `Connected`.
+    /// The connection was lost and the client is trying to reconnect. Occurs only after
+    /// `Connected`.
     Disconnected,
-    /// The session has expired. Nothing more happens until [`ClientCnxn::start`].
+    /// The session expired. No further events occur until [`ClientCnxn::start`] is called.
     Expired,
-    /// The request with this tag has ended. The zxid is that of the reply, `ZERO` if there was
-    /// none.
+    /// The request with this tag completed. `zxid` comes from the reply, and is `ZERO` if there was
+    /// no reply.
     Reply { tag: u64, zxid: Zxid, result: Result<Response, ClientError> },
     /// A watch of this session fired and is now removed: 1 created, 2 deleted, 3 data changed, 4
     /// children changed.
@@ -59,27 +58,28 @@ pub enum SessionEvent {
     Closed,
 }
 
-/// A session client, used by a machine as a component.
+/// A ZooKeeper client session, used as a component of a state machine.
 #[derive(Clone, Debug)]
 pub struct ClientCnxn {
     connect_string: ConnectString,
     requested_timeout: Duration,
-    /// The negotiated timeout; before that, the requested one.
+    /// The negotiated session timeout, or the requested timeout until negotiation completes.
     session_timeout: Duration,
     session_id: SessionId,
     password: Bytes,
     last_zxid: Zxid,
     host_provider: Option<StaticHostProvider>,
-    /// Whether this session ever had a connection: later attempts follow a random pause.
+    /// Whether this session has ever been connected. If so, connection attempts start after a
+    /// random delay.
     connected_before: bool,
     closing: bool,
     state: ClientCnxnState,
     conn: Option<Conn>,
     frames: FrameDecoder,
-    /// Requested and not yet sent.
+    /// Requests that are queued but not yet sent.
     outgoing_queue: VecDeque<ClientPacket>,
     watch_manager: ZkWatchManager,
-    /// When the latest request that has been answered was sent.
+    /// The send time of the latest request that received a reply.
     last_confirmed: Option<Instant>,
     next_xid: i32,
     next_op: u64,
@@ -98,19 +98,19 @@ enum ClientCnxnState {
 }
 use ClientCnxnState::*;
 
-/// A request waiting to be sent or answered. Its paths include the chroot.
+/// A request that is waiting to be sent or awaiting its reply. Its paths include the chroot.
 #[derive(Clone, Debug)]
 struct ClientPacket {
     origin: PacketOrigin,
     request: Request,
-    /// 0 before it is sent.
+    /// 0 until the request is sent.
     xid: i32,
     sent_at: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum PacketOrigin {
-    /// The owner of the client; `op_id` is the request's number in events.
+    /// The client's owner sent the request. `op_id` identifies it in events.
     Caller {
         tag: u64,
         op_id: Option<u64>,
@@ -121,7 +121,7 @@ enum PacketOrigin {
 
 #[derive(Clone, Debug)]
 struct EstablishedConnection {
-    /// Sent and not yet answered, oldest first.
+    /// Requests that are awaiting a reply, oldest first.
     pending_queue: VecDeque<ClientPacket>,
     /// When each unanswered ping was sent, oldest first.
     pings_sent: VecDeque<Instant>,
@@ -130,7 +130,7 @@ struct EstablishedConnection {
 }
 
 impl ClientCnxn {
-    /// A client that does nothing before [`Self::start`].
+    /// Creates a client, which stays idle until [`Self::start`] is called.
     pub fn new(connect_string: ConnectString, session_timeout: Duration) -> Self {
         Self {
             connect_string,
@@ -155,8 +155,8 @@ impl ClientCnxn {
         }
     }
 
-    /// Begins a new session: the first one, or one after the last has expired or was closed. Does
-    /// nothing while there is a session.
+    /// Starts a new session, either the first or a replacement for one that expired or was closed.
+    /// Does nothing if a session already exists.
     pub fn start(&mut self, cx: &mut Cx) {
         if !matches!(self.state, NotConnected) {
             return;
@@ -171,12 +171,12 @@ impl ClientCnxn {
         self.start_connect(cx);
     }
 
-    /// Sends a request. [`SessionEvent::Reply`] with this tag follows, never within this call. If
-    /// there is no connection, the request waits for the connection attempt in progress and fails
-    /// with it.
+    /// Sends a request. The result arrives as a [`SessionEvent::Reply`] with this tag, never during
+    /// this call. If there is no connection, the request waits for the current connection attempt,
+    /// and fails if that attempt fails.
     ///
-    /// This client itself sends pings, sets watches again after a reconnection, and closes the
-    /// session.
+    /// The client handles pings, re-registering watches after a reconnection, and closing the
+    /// session internally.
     pub fn queue_packet(&mut self, tag: u64, request: Request, cx: &mut Cx) {
         let request = operation::prepend_chroot(&self.connect_string, request);
         let op_id = operation::operation(&request).map(|operation| {
@@ -196,7 +196,7 @@ impl ClientCnxn {
         self.send_queued(cx);
     }
 
-    /// Ends the session: [`SessionEvent::Closed`] follows.
+    /// Closes the session. [`SessionEvent::Closed`] follows.
     pub fn close(&mut self, cx: &mut Cx) {
         self.last_request_at = cx.now();
         match self.state {
@@ -220,12 +220,12 @@ impl ClientCnxn {
         self.conn == Some(conn)
     }
 
-    /// [`SessionId::NONE`] without a session.
+    /// The session id; [`SessionId::NONE`] if there is no session.
     pub fn session_id(&self) -> SessionId {
         self.session_id
     }
 
-    /// Whether there is a session with a connection.
+    /// Whether there is a connected session.
     pub fn is_connected(&self) -> bool {
         matches!(self.state, Connected(_))
     }
@@ -235,13 +235,13 @@ impl ClientCnxn {
         self.last_zxid
     }
 
-    /// Until when the session is certain to be open, by this node's clock: the negotiated timeout
-    /// after the latest answered request was sent.
+    /// The time, on this node's clock, until which the session cannot have expired: the send time
+    /// of the latest request that received a reply, plus the negotiated timeout.
     pub fn session_valid_until(&self) -> Option<Instant> {
         self.last_confirmed.map(|at| at + self.session_timeout)
     }
 
-    /// When this client needs the next input, of whatever kind.
+    /// The client's next wake-up time. Any input serves as a wake-up.
     pub fn wake_at(&self) -> Option<Instant> {
         if !self.events.is_empty() {
             return Some(self.last_request_at);
@@ -259,8 +259,7 @@ impl ClientCnxn {
         }
     }
 
-    /// Handles any input of the machine. Inputs that concern other components only advance the
-    /// time.
+    /// Handles any state machine input. Inputs for other components only advance the time.
     pub fn handle(&mut self, input: &Input, cx: &mut Cx, events: &mut Vec<SessionEvent>) {
         self.check_timeouts(cx);
         match input {
@@ -323,7 +322,7 @@ impl ClientCnxn {
 
     // -- connecting
 
-    /// Connects to the next server, after a pause if one is due.
+    /// Connects to the next server, after a delay if one is due.
     fn start_connect(&mut self, cx: &mut Cx) {
         let hosts = self.host_provider.as_mut().expect("created when the session was started");
         let (server, mut pause) = hosts.next();
@@ -360,8 +359,8 @@ impl ClientCnxn {
         self.state = Handshaking { server: server.clone(), since: cx.now() };
     }
 
-    /// The connection or the attempt has failed: fails all pending requests and tries the next
-    /// server.
+    /// Handles a lost connection or failed connection attempt: fails all pending requests and tries
+    /// the next server.
     fn connection_failed(&mut self, why: Phrase, cx: &mut Cx) {
         if self.is_connected() {
             cx.emit(ClientCnxnEvent::Disconnected(why));

@@ -1,6 +1,6 @@
-//! The errors of a request.
+//! Request errors.
 
-/// Why a request has no response.
+/// Why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientError {
     /// The server returned an error, one of [`crate::error_code`].

@@ -13,7 +13,7 @@ const DEFAULT_PORT: u16 = 2181;
 /// How long a client waits after it has tried all servers (`StaticHostProvider.next(1000)`).
 const PAUSE_AFTER_ALL_SERVERS: Duration = Duration::from_millis(1_000);
 
-/// The servers that a client tries, and the znode that all its paths are relative to.
+/// The servers that a client connects to, and the chroot that all its paths are relative to.
 ///
 /// The chroot begins at the *first* `/` and extends to the end, for all hosts:
 /// `a:2181/kafka,b:2181/kafka` is one host and the chroot `/kafka,b:2181/kafka`.
@@ -100,7 +100,7 @@ impl ConnectString {
         Self { servers: self.servers.clone(), chroot: None }
     }
 
-    /// Converts a path of the client's user into the full path.
+    /// Converts a client path to the full server path.
     pub fn prepend_chroot(&self, path: &str) -> Arc<str> {
         match &self.chroot {
             None => path.into(),
@@ -109,8 +109,8 @@ impl ConnectString {
         }
     }
 
-    /// Converts a full path into that of the client's user. A path outside the chroot does not
-    /// change.
+    /// Converts a full server path to a client path. A path outside the chroot is returned
+    /// unchanged.
     pub fn strip_chroot(&self, path: &Arc<str>) -> Arc<str> {
         match self.chroot.as_deref().and_then(|chroot| path.strip_prefix(chroot)) {
             None => path.clone(),
@@ -156,7 +156,8 @@ impl StaticHostProvider {
         (self.servers[current].clone(), pause)
     }
 
-    /// The server tried last has answered: from now on a round ends with it.
+    /// Called when the most recently tried server accepts the connection. Rounds now end at that
+    /// server.
     pub fn on_connected(&mut self) {
         let count = self.servers.len();
         self.round_ends_at = Some((self.next_index + count - 1) % count);

@@ -1,9 +1,9 @@
-//! The client side of a session: a ZooKeeper client as a component that any machine can use.
+//! A ZooKeeper client, as a component that any state machine can use.
 //!
 //! [`ClientCnxn`] keeps one session open as the Java client does: it tries the servers of its
-//! [`ConnectString`] in turn, sends pings, detects silent servers, resumes the session and sets its
-//! watches again. What the session is used for is up to its owner; [`crate::workload`] has some
-//! examples.
+//! [`ConnectString`] in turn, sends pings, detects unresponsive servers, resumes the session and
+//! re-registers its watches. What the session is used for is up to its owner; [`crate::workload`]
+//! has some examples.
 
 mod client_cnxn;
 mod client_error;

@@ -35,7 +35,7 @@ pub(super) fn operation(request: &Request) -> Option<Operation> {
     })
 }
 
-/// Null and empty look the same in an event.
+/// Events do not distinguish null data from empty data.
 fn data_or_empty(data: &Option<Bytes>) -> Arc<[u8]> {
     data.as_deref().unwrap_or_default().into()
 }
@@ -83,8 +83,8 @@ pub(super) fn outcome(
     }
 }
 
-/// The error code of a failed multi, which is in its parts and not in the reply header. Parts
-/// before the failed one have the code 0.
+/// The error code of a failed multi, which is in the per-operation results rather than the reply
+/// header. Operations before the failed one have code 0.
 pub(super) fn multi_error(response: &Response) -> Option<i32> {
     let Response::Multi(results) = response else { return None };
     results.iter().find_map(|result| match result {

@@ -4,13 +4,13 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SessionState {
-    /// There was no session yet.
+    /// No session has been established yet.
     New,
-    /// The session has a connection.
+    /// The session is connected.
     Connected,
     /// The session may still be open, but has no connection.
     Disconnected,
-    /// A server has said that the session expired, and there is no new one.
+    /// A server reported that the session expired, and no new session has been established.
     Expired,
 }
 

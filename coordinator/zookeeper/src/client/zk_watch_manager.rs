@@ -1,5 +1,5 @@
-//! The watches of a client (`ZKWatchManager`), recorded to set them again after a reconnection.
-//! Paths include the chroot.
+//! A client's watches (`ZKWatchManager`), tracked so that they can be re-registered after a
+//! reconnection. Paths include the chroot.
 use std::sync::Arc;
 
 use crate::error_code;
@@ -7,7 +7,8 @@ use crate::id::Zxid;
 use crate::wire::client::Request;
 use machine::SortedSet;
 
-/// About how many bytes of paths one SetWatches has at most (`SET_WATCHES_MAX_LENGTH`).
+/// The approximate maximum size of the paths in one SetWatches request, in bytes
+/// (`SET_WATCHES_MAX_LENGTH`).
 const SET_WATCHES_MAX_LENGTH: usize = 128 * 1024;
 
 #[derive(Clone, Debug, Default)]
@@ -47,7 +48,7 @@ impl ZkWatchManager {
         data || exist || child
     }
 
-    /// The requests that set all watches again, relative to the last zxid seen.
+    /// Builds the requests that re-register all watches, relative to the last zxid seen.
     pub fn set_watches_requests(&self, relative_zxid: Zxid) -> Vec<Request> {
         let tables = [&self.data_watches, &self.exist_watches, &self.child_watches];
         let mut batches: Vec<[Vec<Arc<str>>; 3]> = Vec::new();
@@ -59,7 +60,8 @@ impl ZkWatchManager {
                     bytes = 0;
                 }
                 bytes += path.len();
-                batches.last_mut().expect("the first path begins one")[table].push(path.clone());
+                batches.last_mut().expect("the first path starts a batch")[table]
+                    .push(path.clone());
             }
         }
         let requests = batches.into_iter().map(|[data, exist, child]| Request::SetWatches {

@@ -1,5 +1,5 @@
-//! The configuration keys of ZooKeeper: those that are modelled, those that are not, and the
-//! closest match for a misspelt one.
+//! ZooKeeper configuration keys: the modelled keys, the unmodelled keys, and suggestions for
+//! misspelt keys.
 
 const MODELLED: [&str; 19] = [
     "4lw.commands.whitelist",
@@ -23,7 +23,7 @@ const MODELLED: [&str; 19] = [
     "tickTime",
 ];
 
-/// Some of them exist only since 3.5 or 3.6.
+/// Valid ZooKeeper keys that are not modelled. Some exist only since 3.5 or 3.6.
 const NOT_MODELLED: [&str; 38] = [
     "DigestAuthenticationProvider.superDigest",
     "X509AuthenticationProvider.superUser",

@@ -19,7 +19,7 @@ use crate::release::ZooKeeperRelease;
 /// Everything that a server needs to know before it starts. The defaults are those of `zoo.cfg`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumPeerConfig {
-    /// `myid`. A standalone server does not need one; its session ids are made with id 1.
+    /// `myid`. A standalone server does not need one, and uses id 1 to generate session ids.
     pub id: ServerId,
     /// `tickTime`: 3000 ms if unset.
     pub tick_time: Duration,
@@ -31,14 +31,14 @@ pub struct QuorumPeerConfig {
     pub data_dir: String,
     /// `dataLogDir`: transaction logs; the same as `data_dir` if unset.
     pub data_log_dir: String,
-    /// `clientPortAddress:clientPort`, with `0.0.0.0` if the address is unset; `None` for no
-    /// clients.
+    /// `clientPortAddress:clientPort`, with `0.0.0.0` if the address is unset; `None` if the server
+    /// accepts no clients.
     pub client_port_address: Option<String>,
     /// `server.N`; empty means standalone.
     pub servers: SortedMap<ServerId, QuorumServer>,
     /// `group.N` and `weight.N`; `None` if a quorum is a majority of the servers.
     pub groups: Option<ServerGroups>,
-    /// `maxClientCnxns` from one address; 0 is no limit. 60 if unset.
+    /// `maxClientCnxns`, the connection limit per client address. 0 means no limit; 60 if unset.
     pub max_client_cnxns: u64,
     /// `minSessionTimeout`: 2 ticks if unset.
     pub min_session_timeout: Duration,
@@ -52,7 +52,7 @@ pub struct QuorumPeerConfig {
     pub purge_interval_hours: u64,
     /// `forceSync`: with `no`, transactions are acknowledged before they are synced.
     pub force_sync: bool,
-    /// `cnxTimeout` of the election port: 5 s if unset.
+    /// `cnxTimeout`, the connect timeout for the election port: 5 s if unset.
     pub cnx_timeout: Duration,
     /// `4lw.commands.whitelist`; the default depends on the version.
     pub commands_whitelist: Option<String>,
@@ -60,7 +60,7 @@ pub struct QuorumPeerConfig {
     pub extended_types_enabled: bool,
     /// The system property `readonlymode.enabled`, which `zoo.cfg` cannot set.
     pub read_only_mode_enabled: bool,
-    /// The system property `znode.container.checkIntervalMs`: a minute.
+    /// The system property `znode.container.checkIntervalMs`: one minute by default.
     pub container_check_interval: Duration,
     pub mechanisms: Mechanisms,
     pub release: &'static ZooKeeperRelease,
@@ -74,7 +74,7 @@ pub struct QuorumServer {
     pub quorum_port: u16,
     /// The port for leader election (3888).
     pub election_port: u16,
-    /// Whether it follows the leader without voting.
+    /// Whether the server is an observer, which follows the leader without voting.
     pub is_observer: bool,
 }
 
@@ -102,7 +102,7 @@ impl QuorumPeerConfig {
         parsed.expect("the properties are valid").0
     }
 
-    /// The voting servers, and which of them are a quorum.
+    /// The voting servers and their quorum rule.
     pub fn voters(&self) -> Voters {
         if self.is_standalone() {
             return Voters::majority([self.id]);
@@ -121,33 +121,35 @@ impl QuorumPeerConfig {
         }
     }
 
-    /// How long leader and follower wait for each other until the follower is synchronised.
+    /// How long the leader and a follower wait for each other until the follower is synchronised
+    /// (`initLimit`).
     pub fn init_timeout(&self) -> Duration {
         self.tick_time.saturating_mul(self.init_limit)
     }
 
-    /// How long leader and follower wait for each other afterwards.
+    /// How long the leader and a synchronised follower wait for each other (`syncLimit`).
     pub fn sync_timeout(&self) -> Duration {
         self.tick_time.saturating_mul(self.sync_limit)
     }
 }
 
-/// Why a server with this configuration does not start.
+/// A configuration error that prevents the server from starting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
     /// The key with the error; `None` if a required key is missing.
     pub key: Option<String>,
     pub kind: ConfigErrorKind,
-    /// ZooKeeper's own message where the real server would refuse the configuration.
+    /// The error message. If the real server would reject the configuration, this is ZooKeeper's
+    /// own message.
     pub message: String,
 }
 
-/// Whether the real server or this model refuses a configuration.
+/// Whether the real server or only this model rejects the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigErrorKind {
-    /// The real server would exit at start with this message.
+    /// The real server would exit at startup with this message.
     Refused,
-    /// The real server would start; this one does not support the setting.
+    /// The real server would start, but this model does not support the setting.
     NotModelled,
 }
 
@@ -164,18 +166,18 @@ impl std::error::Error for ConfigError {}
 pub struct ConfigWarning {
     pub key: String,
     pub kind: ConfigWarningKind,
-    /// One sentence: ZooKeeper's own log message where there is one.
+    /// A one-sentence message, which is ZooKeeper's own log message if there is one.
     pub message: String,
 }
 
-/// Why there is a warning.
+/// The cause of a warning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigWarningKind {
-    /// ZooKeeper itself logs it at start.
+    /// ZooKeeper itself logs this warning at startup.
     Logged,
-    /// ZooKeeper knows the key; it has no effect here.
+    /// The key is valid in ZooKeeper, but has no effect here.
     NotModelled,
-    /// ZooKeeper does not know the key: it becomes a system property that nothing reads.
+    /// ZooKeeper does not recognise the key, so it becomes a system property that nothing reads.
     Unknown,
     /// The key is set more than once; the last value is used.
     Repeated,

@@ -1,8 +1,8 @@
 //! Parses keys and values into a [`QuorumPeerConfig`] (`QuorumPeerConfig.parseProperties`).
 //!
 //! This includes the keys that ZooKeeper reads as system properties (`snapCount`, `forceSync`,
-//! `cnxTimeout`), because `zoo.cfg` may contain them. Errors are reported in the order of the file;
-//! Java's order is that of a hash table.
+//! `cnxTimeout`), because `zoo.cfg` may contain them. Errors are reported in file order, whereas
+//! Java reports them in hash table order.
 
 use machine::{Duration, SortedMap, SortedSet};
 
@@ -18,16 +18,16 @@ use crate::quorum::ServerGroups;
 use crate::release::ZooKeeperRelease;
 
 impl QuorumPeerConfig {
-    /// The configuration that a server of this version reads from these settings and its `myid`
-    /// file.
+    /// Parses the configuration that a server of this release would read from these settings and
+    /// its `myid` file.
     ///
-    /// No or one `server.N` line makes a standalone server. There is a warning for every setting
-    /// that has no effect.
+    /// With zero or one `server.N` lines, the server is standalone. Every setting that has no
+    /// effect produces a warning.
     ///
     /// # Errors
-    /// The message with which the real server would exit ([`ConfigErrorKind::Refused`]), or a
-    /// setting that is not modelled and would make the results wrong
-    /// ([`ConfigErrorKind::NotModelled`]): a separate dynamic file, several addresses of a server.
+    /// Fails with the message that the real server would exit with ([`ConfigErrorKind::Refused`]),
+    /// or if an unmodelled setting would invalidate the results ([`ConfigErrorKind::NotModelled`]),
+    /// such as a separate dynamic config file or multiple addresses for one server.
     pub fn from_properties(
         properties: &[(String, String)],
         myid: Option<&str>,
@@ -37,10 +37,11 @@ impl QuorumPeerConfig {
         Self::from_properties_as(release.syntax, properties, myid, release, mechanisms)
     }
 
-    /// The same for a file written for another version than the one whose mechanisms are used.
+    /// Like [`QuorumPeerConfig::from_properties`], for a file that uses the syntax of a different
+    /// version from the simulated release.
     ///
     /// # Errors
-    /// As [`QuorumPeerConfig::from_properties`].
+    /// See [`QuorumPeerConfig::from_properties`].
     pub fn from_properties_as(
         syntax: ZooCfgSyntax,
         properties: &[(String, String)],
@@ -53,7 +54,7 @@ impl QuorumPeerConfig {
             let key = key.trim();
             let value = value.trim();
             if !draft.keys_seen.insert(key) {
-                let message = format!("`{key}` is set more than once: the last one counts");
+                let message = format!("`{key}` is set more than once: the last value is used");
                 draft.warn(key, ConfigWarningKind::Repeated, message);
             }
             let result = draft.set_property(key, value);
@@ -85,7 +86,7 @@ struct ConfigDraft<'a> {
     groups: ServerGroups,
     /// `quorumListenOnAllIPs`
     listens_on_all_addresses: bool,
-    /// `peerType`: whether it is `observer`.
+    /// Whether `peerType` is `observer`.
     peer_type: Option<bool>,
 }
 
@@ -185,8 +186,8 @@ impl ConfigDraft<'_> {
                 })?;
             }
             "dynamicConfigFile" if self.is_dynamic() => {
-                let message = "its dynamic configuration file was not given: put the server lines \
-                               of that file here";
+                let message = "the dynamic configuration file was not provided: copy its server \
+                     lines into this file";
                 return Err((NotModelled, message.to_owned()));
             }
             "quorumListenOnAllIPs" => {
@@ -204,14 +205,17 @@ impl ConfigDraft<'_> {
                 self.groups.weights.insert(numbered(key)?, weight);
             }
             _ if keys::is_known_but_not_modelled(key) => {
-                let message =
-                    format!("`{key}` is known to ZooKeeper and not modelled: no effect here");
+                let message = format!(
+                    "`{key}` is a valid ZooKeeper setting, but is not modelled and has no effect \
+                     here"
+                );
                 self.warn(key, ConfigWarningKind::NotModelled, message);
             }
             _ => {
                 let hint = keys::closest_key(key).map(|near| format!("; did you mean `{near}`?"));
                 let hint = hint.unwrap_or_default();
-                let message = format!("ZooKeeper does not know `{key}`: it has no effect{hint}");
+                let message =
+                    format!("ZooKeeper does not recognise `{key}`: it has no effect{hint}");
                 self.warn(key, ConfigWarningKind::Unknown, message);
             }
         }
@@ -247,7 +251,7 @@ impl ConfigDraft<'_> {
         Ok(())
     }
 
-    /// `group.1=1:2:3`
+    /// Parses a group definition such as `group.1=1:2:3`.
     fn set_group(&mut self, key: &str, value: &str) -> Result<(), PropertyError> {
         let ServerId(group) = numbered(key)?;
         for server in value.split(':') {
@@ -259,7 +263,7 @@ impl ConfigDraft<'_> {
         Ok(())
     }
 
-    /// The checks that ZooKeeper makes after reading all settings.
+    /// Runs the validation that ZooKeeper performs after reading all settings.
     fn finish(
         mut self,
         myid: Option<&str>,
@@ -281,7 +285,7 @@ impl ConfigDraft<'_> {
             client_address = agreed_client_address(client_address, own, id)?;
         }
         if client_address.is_none() {
-            let message = "clientPort is not set: no client is served";
+            let message = "clientPort is not set, so the server accepts no client connections";
             self.warn("clientPort", ConfigWarningKind::Logged, message);
         }
         self.check_peer_type(id);
@@ -318,7 +322,7 @@ impl ConfigDraft<'_> {
         }
     }
 
-    /// 3.4 compares the bounds before it replaces unset ones by their defaults; an unset bound is
+    /// 3.4 compares the session timeout bounds before it applies their defaults; an unset bound is
     /// -1.
     fn set_session_bounds(&mut self) -> Result<(), ConfigError> {
         let min = self.min_session_timeout;
@@ -337,7 +341,8 @@ impl ConfigDraft<'_> {
         Ok(())
     }
 
-    /// Whether the server lines define an ensemble, with ZooKeeper's warnings about their number.
+    /// Returns whether the `server.N` lines define an ensemble, and adds ZooKeeper's warnings about
+    /// the number of servers.
     fn is_ensemble(&mut self) -> Result<bool, ConfigError> {
         let first = self.servers.keys().next().map(|id| format!("server.{id}")).unwrap_or_default();
         let participants = self.servers.values().filter(|line| !line.is_observer).count();
@@ -388,7 +393,7 @@ impl ConfigDraft<'_> {
         Ok(true)
     }
 
-    /// The server's own line decides whether it is an observer, and not `peerType`.
+    /// The server's own `server.N` line, not `peerType`, determines whether it is an observer.
     fn check_peer_type(&mut self, id: Option<ServerId>) {
         let Some(own) = id.and_then(|id| self.servers.get(&id)) else { return };
         let is_observer = own.is_observer;
@@ -406,7 +411,7 @@ impl ConfigDraft<'_> {
         self.warn("peerType", ConfigWarningKind::Logged, message);
     }
 
-    /// A standalone 3.4 server does not read the file at all.
+    /// Parses `myid`. A standalone 3.4 server does not read the file at all.
     fn read_myid(
         &self,
         myid: Option<&str>,
@@ -434,8 +439,8 @@ impl ConfigDraft<'_> {
     }
 }
 
-/// The client port of 3.5 and later is in `clientPort`, after the semicolon of the server's own
-/// line, or the same in both.
+/// Since 3.5, the client port can be set in `clientPort` or after the semicolon in the server's own
+/// `server.N` line. If both are set, they must match.
 fn agreed_client_address(
     fixed: Option<String>,
     own: Option<String>,
@@ -455,7 +460,7 @@ fn agreed_client_address(
     Err(error(Some("clientPort"), Refused, message))
 }
 
-/// The number after the dot of `weight.3`.
+/// Parses the number after the dot in a key such as `weight.3`.
 fn numbered(key: &str) -> Result<ServerId, PropertyError> {
     server_id(key.split_once('.').map_or(key, |(_, number)| number))
 }
@@ -471,14 +476,14 @@ fn long(text: &str) -> Result<i64, PropertyError> {
     text.parse().map_err(|_| (Refused, format!("For input string: \"{text}\"")))
 }
 
-/// The real server would accept a negative number and misbehave.
+/// Parses a non-negative number. The real server would accept a negative number and misbehave.
 fn non_negative(key: &str, value: &str) -> Result<u64, PropertyError> {
     let number = integer(value)?;
     u64::try_from(number)
         .map_err(|_| (NotModelled, format!("a negative {key} is not modelled: {number}")))
 }
 
-/// -1 is the same as unset.
+/// Parses a session timeout bound; -1 means unset.
 fn session_bound(key: &str, value: &str) -> Result<Option<Duration>, PropertyError> {
     match integer(value)? {
         -1 => Ok(None),

@@ -1,4 +1,4 @@
-//! The value of one `server.N` line, in the syntax of 3.4 and in that of 3.5 and later.
+//! Parses the value of a `server.N` line, in either the 3.4 syntax or the syntax of 3.5 and later.
 //!
 //! ```text
 //! 3.4    host:port[:electionPort[:participant|observer]]
@@ -12,7 +12,7 @@ use super::QuorumServer;
 pub(super) struct ServerLine {
     pub host: String,
     pub quorum_port: u16,
-    /// 3.4 requires it only in an ensemble.
+    /// 3.4 requires the election port only in an ensemble.
     pub election_port: Option<u16>,
     /// `address:port` after the semicolon.
     pub client_port_address: Option<String>,
@@ -61,7 +61,7 @@ pub(super) fn read_dynamic(value: &str) -> Result<ServerLine, PropertyError> {
         return Err(malformed());
     }
     if server.contains('|') {
-        let what = "several addresses of one server are not modelled";
+        let what = "multiple addresses per server are not modelled";
         return Err((NotModelled, format!("{what}: {value}")));
     }
     let parts = split_host(server);
@@ -80,7 +80,7 @@ pub(super) fn read_dynamic(value: &str) -> Result<ServerLine, PropertyError> {
     })
 }
 
-/// `2181` or `address:2181`, always returned with an address.
+/// Parses `2181` or `address:2181`. The result always includes an address.
 fn client_address(
     client: &str,
     malformed: &dyn Fn() -> PropertyError,
@@ -108,7 +108,8 @@ fn split_host(value: &str) -> Vec<String> {
     parts
 }
 
-/// Whether a peer type is `observer`; `value` is shown if it is neither.
+/// Whether a peer type is `observer` rather than `participant`. If it is neither, the error message
+/// shows `value`.
 pub(super) fn is_observer(role: &str, value: &str) -> Result<bool, PropertyError> {
     match role.to_lowercase().as_str() {
         "participant" => Ok(false),

@@ -12,27 +12,28 @@ use crate::id::{SessionId, Zxid};
 use crate::jute::{InputArchive, OutputArchive, ReadError};
 use crate::txn::{Acl, EphemeralType};
 
-/// What a snapshot keeps about a znode (`StatPersisted`).
+/// The znode metadata stored in a snapshot (`StatPersisted`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct StatPersisted {
-    /// The transaction that created it.
+    /// The zxid of the transaction that created the znode.
     pub czxid: Zxid,
-    /// The last transaction that set its data.
+    /// The zxid of the last transaction that set the znode's data.
     pub mzxid: Zxid,
-    /// When it was created, ms since 1970 on the leader's clock.
+    /// The creation time, in ms since the Unix epoch on the leader's clock.
     pub ctime: i64,
-    /// When its data was last set, ms since 1970 on the leader's clock.
+    /// The time of the last data change, in ms since the Unix epoch on the leader's clock.
     pub mtime: i64,
-    /// How often its data has been set.
+    /// The number of changes to the znode's data.
     pub version: i32,
-    /// How many children transactions have ever created. Clients see a different number:
+    /// The total number of children ever created by transactions. Clients see a different number:
     /// [`Stat::cversion`].
     pub cversion: i32,
-    /// How often its access control list has been set.
+    /// The number of changes to the znode's ACL.
     pub aversion: i32,
-    /// The session that owns it if it is ephemeral, or else its [`EphemeralType`].
+    /// The owning session if the znode is ephemeral; otherwise its [`EphemeralType`].
     pub ephemeral_owner: SessionId,
-    /// The last transaction that created or deleted a child; initially its own creation.
+    /// The zxid of the last transaction that created or deleted a child. Initially equal to
+    /// `czxid`.
     pub pzxid: Zxid,
 }
 
@@ -62,7 +63,7 @@ impl StatPersisted {
     }
 }
 
-/// What clients see of a znode (`Stat`).
+/// The znode metadata that clients see (`Stat`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Stat {
     /// See [`StatPersisted::czxid`].
@@ -73,16 +74,17 @@ pub struct Stat {
     pub ctime: i64,
     /// See [`StatPersisted::mtime`].
     pub mtime: i64,
-    /// How often its data has been set.
+    /// The number of changes to the znode's data.
     pub version: i32,
-    /// Number of changes to the children, calculated as twice the creations less the current
-    /// children: −1 for `/zookeeper`, whose child was not created by a transaction.
+    /// The number of changes to the znode's children, calculated as twice the number of creations
+    /// minus the current number of children. It is −1 for `/zookeeper`, whose child was not created
+    /// by a transaction.
     pub cversion: i32,
-    /// How often its access control list has been set.
+    /// The number of changes to the znode's ACL.
     pub aversion: i32,
-    /// The session that owns it if it is ephemeral, `NONE` if it is persistent.
+    /// The owning session if the znode is ephemeral; `NONE` if it is persistent.
     pub ephemeral_owner: SessionId,
-    /// In bytes; 0 for null.
+    /// The data length in bytes; 0 for null.
     pub data_length: i32,
     pub num_children: i32,
     /// See [`StatPersisted::pzxid`].
@@ -91,7 +93,7 @@ pub struct Stat {
 
 impl Stat {
     /// # Errors
-    /// The bytes end too early.
+    /// Fails if the input is truncated.
     pub fn read(r: &mut InputArchive) -> Result<Self, ReadError> {
         Ok(Self {
             czxid: r.zxid()?,
@@ -115,7 +117,7 @@ impl Stat {
     }
 }
 
-/// A znode. Only the tree that contains it changes it.
+/// A znode. Only the tree that contains it can modify it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DataNode {
     data: Option<Bytes>,
@@ -143,7 +145,7 @@ impl DataNode {
         &self.stat_persisted
     }
 
-    /// The names of its children.
+    /// The names of the znode's children.
     pub fn children(&self) -> &BTreeSet<Arc<str>> {
         &self.children
     }
@@ -173,7 +175,8 @@ impl DataNode {
         }
     }
 
-    /// Its contribution to [`super::DataTree::digest`], as of the last [`Self::update_digest`].
+    /// The znode's contribution to [`super::DataTree::digest`], as of the last
+    /// [`Self::update_digest`].
     pub(super) fn digest(&self) -> u64 {
         self.digest
     }
@@ -209,9 +212,9 @@ impl DataNode {
         self.stat_persisted.aversion = version;
     }
 
-    /// Counts a created child. The count never decreases, and the zxid changes only with it, so
-    /// replaying a creation that the snapshot already contains changes nothing (ZOOKEEPER-1269,
-    /// 3249).
+    /// Counts a created child. The count never decreases, and the zxid changes only when the count
+    /// does, so replaying a creation that the snapshot already contains changes nothing
+    /// (ZOOKEEPER-1269, 3249).
     pub(super) fn record_child_created(&mut self, cversion: i32, zxid: Zxid) {
         // The count wraps around, as Java's does.
         if cversion.wrapping_sub(self.stat_persisted.cversion) > 0 {

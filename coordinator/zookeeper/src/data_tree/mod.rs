@@ -42,15 +42,15 @@ pub struct DataTree {
 /// The effects of an applied transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProcessTxnResult {
-    /// An error code if the transaction is an error. A multi is always `Ok`.
+    /// The effect, or the error code if this is an error transaction. A multi is always `Ok`.
     pub outcome: Result<TxnEffect, i32>,
     /// The watches that fired, in order.
     pub fired: Vec<(Conn, WatchedEvent)>,
-    /// Ephemeral znodes deleted with their session.
+    /// The number of ephemeral znodes deleted with their session.
     pub ephemerals_removed: u32,
 }
 
-/// The result of a transaction, for its author.
+/// The result of a transaction, for the client that submitted it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TxnEffect {
     /// A znode was created. The path includes its sequential suffix.
@@ -61,7 +61,8 @@ pub enum TxnEffect {
     Changed(Stat),
     /// A version was checked, or a session opened or closed.
     Done,
-    /// One result for each part. If one failed, none had an effect and all have an error code.
+    /// One result per operation. If any operation failed, none took effect and every result is an
+    /// error code.
     Multi(Vec<Result<TxnEffect, i32>>),
 }
 
@@ -87,22 +88,22 @@ impl DataTree {
         self.get(path).map(DataNode::stat)
     }
 
-    /// The names of its children, ascending; `None` if there is no such znode.
+    /// The names of the znode's children in ascending order; `None` if the znode does not exist.
     pub fn children(&self, path: &str) -> Option<impl Iterator<Item = &Arc<str>>> {
         self.get(path).map(|node| node.children().iter())
     }
 
-    /// All znodes, sorted by path as text.
+    /// All znodes, sorted lexicographically by path.
     pub fn iter(&self) -> impl Iterator<Item = (&Arc<str>, &DataNode)> {
         self.nodes.iter()
     }
 
-    /// How many znodes there are, the three built-in ones included.
+    /// The number of znodes, including the three built-in ones.
     pub fn node_count(&self) -> usize {
         self.nodes.len()
     }
 
-    /// The ephemeral znodes of a session, ascending.
+    /// The ephemeral znodes of a session, in ascending order.
     pub fn ephemerals_of(&self, session: SessionId) -> impl Iterator<Item = &Arc<str>> {
         self.ephemerals.get(&session).into_iter().flatten()
     }
@@ -112,7 +113,7 @@ impl DataTree {
     }
 
     /// The container and TTL znodes that may be deleted (`ContainerManager.getCandidates`). A
-    /// container that has never had a child stays.
+    /// container that has never had a child is kept.
     pub fn expired_containers(&self, wall_ms: i64) -> impl Iterator<Item = &Arc<str>> {
         self.containers.iter().filter(move |path| {
             let node = &self.nodes[*path];
@@ -125,7 +126,7 @@ impl DataTree {
         })
     }
 
-    /// How many znodes are below `path`, at any depth.
+    /// The number of descendants of `path`.
     pub fn all_children_number(&self, path: &str) -> usize {
         let prefix = path::join(path, "");
         let after = self.nodes.range::<str, _>((Bound::Excluded(&*prefix), Bound::Unbounded));
@@ -137,7 +138,8 @@ impl DataTree {
         &self.sessions
     }
 
-    /// The last transaction applied, or the one after which a loaded snapshot was begun.
+    /// The zxid of the last applied transaction or, just after loading a snapshot, the zxid at
+    /// which that snapshot was started.
     pub fn last_zxid(&self) -> Zxid {
         self.last_zxid
     }
@@ -153,8 +155,8 @@ impl DataTree {
         self.digest
     }
 
-    /// The path after `path`, with each znode before its children and children in ascending order;
-    /// `None` at the end. `path` itself may have been deleted.
+    /// The next path after `path` in pre-order traversal, with children in ascending order; `None`
+    /// at the end. `path` itself may have been deleted.
     pub fn next_in_preorder(&self, path: &str) -> Option<Arc<str>> {
         if let Some(child) = self.get(path).and_then(|node| node.children().first()) {
             return Some(path::join(path, child));
@@ -171,10 +173,10 @@ impl DataTree {
 
     // -- watches
 
-    /// Sets the watches of a client that has reconnected. Returns events for those that would have
-    /// fired after `relative_zxid` instead of setting them, in the order data, exist, child. A
-    /// znode that was deleted and created again is reported as changed to a data watch and as
-    /// created to an exists watch.
+    /// Re-registers the watches of a reconnected client. Watches that would have fired after
+    /// `relative_zxid` are not registered; their events are returned instead, in the order data,
+    /// exists, child. A znode that was deleted and recreated is reported as changed to a data watch
+    /// and as created to an exists watch.
     pub fn set_watches(
         &mut self,
         watcher: Conn,
@@ -210,11 +212,11 @@ impl DataTree {
 
     // -- changes
 
-    /// Applies a transaction. Replaying one whose effects the tree already contains, or which later
-    /// transactions have undone, is harmless: no transaction changes a znode that is newer than
-    /// itself, and the rest of the log undoes the effects again. (Real servers before 3.6 can fail
-    /// here when an ephemeral of a closed session was replaced: their closeSession has no paths,
-    /// only the owner.)
+    /// Applies a transaction. It is harmless to replay a transaction whose effects the tree already
+    /// contains or that later transactions have undone: a transaction never changes a znode that is
+    /// newer than itself, and the rest of the log undoes the effects again. (Real servers before
+    /// 3.6 can fail here if an ephemeral znode of a closed session was replaced, because their
+    /// closeSession transaction contains only the owner, not the paths.)
     pub fn process_txn(&mut self, header: &TxnHeader, txn: &Txn) -> ProcessTxnResult {
         let fired = Vec::new();
         let ephemerals_removed = 0;
@@ -228,7 +230,10 @@ impl DataTree {
     /// Adds a znode to its parent, which must exist unless this is the root.
     fn insert_node(&mut self, path: Arc<str>, mut node: DataNode) {
         if let Some((parent, name)) = path::split(&path) {
-            self.nodes.get_mut(parent).expect("callers look for the parent first").add_child(name);
+            self.nodes
+                .get_mut(parent)
+                .expect("callers check that the parent exists")
+                .add_child(name);
         }
         let owner = node.stat_persisted().ephemeral_owner;
         match EphemeralType::of_owner(owner) {
@@ -278,7 +283,7 @@ impl DataTree {
     }
 }
 
-/// A transaction while it is applied.
+/// The state of a transaction that is being applied.
 struct ProcessTxnContext<'a> {
     tree: &'a mut DataTree,
     header: &'a TxnHeader,

@@ -1,8 +1,9 @@
-//! Paths of znodes: `/` is the root, `/a/b` is `b` below `/a`.
+//! Znode paths: `/` is the root, and `/a/b` is the child `b` of `/a`.
 
 use std::sync::Arc;
 
-/// The parent's path and the name below it; `None` for the root and for text without a slash.
+/// Splits a path into its parent path and child name. Returns `None` for the root or a string
+/// without a slash.
 pub fn split(path: &str) -> Option<(&str, &str)> {
     match path.rsplit_once('/')? {
         ("", "") => None,
@@ -11,16 +12,16 @@ pub fn split(path: &str) -> Option<(&str, &str)> {
     }
 }
 
-/// The path of `name` below `parent`.
+/// The path of the child `name` of `parent`.
 pub fn join(parent: &str, name: &str) -> Arc<str> {
     if parent == "/" { format!("/{name}").into() } else { format!("{parent}/{name}").into() }
 }
 
-/// Whether a znode can have this path (`PathUtils.validatePath`). Java checks UTF-16 code units, so
-/// characters outside the Basic Multilingual Plane are refused like private-use characters.
+/// Validates a znode path (`PathUtils.validatePath`). Java checks UTF-16 code units, so characters
+/// outside the Basic Multilingual Plane are rejected like private-use characters.
 ///
 /// # Errors
-/// The byte offset of the first invalid character, and why it is invalid.
+/// Returns the byte offset of the first invalid character and the reason.
 pub fn validate(path: &str) -> Result<(), (usize, &'static str)> {
     let forbidden = |c: char| c.is_control() || matches!(c, '\u{e000}'..='\u{f8ff}' | '\u{fff0}'..);
     let names = path.strip_prefix('/').ok_or((0, "a path must begin with /"))?;
@@ -30,8 +31,8 @@ pub fn validate(path: &str) -> Result<(), (usize, &'static str)> {
     let mut at = 1;
     for name in names.split('/') {
         match name {
-            "" => return Err((at, "a path must not have an empty name in it, or end with /")),
-            "." | ".." => return Err((at, "a path must not have . or .. in it")),
+            "" => return Err((at, "a path must not contain an empty name or end with /")),
+            "." | ".." => return Err((at, "a path must not contain . or ..")),
             _ => {}
         }
         if let Some(bad) = name.find(forbidden) {
@@ -47,7 +48,7 @@ mod tests {
     use super::{join, split, validate};
 
     #[test]
-    fn paths_that_zookeeper_refuses() {
+    fn invalid_paths_are_rejected() {
         for path in ["", "a", "a/b", "/a/", "//", "/a//b", "/.", "/..", "/a/../b", "/a/.", "/\0"] {
             assert!(validate(path).is_err(), "{path:?}");
         }
@@ -60,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_is_its_parent_and_its_name() {
+    fn a_path_splits_into_parent_and_name() {
         assert_eq!(split("/"), None);
         for (path, parent, name) in [("/a", "/", "a"), ("/a/b", "/a", "b")] {
             assert_eq!(split(path), Some((parent, name)));

@@ -1,5 +1,5 @@
-//! Random histories: compares the tree with a simple model, with outstanding writes in
-//! [`PrepRequestProcessor`], and with replays over fuzzy snapshots.
+//! Property tests on random histories. They compare the tree with a simple model, including with
+//! outstanding writes in [`PrepRequestProcessor`] and with replays over fuzzy snapshots.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ struct Plain {
     deletes: i32,
 }
 
-/// The specified behaviour of ZooKeeper, one write at a time.
+/// A reference model of ZooKeeper's specified behaviour, which applies one write at a time.
 #[derive(Clone, Debug)]
 struct Model(BTreeMap<String, Plain>);
 
@@ -71,8 +71,8 @@ impl Model {
                 if owner != 0 {
                     return Err(error_code::NO_CHILDREN_FOR_EPHEMERALS);
                 }
-                let (parent, _) = path::split(&path).expect("it had a parent");
-                self.0.get_mut(parent).expect("it was just there").creates += 1;
+                let (parent, _) = path::split(&path).expect("the znode has a parent");
+                self.0.get_mut(parent).expect("the znode was just looked up").creates += 1;
                 let owner = if flags % 2 == 1 { session } else { 0 };
                 let data = data.clone();
                 let node = Plain { data, version: 0, owner, creates: 0, deletes: 0 };
@@ -129,7 +129,7 @@ impl Model {
         let expected: Vec<_> = self.0.keys().map(String::as_str).collect();
         assert_eq!(seen, expected);
         for (path, node) in &self.0 {
-            let stat = tree.stat(path).expect("it was just listed");
+            let stat = tree.stat(path).expect("the znode was just listed");
             // The child `/zookeeper` was not created by a transaction.
             let extra = i32::from(path == "/");
             let children = self.children(path).count() as i32;
@@ -147,7 +147,7 @@ impl Model {
     }
 }
 
-/// The outcome of a proposed transaction, in the form of the model.
+/// The outcome of a proposed transaction, in the model's format.
 fn outcome(txn: &Txn) -> Result<Option<String>, i32> {
     match txn {
         Txn::Error { code } => Err(*code),
@@ -156,7 +156,7 @@ fn outcome(txn: &Txn) -> Result<Option<String>, i32> {
             let codes: Vec<_> = parts.iter().filter_map(|part| outcome(part).err()).collect();
             match codes.iter().find(|code| **code != error_code::OK) {
                 Some(code) if codes.len() == parts.len() => Err(*code),
-                Some(_) => panic!("half a multi: {parts:?}"),
+                Some(_) => panic!("partially applied multi: {parts:?}"),
                 None => Ok(None),
             }
         }
@@ -167,7 +167,7 @@ fn outcome(txn: &Txn) -> Result<Option<String>, i32> {
 /// One step of a history.
 #[derive(Clone, Debug)]
 enum Step {
-    /// A session writes.
+    /// A write request from a session.
     Write(i64, Request),
     /// Applies all but the last few proposals.
     Apply { but: usize },
@@ -195,7 +195,7 @@ fn write() -> impl Strategy<Value = Request> {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    // Each znode has its own list, so that the table of lists grows while a snapshot is written.
+    // Give each znode its own ACL, so that the ACL table grows while a snapshot is being written.
     let set_acl = (any_path(), "[a-z]{2}").prop_map(|(path, id)| {
         let bob = Acl { perms: 1, scheme: "digest".into(), id: format!("{id}:x").into() };
         let acl = Acl::open_acl_unsafe().iter().cloned().chain([bob]).collect();
@@ -222,7 +222,7 @@ fn apply(steps: &[Step]) -> (DataTree, Vec<(TxnHeader, Txn)>) {
     let config = QuorumPeerConfig::standalone();
     let mut history: Vec<(TxnHeader, Txn)> = Vec::new();
     let mut applied = 0;
-    // The last sequential suffix below each parent that has existed since.
+    // The last sequential suffix under each parent, tracked for as long as the parent exists.
     let mut suffixes: BTreeMap<String, String> = BTreeMap::new();
     for step in steps.iter().chain([&Step::Apply { but: 0 }]) {
         match step {
@@ -237,7 +237,7 @@ fn apply(steps: &[Step]) -> (DataTree, Vec<(TxnHeader, Txn)>) {
                 if let (Request::Create { flags: 2.., .. }, Ok(Some(path))) = (request, &result) {
                     let parent = path::split(path);
                     let suffix = &path[path.len() - 10..];
-                    let (parent, _) = parent.expect("it was created");
+                    let (parent, _) = parent.expect("the znode was created");
                     let before = suffixes.insert(parent.into(), suffix.into());
                     assert!(before.is_none_or(|before| *before < *suffix), "{path}");
                 }
@@ -287,7 +287,7 @@ proptest! {
     }
 
     #[test]
-    fn a_fuzzy_snapshot_and_the_log_after_it_are_the_tree(
+    fn replaying_the_log_over_a_fuzzy_snapshot_restores_the_tree(
         steps in vec(step(), 0..80),
         begin in any::<prop::sample::Index>(),
         slices in vec(0_usize..3, 1..20),

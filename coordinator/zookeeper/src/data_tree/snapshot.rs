@@ -1,13 +1,14 @@
 //! Serialises the tree: sessions, access control lists and znodes, exactly as in a snapshot file
 //! between header and checksum, and as sent after SNAP.
 //!
-//! A snapshot is written in slices while transactions are applied ([`TreeSerializer`]). It is
-//! fuzzy, and becomes exact when the transactions after [`TreeSerializer::zxid`] are replayed over
-//! it. Two details, which the format permits, make sure of that. Znodes created after the snapshot
-//! was begun are left out: the replay creates them. A znode is written together with its ephemeral
-//! children: if their session is closed in the meantime, the replay finds them and updates the
-//! parent's `pzxid` (real servers before 3.6 lose this update, ZOOKEEPER-3145). Files, checksums,
-//! and the signature at the end of the wire format are handled elsewhere.
+//! A snapshot is written in chunks while transactions continue to be applied ([`TreeSerializer`]).
+//! It is fuzzy, and becomes exact when the transactions after [`TreeSerializer::zxid`] are replayed
+//! over it. Two details, both allowed by the format, ensure this. First, znodes created after the
+//! snapshot started are omitted, because the replay creates them. Second, a znode is written
+//! together with its ephemeral children, so if their session is closed in the meantime, the replay
+//! finds them and updates the parent's `pzxid` (real servers before 3.6 lose this update,
+//! ZOOKEEPER-3145). Files, checksums and the signature at the end of the wire format are handled
+//! elsewhere.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use crate::id::{SessionId, Zxid};
 use crate::jute::{InputArchive, Malformed, OutputArchive, ReadError, take_whole};
 use crate::txn::Acl;
 
-/// The id of the ACL `world:anyone` with all permissions, which is not in the table of lists.
+/// The id of the ACL `world:anyone` with all permissions, which is not in the ACL table.
 const OPEN_UNSAFE_ACL_ID: i64 = -1;
 /// The path that marks the end of the znodes.
 const END_OF_NODES: &str = "/";
@@ -40,7 +41,7 @@ enum Cursor {
 }
 
 impl TreeSerializer {
-    /// Begins a snapshot of `tree` as it is now.
+    /// Starts a snapshot of the current state of `tree`.
     pub fn begin(tree: &DataTree) -> Self {
         let mut acls = BTreeMap::new();
         let open = Acl::open_acl_unsafe();
@@ -56,8 +57,9 @@ impl TreeSerializer {
         self.zxid
     }
 
-    /// The next slice, with enough znodes to reach `target` bytes; `None` after the last one. The
-    /// first slice also contains all sessions. Znodes are written in their current state.
+    /// Returns the next chunk, with enough znodes to reach `target` bytes, or `None` after the last
+    /// chunk. The first chunk also contains all sessions. Znodes are written in their current
+    /// state.
     pub fn next_chunk(&mut self, tree: &DataTree, target: usize) -> Option<Bytes> {
         let mut out = OutputArchive::new();
         let mut next = match &self.cursor {
@@ -81,8 +83,8 @@ impl TreeSerializer {
         Some(out.finish())
     }
 
-    /// Writes a znode with its ephemeral children. An ephemeral znode was already written with its
-    /// parent.
+    /// Writes a znode with its ephemeral children. Ephemeral znodes are skipped, because they were
+    /// written with their parent.
     fn write_with_ephemeral_children(&self, path: &str, tree: &DataTree, out: &mut OutputArchive) {
         let is_ephemeral = |stat: &StatPersisted| stat.ephemeral_type().is_ephemeral();
         let node = tree.get(path).expect("the walk visits existing znodes");
@@ -110,18 +112,18 @@ impl TreeSerializer {
     fn write_node(&self, path: &str, node: &DataNode, out: &mut OutputArchive) {
         // The path of the root is written as an empty string.
         out.string(if path == "/" { "" } else { path }).buffer(node.data().map(|data| &data[..]));
-        // A list set since the snapshot was begun has no id. The replay sets it again.
+        // An ACL that was set after the snapshot started has no id. The replay sets it again.
         out.long(self.acls.get(node.acl()).copied().unwrap_or(OPEN_UNSAFE_ACL_ID));
         node.stat_persisted().write(out);
     }
 }
 
-/// Serialises a complete tree at once.
+/// Serialises a complete tree in one step.
 pub fn encode(tree: &DataTree) -> Bytes {
     TreeSerializer::begin(tree).next_chunk(tree, usize::MAX).expect("nothing was written yet")
 }
 
-/// A snapshot being read, from pieces of any length.
+/// Reads a snapshot incrementally from chunks of any length.
 #[derive(Clone, Debug)]
 pub struct TreeDeserializer {
     tree: DataTree,
@@ -149,7 +151,7 @@ impl TreeDeserializer {
         Self { tree, acls, section: Section::SessionCount, pending }
     }
 
-    /// Reads the next piece; returns whether the end was reached. An error is final.
+    /// Reads the next chunk and returns whether the end was reached. Errors are not recoverable.
     pub fn push(&mut self, piece: &[u8]) -> Result<bool, Malformed> {
         let mut pending = std::mem::take(&mut self.pending);
         pending.extend_from_slice(piece);
@@ -193,7 +195,7 @@ impl TreeDeserializer {
         Ok(())
     }
 
-    /// Parents come before their children.
+    /// Inserts a znode. Parents must precede their children.
     fn insert_node(&mut self, path: &str, node: DataNode) -> Result<(), ReadError> {
         let is_valid = match path::split(path) {
             None => path.is_empty(),
@@ -222,7 +224,7 @@ impl TreeDeserializer {
     /// Returns the tree, as of `zxid`.
     pub fn finish(mut self, zxid: Zxid) -> Result<DataTree, Malformed> {
         if !self.is_done() || self.tree.nodes.is_empty() {
-            return Err(Malformed("snapshot without an end"));
+            return Err(Malformed("truncated snapshot"));
         }
         self.tree.last_zxid = zxid;
         Ok(self.tree)

@@ -1,4 +1,4 @@
-//! The stats and results that clients see, and the events that watches receive.
+//! Tests of the stats and results that clients see, and the events that watches receive.
 
 use std::sync::Arc;
 
@@ -37,11 +37,12 @@ fn event(kind: EventType, path: &str) -> WatchedEvent {
 }
 
 #[test]
-fn a_fresh_server_has_three_znodes_without_a_past() {
+fn a_fresh_server_has_three_built_in_znodes() {
     let tree = DataTree::new();
     let paths: Vec<_> = tree.iter().map(|(path, _)| &**path).collect();
     assert_eq!(paths, ["/", "/zookeeper", "/zookeeper/quota"]);
-    // Its child was not created by a transaction, so the calculated number of changes is −1.
+    // The child of `/zookeeper` was not created by a transaction, so the calculated `cversion` is
+    // −1.
     let expected = Stat { cversion: -1, num_children: 1, ..Stat::default() };
     assert_eq!(tree.stat("/zookeeper"), Some(expected));
     assert_eq!(tree.stat("/"), Some(expected));
@@ -50,7 +51,7 @@ fn a_fresh_server_has_three_znodes_without_a_past() {
 }
 
 #[test]
-fn stats_tell_the_life_of_a_znode() {
+fn stats_track_znode_changes() {
     let mut tree = DataTree::new();
     apply(&mut tree, 1, create("/a", 1));
     apply(&mut tree, 2, create("/a/b", 1));
@@ -73,14 +74,14 @@ fn stats_tell_the_life_of_a_znode() {
         pzxid: Zxid(4),
     };
     assert_eq!(tree.stat("/a"), Some(a));
-    let c = tree.stat("/a/c").expect("it is there");
+    let c = tree.stat("/a/c").expect("the znode exists");
     assert_eq!((c.ephemeral_owner, c.pzxid, c.cversion), (SESSION, Zxid(3), 0));
     assert_eq!(tree.stat("/").map(|root| (root.cversion, root.pzxid)), Some((0, Zxid(1))));
     assert_eq!(tree.last_zxid(), Zxid(6));
 }
 
 #[test]
-fn null_and_empty_are_two_things() {
+fn null_and_empty_data_are_distinct() {
     let mut tree = DataTree::new();
     let acl = Acl::open_acl_unsafe();
     let null = |path: &str, parent_cversion| Txn::Create {
@@ -101,7 +102,7 @@ fn null_and_empty_are_two_things() {
 }
 
 #[test]
-fn a_closed_session_takes_its_ephemeral_znodes_along() {
+fn closing_a_session_deletes_its_ephemeral_znodes() {
     let mut tree = DataTree::new();
     apply(&mut tree, 1, Txn::CreateSession { timeout_ms: 6_000 });
     assert_eq!(tree.sessions().get(&SESSION), Some(&6_000));
@@ -117,11 +118,11 @@ fn a_closed_session_takes_its_ephemeral_znodes_along() {
 }
 
 #[test]
-fn a_multi_says_what_became_of_each_part() {
+fn a_multi_returns_a_result_for_each_operation() {
     let mut tree = DataTree::new();
     let fine = Txn::Multi(vec![create("/a", 1), Txn::Check { path: "/a".into(), version: 0 }]);
     let outcome = apply(&mut tree, 1, fine).outcome;
-    let stat = tree.stat("/a").expect("it was created");
+    let stat = tree.stat("/a").expect("the znode was created");
     let created = TxnEffect::Created { path: "/a".into(), stat };
     assert_eq!(outcome, Ok(TxnEffect::Multi(vec![Ok(created), Ok(TxnEffect::Done)])));
     let failed = Txn::Multi(vec![Txn::Error { code: 0 }, Txn::Error { code: error_code::NO_NODE }]);
@@ -147,7 +148,7 @@ fn a_watch_fires_once_and_a_deletion_is_reported_once() {
 }
 
 #[test]
-fn a_client_that_reconnects_learns_what_it_missed() {
+fn a_reconnected_client_receives_missed_watch_events() {
     let mut tree = DataTree::new();
     for (zxid, path) in [(1, "/same"), (2, "/changed"), (3, "/parent")] {
         apply(&mut tree, zxid, create(path, zxid as i32));
@@ -167,7 +168,7 @@ fn a_client_that_reconnects_learns_what_it_missed() {
         event(EventType::NodeDeleted, "/gone"),
     ];
     assert_eq!(tree.set_watches(Conn(9), Zxid(3), [&data, &exist, &child]), expected);
-    // The other watches are set again.
+    // The other watches are re-registered.
     let created = apply(&mut tree, 6, create("/never", 4));
     assert_eq!(created.fired, [(Conn(9), event(EventType::NodeCreated, "/never"))]);
     let deleted = apply(&mut tree, 7, delete("/same"));
@@ -175,14 +176,16 @@ fn a_client_that_reconnects_learns_what_it_missed() {
 }
 
 #[test]
-fn preorder_goes_on_where_the_walk_stood_even_if_that_is_gone() {
+fn preorder_traversal_resumes_after_a_deleted_znode() {
     let mut tree = DataTree::new();
-    // As text, "/a-" would come between "/a" and "/a/b".
+    // In lexicographic order, "/a-" would come between "/a" and "/a/b".
     for (zxid, path) in [(1, "/a"), (2, "/a-"), (3, "/a/b"), (4, "/a/c")] {
         apply(&mut tree, zxid, create(path, zxid as i32));
     }
     let mut walk = vec![Arc::<str>::from("/")];
-    while let Some(next) = tree.next_in_preorder(walk.last().expect("it begins at the root")) {
+    while let Some(next) =
+        tree.next_in_preorder(walk.last().expect("the traversal starts at the root"))
+    {
         walk.push(next);
     }
     let walk: Vec<_> = walk.iter().map(|path| &**path).collect();

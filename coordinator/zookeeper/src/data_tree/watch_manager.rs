@@ -1,4 +1,4 @@
-//! The watches of client connections on znodes (`WatchManager`).
+//! The znode watches registered by client connections (`WatchManager`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::path;
 
-/// What happened to a znode; the numbers are those of `WatcherEvent.type`.
+/// The type of a znode change. The discriminants match `WatcherEvent.type`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum EventType {
     NodeCreated = 1,
@@ -27,13 +27,13 @@ pub struct WatchedEvent {
 /// Which events a watch reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WatchKind {
-    /// Once, when the znode is created or deleted or its data changes (getData, exists).
+    /// Fires once, when the znode is created or deleted or its data changes (getData, exists).
     Data,
-    /// Once, when the znode is deleted or its children change (getChildren).
+    /// Fires once, when the znode is deleted or its children change (getChildren).
     Children,
-    /// All events of the znode, until the watch is removed (ZOOKEEPER-1416).
+    /// Fires for every event on the znode until the watch is removed (ZOOKEEPER-1416).
     Persistent,
-    /// The same for all znodes below it too, without `NodeChildrenChanged`.
+    /// Like `Persistent`, but also covers all descendants and omits `NodeChildrenChanged`.
     PersistentRecursive,
 }
 
@@ -42,7 +42,8 @@ impl WatchKind {
         [Self::Data, Self::Children, Self::Persistent, Self::PersistentRecursive];
 }
 
-/// The watches by kind and path. One kind does not replace another (ZOOKEEPER-4466).
+/// Watches, keyed by kind and path. A watch does not replace one of a different kind
+/// (ZOOKEEPER-4466).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WatchManager([BTreeMap<Arc<str>, BTreeSet<Conn>>; 4]);
 
@@ -82,8 +83,8 @@ impl WatchManager {
         })
     }
 
-    /// Returns who gets an event, and removes the watches that fire only once. A client with
-    /// several watches gets one event.
+    /// Returns the connections to notify of an event, and removes the one-time watches. A client
+    /// with several matching watches receives one event.
     pub(super) fn trigger(&mut self, event_type: EventType, path: &str) -> BTreeSet<Conn> {
         let [data, children, persistent, recursive] = &mut self.0;
         let mut watchers = persistent.get(path).cloned().unwrap_or_default();

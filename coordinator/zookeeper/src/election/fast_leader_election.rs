@@ -1,21 +1,23 @@
 //! The election algorithm (`FastLeaderElection`).
 //!
 //! ```text
-//!   Idle ── look_for_leader ──► Looking ── a quorum agrees ──► Decided ── look_for_leader ──► Looking
+//!   Idle ── look_for_leader ──► Looking ── a quorum agrees ──► Decided
+//!                                  ▲                              │
+//!                                  └─────── look_for_leader ──────┘
 //!
 //! While looking:
-//!                  a quorum has our vote                 200 ms without a better one
+//!                  a quorum has our vote                 200 ms without a better vote
 //!   Collecting ───────────────────────────► Finalising ─────────────────────────────► decided
 //!       │ ▲                                     │
 //!       │ └──────── a better candidate ─────────┘
-//!       └── a quorum follows a leader, and it says itself that it leads ──► decided
+//!       └── a quorum follows a leader that itself reports LEADING ──► decided
 //! ```
 //!
-//! With more than three servers, an election may fail. Votes are ignored by servers that are not
-//! looking yet, and are not repeated for 200 ms. If a better candidate is heard only when the
-//! others are about to decide, some of them follow the old candidate and some do not. It then waits
-//! for a quorum until `initLimit` has passed (ZOOKEEPER-3109). Since 3.6, the system property
-//! `zookeeper.leader.maxTimeToWaitForEpoch` can shorten this. It is off by default, and not
+//! With more than three servers, an election may fail. Servers that are not yet in the LOOKING
+//! state ignore votes, and votes are not resent for 200 ms. If a better candidate's vote arrives
+//! just as the others are about to decide, only some of them follow the old candidate, which then
+//! waits for a quorum until `initLimit` expires (ZOOKEEPER-3109). Since 3.6, the system property
+//! `zookeeper.leader.maxTimeToWaitForEpoch` can shorten this wait. It is off by default and is not
 //! simulated.
 
 use std::collections::VecDeque;
@@ -30,21 +32,22 @@ use crate::id::{Epoch, ServerId, Zxid};
 use crate::quorum::Voters;
 use crate::wire::election_message::{Notification, ServerState};
 
-/// `RECV_CAPACITY`: notifications kept while the server is not looking; older ones are dropped.
+/// `RECV_CAPACITY`: the number of notifications buffered while the server is not LOOKING. Older
+/// notifications are dropped.
 const RECV_CAPACITY: usize = 100;
 
-/// `finalizeWait`: how long to wait for a better candidate before deciding. Also the first wait for
-/// notifications.
+/// `finalizeWait`: how long to wait for a better candidate before deciding. Also the initial
+/// notification timeout.
 const FINALIZE_WAIT: Duration = Duration::from_millis(200);
 
-/// `maxNotificationInterval`: the longest wait before votes are sent again.
+/// `maxNotificationInterval`: the maximum wait before votes are resent.
 const MAX_NOTIFICATION_INTERVAL: Duration = Duration::from_secs(60);
 
-/// How many votes of earlier rounds are answered until the next timeout.
-const MAX_ANSWERS: u32 = 20;
+/// The maximum number of replies to votes from earlier rounds between two timeouts.
+const MAX_REPLIES: u32 = 20;
 
-/// The election component of one server. It exists as long as the process, because a server that
-/// follows or leads answers notifications as well.
+/// A server's leader election component. It lives as long as the process, because followers and
+/// leaders also respond to notifications.
 #[derive(Debug)]
 pub struct FastLeaderElection {
     me: ServerId,
@@ -84,13 +87,13 @@ impl FastLeaderElection {
     /// Opens the election port, which stays open as long as the process runs.
     ///
     /// # Errors
-    /// The port is taken.
+    /// Fails if the port is already in use.
     pub fn open_port(&mut self, cx: &mut Cx) -> Result<(), ListenError> {
         cx.listen("election", &self.address)
     }
 
-    /// Begins a new round with a vote for itself, which has its last logged transaction and its
-    /// current epoch. An observer has no candidate yet.
+    /// Starts a new round in which the server votes for itself, with its last logged zxid and
+    /// current epoch. An observer starts without a candidate.
     pub fn look_for_leader(&mut self, last_zxid: Zxid, current_epoch: Epoch, cx: &mut Cx) {
         let own = if self.is_observer {
             Vote { leader: NO_CANDIDATE, zxid: Zxid::ZERO, epoch: Epoch(0) }
@@ -104,14 +107,15 @@ impl FastLeaderElection {
         self.process_recv_queue(cx);
     }
 
-    /// Returns the elected leader once: this server itself, or the one to follow.
+    /// Takes the election result: this server's id if it leads, or the id of the leader to follow.
+    /// Each result is returned only once.
     pub fn take_elected(&mut self) -> Option<ServerId> {
         self.elected.take()
     }
 
-    /// Called when the leader of this server is established in `epoch`. From now on the server's
-    /// vote has this epoch, so that all members send the same vote to joining servers, whenever
-    /// they joined themselves (ZOOKEEPER-1732). Does nothing while the server is looking.
+    /// Called when this server's leader is established in `epoch`. The server's vote then carries
+    /// this epoch, so that all members send the same vote to joining servers, regardless of when
+    /// they themselves joined (ZOOKEEPER-1732). Does nothing while the server is LOOKING.
     pub fn update_election_vote(&mut self, epoch: Epoch) {
         if let ElectionPhase::Decided { vote, .. } = &mut self.phase {
             vote.epoch = epoch;
@@ -123,7 +127,7 @@ impl FastLeaderElection {
         self.cnx_manager.owns(conn)
     }
 
-    /// Handles the inputs of the election and ignores all others.
+    /// Handles election inputs and ignores all others.
     pub fn handle(&mut self, input: &Input, cx: &mut Cx) {
         match input {
             Input::Opened { conn, peer: Peer::Accepted { listener: "election", .. } } => {
@@ -157,13 +161,14 @@ impl FastLeaderElection {
         search.into_iter().chain(self.cnx_manager.wake_at()).min()
     }
 
-    /// The logical clock: the current or last round; 0 before the first.
+    /// The current candidate and its vote count; `None` unless the server is LOOKING.
     pub fn tally(&self) -> Option<Tally> {
         let ElectionPhase::Looking(search) = &self.phase else { return None };
         let votes = search.received_votes.supporters(search.vote, search.round).count();
         Some(Tally { candidate: search.vote.leader.0.cast_signed(), votes, is_pre_vote: false })
     }
 
+    /// The logical clock: the current or last round; 0 before the first election.
     fn round(&self) -> u64 {
         match &self.phase {
             ElectionPhase::Idle => 0,
@@ -175,15 +180,15 @@ impl FastLeaderElection {
     fn receive(&mut self, sender: ServerId, notification: Notification, cx: &mut Cx) {
         let is_looking = notification.state == ServerState::Looking;
         let is_voter = self.voters.contains(sender);
-        let needs_answer = match &mut self.phase {
+        let needs_reply = match &mut self.phase {
             ElectionPhase::Idle => false,
             ElectionPhase::Looking(search) if is_voter => {
-                is_looking && notification.round < search.round && search.may_answer()
+                is_looking && notification.round < search.round && search.may_reply()
             }
-            // A server that does not vote is answered at once, whatever its round.
+            // A non-voting server gets an immediate reply, regardless of its round.
             ElectionPhase::Looking(_) | ElectionPhase::Decided { .. } => is_looking,
         };
-        if needs_answer {
+        if needs_reply {
             self.cnx_manager.send(sender, self.notification().encode(), cx);
         }
         if !is_voter {
@@ -204,8 +209,8 @@ impl FastLeaderElection {
         {
             defect!(cx, AlwaysVotesForItself if sender != self.me => continue);
             defect!(cx, Zookeeper1732 if notification.state != ServerState::Looking => {
-                let key = |it: &Notification| (it.round, it.zxid);
-                search.received_votes.out_of_election.retain(|_, it| key(it) == key(&notification));
+                let key = |vote: &Notification| (vote.round, vote.zxid);
+                search.received_votes.out_of_election.retain(|_, vote| key(vote) == key(&notification));
             });
             let action = search.process_notification(sender, notification, &self.voters, cx.now());
             self.perform(action, cx);
@@ -237,7 +242,7 @@ impl FastLeaderElection {
                 );
                 assert!(
                     self.voters.contains(leader),
-                    "server {leader} is elected, but is no voter"
+                    "server {leader} is elected, but is not a voter"
                 );
                 self.recv_queue.clear();
                 self.phase = ElectionPhase::Decided { vote, round };
@@ -286,17 +291,17 @@ enum ElectionAction {
     Nothing,
     /// Send the new vote to all voters.
     SendNotifications,
-    /// Nothing arrived during the whole wait: send the vote again, or connect to the missing
+    /// No notification arrived before the timeout: resend the vote, or connect to the missing
     /// servers.
     ResendOrReconnect,
-    /// A notification that arrived while the vote was being finalised and changes it: process it
-    /// again, after all notifications received before it.
+    /// A notification that changes the vote arrived while the vote was being finalised. Process it
+    /// again after all notifications received before it.
     Requeue(ServerId, Notification),
     /// The election is over.
     Decided(Vote),
 }
 
-/// One election on one server: `FastLeaderElection.lookForLeader` as a value.
+/// The state of one election on one server: `FastLeaderElection.lookForLeader` as a state machine.
 #[derive(Debug)]
 struct LookForLeader {
     initial_vote: Vote,
@@ -307,8 +312,8 @@ struct LookForLeader {
     phase: SearchPhase,
     notification_timeout: Duration,
     deadline: Instant,
-    /// How many votes of earlier rounds were answered since the last timeout.
-    answers: u32,
+    /// The number of replies to votes from earlier rounds since the last timeout.
+    replies: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -327,18 +332,19 @@ impl LookForLeader {
             phase: SearchPhase::Collecting,
             notification_timeout: FINALIZE_WAIT,
             deadline: now + FINALIZE_WAIT,
-            answers: 0,
+            replies: 0,
         }
     }
 
-    /// A server that does not count the votes of this one never enters its round: the two would
-    /// answer each other without end.
-    fn may_answer(&mut self) -> bool {
-        self.answers += 1;
-        self.answers <= MAX_ANSWERS
+    /// Limits replies to votes from earlier rounds. A peer that does not count this server's votes
+    /// never joins its round, so the two would otherwise reply to each other forever.
+    fn may_reply(&mut self) -> bool {
+        self.replies += 1;
+        self.replies <= MAX_REPLIES
     }
 
-    /// Processes a notification of a voter. Each one restarts the wait, even if it changes nothing.
+    /// Processes a notification from a voter. Every notification restarts the timeout, even if it
+    /// changes nothing.
     fn process_notification(
         &mut self,
         sender: ServerId,
@@ -381,7 +387,7 @@ impl LookForLeader {
             );
             return ElectionAction::Decided(self.vote);
         }
-        self.answers = 0;
+        self.replies = 0;
         self.notification_timeout =
             self.notification_timeout.saturating_mul(2).min(MAX_NOTIFICATION_INTERVAL);
         self.deadline = now + self.notification_timeout;
@@ -424,7 +430,7 @@ impl LookForLeader {
         voters.may_lead(vote.leader) && vote > self.vote
     }
 
-    /// Processes the vote of a server that follows or leads.
+    /// Processes the vote of a server in the FOLLOWING or LEADING state.
     fn process_settled_vote(
         &mut self,
         sender: ServerId,
@@ -452,8 +458,8 @@ impl LookForLeader {
         ElectionAction::Nothing
     }
 
-    /// A leader must have declared itself that it leads, and no server becomes leader through votes
-    /// of another round (`checkLeader`).
+    /// The leader itself must have declared that it is leading, and a server never becomes the
+    /// leader through votes from another round (`checkLeader`).
     fn check_leader(&self, notification: &Notification) -> bool {
         if notification.leader == self.initial_vote.leader {
             notification.round == self.round

@@ -1,9 +1,9 @@
-//! Leader election over its own connections. A server that looks for a leader votes for the best
-//! candidate it knows and decides when a quorum has the same vote. A server that follows or leads
-//! answers with its leader.
+//! Leader election, which uses dedicated connections. A server in the LOOKING state votes for the
+//! best candidate it knows, and decides when a quorum has the same vote. A follower or leader
+//! responds with its current leader.
 //!
-//! A server that does not vote (an observer, or one that the others do not have in their lists yet)
-//! takes part to learn who leads, and is answered at once.
+//! A non-voting server (an observer, or a server that is not yet in the others' configuration)
+//! takes part only to discover the leader, and gets an immediate reply.
 //!
 //! Source: ZooKeeper 3.4.14, with a simplification: connections to several servers are opened at
 //! the same time (in Java, one thread opens them in turn and waits up to `cnxTimeout` for each).

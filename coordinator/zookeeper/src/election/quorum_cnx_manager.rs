@@ -1,5 +1,5 @@
-//! The connections of leader election (`QuorumCnxManager`): one per pair of servers, opened by the
-//! one with the larger id, with a send queue of one message.
+//! Leader election connections (`QuorumCnxManager`). Each pair of servers has one connection,
+//! opened by the server with the larger id, with a send queue that holds one message.
 //!
 //! ```text
 //!                 send, connect back             opened, the peer is smaller
@@ -14,8 +14,8 @@
 //! with a smaller id has requested it by connecting, or when the election connects to all servers
 //! ([`QuorumCnxManager::connect_all`]).
 //!
-//! A server that is not in the list of this one may connect as well: one that was added to the
-//! ensemble, and that the others do not know yet.
+//! A server that is not in this server's configuration may also connect, such as one that was added
+//! to the ensemble but is not yet known to the others.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::ServerId;
 use crate::wire::election_message::{ElectionMessageStream, InitialMessage, Notification};
 
-/// A server id is one byte: no more servers than that are remembered.
+/// The maximum number of peers tracked. A server id is one byte.
 const MAX_PEERS: usize = 255;
 
 #[derive(Debug)]
@@ -38,7 +38,7 @@ pub(super) struct QuorumCnxManager {
     /// `cnxTimeout`
     connect_timeout: Duration,
     peers: SortedMap<ServerId, PeerConnection>,
-    /// The server at the other end of each connection that is outgoing or identified.
+    /// The peer at the other end of each outgoing or identified connection.
     peer_by_conn: SortedMap<Conn, ServerId>,
     /// Accepted connections whose initial message is incomplete.
     unidentified: SortedMap<Conn, ElectionMessageStream>,
@@ -49,14 +49,15 @@ pub(super) struct QuorumCnxManager {
 /// The connection between this server and one other.
 #[derive(Debug)]
 struct PeerConnection {
-    /// `None` for a server that is not in the list and has not sent its address.
+    /// `None` for a server that is not in the configuration and has not sent its address.
     address: Option<Arc<str>>,
     state: PeerConnectionState,
-    /// The send queue has one message; a newer one replaces it.
+    /// The send queue, which holds one message. A newer message replaces it.
     queued_message: Option<Bytes>,
-    /// Sent again on a new connection, because it may not have arrived on the old one.
+    /// The last message sent. It is resent on a new connection, because it may not have arrived on
+    /// the old one.
     last_message_sent: Option<Bytes>,
-    /// Whether a message was ever queued for this server or received from it.
+    /// Whether a message was ever queued for this peer or received from it.
     contacted: bool,
 }
 
@@ -99,7 +100,8 @@ impl QuorumCnxManager {
         self.timers.next_deadline()
     }
 
-    /// Sends a message now, or when the server can be reached. Only the newest unsent one is kept.
+    /// Sends a message now, or as soon as the server is reachable. Only the newest unsent message
+    /// is kept.
     pub fn send(&mut self, to: ServerId, message: Bytes, cx: &mut Cx) {
         let Some(peer) = self.peers.get_mut(&to) else { return };
         peer.contacted = true;
@@ -122,20 +124,21 @@ impl QuorumCnxManager {
         }
     }
 
-    /// Another server has connected. Its initial message contains its id.
+    /// Handles an incoming connection. The peer's initial message contains its id.
     pub fn accepted(&mut self, conn: Conn, cx: &mut Cx) {
         self.unidentified.insert(conn, ElectionMessageStream::new());
         self.timers.set(conn, cx.now() + self.connect_timeout);
     }
 
-    /// An outgoing connection is open.
+    /// Called when an outgoing connection is established.
     pub fn opened(&mut self, conn: Conn, cx: &mut Cx) {
         let Some(id) = self.peer_by_conn.get(&conn).copied() else { return };
         self.timers.clear(&conn);
         let address = self.own_address.clone();
         cx.send(conn, InitialMessage { server: self.me, address }.encode());
         if id > self.me {
-            // The server with the larger id must open the connection: it connects back now.
+            // The server with the larger id must open the connection, so the peer will now connect
+            // back.
             cx.close(conn);
             self.remove_connection(conn);
         } else {
@@ -171,7 +174,7 @@ impl QuorumCnxManager {
         notifications
     }
 
-    /// The connection accepts more bytes.
+    /// Called when the connection can accept more bytes.
     pub fn drained(&mut self, conn: Conn, cx: &mut Cx) {
         let id = self.peer_by_conn.get(&conn);
         if let Some(peer) = id.and_then(|id| self.peers.get_mut(id)) {
@@ -179,7 +182,7 @@ impl QuorumCnxManager {
         }
     }
 
-    /// A connection was closed. The last message is sent again on the next connection.
+    /// Handles a closed connection. The last message is resent on the next connection.
     pub fn closed(&mut self, conn: Conn, cx: &mut Cx) {
         if let Some((id, true)) = self.remove_connection(conn) {
             self.connect_one(id, cx);
@@ -196,10 +199,11 @@ impl QuorumCnxManager {
 
     fn process_initial_message(&mut self, conn: Conn, message: InitialMessage, cx: &mut Cx) {
         self.timers.clear(&conn);
-        let stream = self.unidentified.remove(&conn).expect("the caller looked it up");
+        let stream =
+            self.unidentified.remove(&conn).expect("the caller checked that the entry exists");
         let InitialMessage { server: id, address } = message;
         if id == self.me || (!self.peers.contains_key(&id) && self.peers.len() >= MAX_PEERS) {
-            // A host name that resolves to this server itself.
+            // The host name resolved to this server itself.
             return cx.close(conn);
         }
         let peer = self.peers.entry(id).or_insert_with(|| PeerConnection::new(address));
@@ -254,8 +258,8 @@ impl QuorumCnxManager {
         }
     }
 
-    /// Removes a closed connection. Returns its server, and whether to connect again because that
-    /// server tried to connect in the meantime.
+    /// Removes a closed connection. Returns the peer's id, and whether to reconnect because the
+    /// peer tried to connect in the meantime.
     fn remove_connection(&mut self, conn: Conn) -> Option<(ServerId, bool)> {
         self.timers.clear(&conn);
         self.unidentified.remove(&conn);

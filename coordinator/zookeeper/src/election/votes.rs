@@ -1,10 +1,10 @@
 //! Votes and quorums: the order of candidates, the equality of votes, and the votes received in a
 //! round.
 //!
-//! Votes of looking servers are equal if all their fields are. Votes of servers that follow or lead
-//! are equal if leader and epoch are: their zxids and rounds depend on when they joined, and
-//! comparing those kept a restarted server out of a healthy ensemble forever (ZOOKEEPER-1732,
-//! ZOOKEEPER-1805; fixed in 3.4.6).
+//! Votes from LOOKING servers are equal if all their fields are equal. Votes from followers and
+//! leaders are equal if their leader and epoch are equal. Their zxids and rounds depend on when
+//! they joined, and comparing those fields kept a restarted server out of a healthy ensemble
+//! forever (ZOOKEEPER-1732, ZOOKEEPER-1805; fixed in 3.4.6).
 
 use std::cmp::Ordering;
 
@@ -15,8 +15,8 @@ use crate::id::{Epoch, ServerId, Zxid};
 use crate::quorum::Voters;
 use crate::wire::election_message::{Notification, ServerState};
 
-/// The candidate of a server that cannot be elected itself: smaller than every id, as Java compares
-/// them (`Long.MIN_VALUE` in `FastLeaderElection.getInitId`).
+/// The initial candidate of a server that cannot be elected. It is smaller than every id under
+/// Java's signed comparison (`Long.MIN_VALUE` in `FastLeaderElection.getInitId`).
 pub(super) const NO_CANDIDATE: ServerId = ServerId(1 << 63);
 
 /// A candidate with its last logged transaction and its current epoch. Ordered by epoch, then zxid,
@@ -51,7 +51,7 @@ impl From<&Notification> for Vote {
 pub(super) struct ReceivedVotes {
     /// `recvset`: the vote of each server, and its round.
     recv_set: SortedMap<ServerId, (Vote, u64)>,
-    /// `outofelection`: the last notification of each server that follows or leads.
+    /// `outofelection`: the last notification from each follower or leader.
     pub out_of_election: SortedMap<ServerId, Notification>,
 }
 
@@ -61,12 +61,12 @@ impl ReceivedVotes {
         self.recv_set.clear();
     }
 
-    /// Replaces an earlier vote of the same server.
+    /// Records a vote, replacing any earlier vote from the same server.
     pub fn add_vote(&mut self, from: ServerId, vote: Vote, round: u64) {
         self.recv_set.insert(from, (vote, round));
     }
 
-    /// Records a notification of a server that follows or leads.
+    /// Records a notification from a follower or leader.
     pub fn add_out_of_election(&mut self, from: ServerId, notification: Notification) {
         self.out_of_election.insert(from, notification);
     }
@@ -81,7 +81,8 @@ impl ReceivedVotes {
         same.map(|(from, _)| *from)
     }
 
-    /// Whether a quorum of servers that follow or lead have the same leader as `notification`.
+    /// Whether a quorum of servers in the FOLLOWING or LEADING state has the same leader as
+    /// `notification`.
     pub fn has_quorum_out_of_election(&self, notification: &Notification, voters: &Voters) -> bool {
         let same =
             self.out_of_election.iter().filter(|(_, other)| have_same_leader(notification, other));
@@ -98,8 +99,8 @@ impl ReceivedVotes {
 
 /// If only one of the two notifications has an epoch, only the leaders are compared (rolling
 /// upgrades).
-fn have_same_leader(one: &Notification, other: &Notification) -> bool {
-    let both_or_none = one.peer_epoch.is_some() == other.peer_epoch.is_some();
-    one.leader == other.leader
-        && (!both_or_none || Vote::from(one).epoch == Vote::from(other).epoch)
+fn have_same_leader(first: &Notification, other: &Notification) -> bool {
+    let both_or_none = first.peer_epoch.is_some() == other.peer_epoch.is_some();
+    first.leader == other.leader
+        && (!both_or_none || Vote::from(first).epoch == Vote::from(other).epoch)
 }

@@ -11,8 +11,8 @@ use crate::error_code;
 use crate::id::{SessionId, Zxid};
 use crate::txn::Acl;
 
-/// One operation as the client requested it. Paths include the chroot; versions are the expected
-/// ones, −1 for any.
+/// An operation as the client requested it. Paths include the chroot. Each `version` is the
+/// expected version, or −1 to match any.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Operation {
     /// `create`; the path does not have its sequential suffix yet.
@@ -29,7 +29,7 @@ pub enum Operation {
     GetChildren { path: Arc<str>, watch: bool },
     /// `sync`
     Sync { path: Arc<str> },
-    /// `multi` of creates, deletes, setDatas and checks.
+    /// A `multi` of `create`, `delete`, `setData` and `check` operations.
     Multi(Arc<[Operation]>),
     /// `check`, only inside a multi.
     Check { path: Arc<str>, version: i32 },
@@ -44,7 +44,7 @@ impl Operation {
 }
 
 impl fmt::Display for Operation {
-    /// Formatted for people: `setData /config "green" at version 3`.
+    /// Formats the operation for display, such as `setData /config "green" at version 3`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let watching = |watch: bool| if watch { ", watching" } else { "" };
         let at = |version: i32| match version {
@@ -91,18 +91,19 @@ fn excerpt(data: &[u8]) -> String {
     }
 }
 
-/// How an operation ended, as the client knows it.
+/// The outcome of an operation, from the client's point of view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum OperationOutcome {
-    /// A write or sync succeeded: the path of a created znode, or the data version after a setData.
+    /// A write or sync succeeded. Contains the path of a created znode, or the data version after a
+    /// `setData`.
     Succeeded { path: Option<Arc<str>>, version: Option<i32> },
-    /// getData: the data with its version and the zxid that wrote it.
+    /// The result of `getData`: the data, its version and the zxid that wrote it.
     Data { data: Arc<[u8]>, version: i32, mzxid: Zxid },
-    /// exists, for an existing znode.
+    /// The result of `exists` for an existing znode.
     Exists { version: i32, mzxid: Zxid, ephemeral_owner: SessionId },
-    /// getChildren.
+    /// The result of `getChildren`.
     Children(Arc<[Arc<str>]>),
-    /// The server refused with this error code (−101 no node, −110 node exists …).
+    /// The server returned this error code (such as −101 for NoNode or −110 for NodeExists).
     ServerError(i32),
     /// The connection was lost before the reply: the operation may or may not have been executed.
     ConnectionLoss,
@@ -131,34 +132,35 @@ impl fmt::Display for OperationOutcome {
                 1..=8 => write!(f, "children {}", names.join(" ")),
                 many => write!(f, "{many} children"),
             },
-            Self::ServerError(code) => write!(f, "refused: {}", error_code::describe(*code)),
+            Self::ServerError(code) => write!(f, "rejected: {}", error_code::describe(*code)),
             Self::ConnectionLoss => f.write_str("connection lost, outcome unknown"),
             Self::SessionExpired => f.write_str("session expired"),
         }
     }
 }
 
-/// What happens in a client. Servers are named `host:port`.
+/// An event from a ZooKeeper client. Servers are identified by `host:port`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum ClientCnxnEvent {
     /// The client tries to connect to this server.
     Connecting { server: Arc<str> },
     /// The client has a session on this server, with the negotiated timeout.
     Connected { session: SessionId, timeout_ms: u64, new_session: bool, server: Arc<str> },
-    /// The connection is lost, and why. The session may still be open.
+    /// The connection was lost, for the given reason. The session may still be open.
     Disconnected(Phrase),
-    /// A server said that the session has expired.
+    /// A server reported that the session has expired.
     SessionExpired { session: SessionId },
-    /// An operation was sent or queued. Its number is unique and increases within this client; the
-    /// session is 0 before the first one.
+    /// An operation was sent or queued. `op_id` is unique and increasing within this client.
+    /// `session` is 0 until the first session is established.
     Invoked { op_id: u64, session: SessionId, operation: Arc<Operation> },
-    /// An operation ended, with the zxid in the reply header (`ZERO` without a reply).
+    /// An operation completed. `zxid` comes from the reply header, and is `ZERO` if there was no
+    /// reply.
     Completed { op_id: u64, zxid: Zxid, outcome: OperationOutcome },
     /// A watch fired: 1 created, 2 deleted, 3 data changed, 4 children changed.
     WatchFired { event_type: i32, path: Arc<str> },
-    /// Workload: the client holds its lock, through this ephemeral znode.
+    /// The lock workload acquired its lock through this ephemeral znode.
     LockAcquired { path: Arc<str> },
-    /// Workload: the client no longer holds the lock, or can no longer be sure of it.
+    /// The lock workload no longer holds the lock, or can no longer be sure that it does.
     LockReleased { path: Arc<str> },
 }
 
@@ -174,7 +176,7 @@ impl Event for ClientCnxnEvent {
         }
     }
 
-    fn coverage_mark(&self) -> Option<&'static str> {
+    fn coverage_point(&self) -> Option<&'static str> {
         match self {
             Self::SessionExpired { .. } => Some("client-expired"),
             Self::Connected { new_session: false, .. } => Some("session-resumed"),
@@ -188,7 +190,7 @@ impl Event for ClientCnxnEvent {
 }
 
 impl ClientCnxnEvent {
-    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    /// Describes the event as a phrase that follows the node name. Debug events are not translated.
     pub fn message(&self) -> Message {
         match self {
             Self::Connecting { server } => verbatim!("connects to {server}"),
@@ -219,7 +221,7 @@ impl ClientCnxnEvent {
                     1 => "was created",
                     2 => "was deleted",
                     3 => "has new data",
-                    4 => "has other children",
+                    4 => "has changed children",
                     _ => "changed",
                 };
                 verbatim!("is notified that {path} {change}")

@@ -10,7 +10,7 @@ use crate::id::Zxid;
 /// Recovery and snapshots read and write this many bytes at a time.
 pub(super) const CHUNK_LEN: usize = 64 * 1024;
 
-/// The two directories of a server, and the names in them.
+/// A server's snapshot and log directories, and the file names in them.
 #[derive(Clone, Debug)]
 pub(super) struct DataPaths {
     /// Snapshots and epoch files: `dataDir/version-2`.
@@ -25,12 +25,12 @@ impl DataPaths {
         Self { snap_dir: below(data_dir), log_dir: below(data_log_dir) }
     }
 
-    /// The log whose first transaction is `first`.
+    /// The path of the log whose first transaction is `first`.
     pub fn log_path(&self, first: Zxid) -> String {
         format!("{}/log.{:x}", self.log_dir, first.0)
     }
 
-    /// The snapshot that was begun after `zxid` had been applied.
+    /// The path of the snapshot that was started after `zxid` was applied.
     pub fn snapshot_path(&self, zxid: Zxid) -> String {
         format!("{}/snapshot.{:x}", self.snap_dir, zxid.0)
     }
@@ -43,7 +43,7 @@ impl DataPaths {
         format!("{}/currentEpoch", self.snap_dir)
     }
 
-    /// The zxids in the names of the logs, ascending.
+    /// The zxids in the log file names, in ascending order.
     pub fn list_logs(&self, cx: &mut Cx) -> Result<Vec<Zxid>, Pause> {
         let names = cx
             .disk()
@@ -52,7 +52,7 @@ impl DataPaths {
         Ok(zxids_of_files(&names, "log."))
     }
 
-    /// The zxids in the names of the snapshots, ascending.
+    /// The zxids in the snapshot file names, in ascending order.
     pub fn list_snapshots(&self, cx: &mut Cx) -> Result<Vec<Zxid>, Pause> {
         let names = cx
             .disk()
@@ -62,7 +62,8 @@ impl DataPaths {
     }
 }
 
-/// Only names in the form that this server writes are accepted.
+/// Extracts the zxids from file names. Only names in the format that this server writes are
+/// accepted.
 fn zxids_of_files(names: &[String], prefix: &str) -> Vec<Zxid> {
     let zxid = |name: &String| {
         let hex = name.strip_prefix(prefix)?;

@@ -1,8 +1,8 @@
-//! Disk tasks that take more than one input: they run in slices, wait for the disk, and end with a
-//! result or an error.
+//! Disk tasks that span several inputs. They run in small steps, wait for the disk, and finish with
+//! a result or an error.
 //!
-//! A task is a value with a stage. It changes its stage only after a call has succeeded, so a call
-//! that returned [`DiskError::WouldBlock`] can always be repeated.
+//! Each task is a state machine. It advances its stage only after a call succeeds, so a call that
+//! returned [`DiskError::WouldBlock`] can always be retried.
 
 use locales::Phrase;
 use machine::{DiskError, Input, Ticket};
@@ -14,18 +14,18 @@ use crate::event::Cx;
 pub(super) enum StorageError {
     /// This disk operation failed.
     Failed(Phrase, DiskError),
-    /// The files are not valid, and why.
+    /// The files are invalid, for the given reason.
     Unreadable(String),
 }
 
-/// Why a task returns before its end.
+/// Why a task returned before completing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Pause {
-    /// A slice is done. The task continues at the next wake, which is due at once.
+    /// The task finished one step. It continues at the next wake-up, which is due immediately.
     Yielded,
-    /// The disk is stalled. The call is repeated when this ticket is ready.
+    /// The disk is stalled. The call is retried when this ticket is ready.
     Blocked(Ticket),
-    /// A sync is in progress, with its purpose.
+    /// A sync is in progress. The phrase describes its purpose.
     Syncing(Ticket, Phrase),
     Failed(StorageError),
 }
@@ -63,7 +63,7 @@ impl<T> OrPause<T> for Result<T, DiskError> {
 pub(super) fn remove_file(path: &str, what: Phrase, cx: &mut Cx) -> Result<(), Pause> {
     match cx.disk().remove(path) {
         Err(DiskError::NotFound) => Ok(()),
-        answer => answer.or_pause(what),
+        disk_result => disk_result.or_pause(what),
     }
 }
 
@@ -75,12 +75,12 @@ pub(super) struct DiskTask<W> {
 }
 
 impl<W> DiskTask<W> {
-    /// Starts at the next wake.
+    /// Creates a task that starts at the next wake-up.
     pub fn new(task: W) -> Self {
         Self { task, pause: Pause::Yielded }
     }
 
-    /// Whether the task needs a wake at once.
+    /// Whether the task needs an immediate wake-up.
     pub fn has_yielded(&self) -> bool {
         self.pause == Pause::Yielded
     }
@@ -93,7 +93,7 @@ impl<W> DiskTask<W> {
         advance: impl FnOnce(&mut W) -> Result<T, Pause>,
     ) -> Option<Result<T, StorageError>> {
         let running = slot.as_mut()?;
-        let answer = match (&running.pause, input) {
+        let disk_result = match (&running.pause, input) {
             (Pause::Yielded, Input::Woke) => Ok(()),
             (Pause::Blocked(waited), Input::DiskReady { ticket }) if waited == ticket => Ok(()),
             (Pause::Syncing(waited, what), Input::Synced { ticket, result })
@@ -103,7 +103,7 @@ impl<W> DiskTask<W> {
             }
             _ => return None,
         };
-        let result = match answer.and_then(|()| advance(&mut running.task)) {
+        let result = match disk_result.and_then(|()| advance(&mut running.task)) {
             Ok(result) => Ok(result),
             Err(Pause::Failed(error)) => Err(error),
             Err(pause) => {

@@ -14,7 +14,7 @@ use crate::event::{Cx, QuorumPeerEvent};
 use crate::id::Epoch;
 use crate::mechanism::EpochFile;
 
-/// The decimal digits of the largest epoch, with a margin for a line end.
+/// The length of the largest epoch in decimal digits, plus a margin for a line ending.
 const MAX_FILE_LEN: usize = 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub(super) enum EpochKind {
 pub(super) struct EpochFileWriter {
     paths: DataPaths,
     mechanism: EpochFile,
-    /// The first write in the queue is in progress.
+    /// Pending writes. The first one is in progress.
     queue: VecDeque<(EpochKind, Epoch)>,
     writing: Option<AtomicFileWrite>,
 }
@@ -46,9 +46,9 @@ impl EpochFileWriter {
         self.queue.is_empty()
     }
 
-    /// Continues as far as the disk allows; `input` may be the one it is waiting for. Returns an
-    /// epoch that is now on disk, or the error that cancelled all queued writes. Call it until
-    /// `None`, with the input only the first time.
+    /// Makes as much progress as the disk allows; `input` may be the input that the writer is
+    /// waiting for. Returns an epoch that is now on disk, or the error that cancelled all queued
+    /// writes. Call this until it returns `None`, passing the input only on the first call.
     pub fn advance(
         &mut self,
         input: Option<&Input>,
@@ -85,11 +85,11 @@ impl EpochFileWriter {
     }
 }
 
-/// The number in an epoch file; `None` if there is no such file.
+/// Reads the number in an epoch file. Returns `None` if the file does not exist.
 pub(super) fn read(path: &str, cx: &mut Cx) -> Result<Option<Epoch>, Pause> {
     let bytes = match cx.disk().read(path, 0, MAX_FILE_LEN) {
         Err(DiskError::NotFound) => return Ok(None),
-        answer => answer.or_pause(phrase!("disk-read-epoch", "reading an epoch file"))?,
+        disk_result => disk_result.or_pause(phrase!("disk-read-epoch", "reading an epoch file"))?,
     };
     let number = std::str::from_utf8(&bytes).ok().and_then(|text| text.trim().parse().ok());
     let epoch = number.ok_or_else(|| Pause::unreadable(format!("{path} is not a number")))?;

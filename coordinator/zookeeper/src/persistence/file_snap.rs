@@ -1,5 +1,5 @@
 //! The format of a snapshot file: a header, the tree as [`crate::data_tree::snapshot`] writes it, a
-//! checksum, and an end mark.
+//! checksum, and an end marker.
 
 use adler2::Adler32;
 use bytes::Bytes;
@@ -16,9 +16,9 @@ use crate::jute::{Malformed, OutputArchive};
 const MAGIC: i32 = 0x5a4b_534e;
 const VERSION: i32 = 2;
 const HEADER_LEN: u64 = 16;
-/// Follows the checksum: the string `/`.
+/// The end marker that follows the checksum: the string `/`.
 const END_MARK: [u8; 5] = [0, 0, 0, 1, b'/'];
-/// The checksum and the end mark.
+/// The combined length of the checksum and the end marker.
 const TAIL_LEN: u64 = 8 + END_MARK.len() as u64;
 
 pub(super) fn file_header() -> Bytes {
@@ -34,7 +34,7 @@ pub(super) fn tail(checksum: u32) -> Bytes {
     out.finish()
 }
 
-/// The length of a snapshot file; `None` if the end mark is missing, because the server crashed
+/// The length of a snapshot file; `None` if the end marker is missing because the server crashed
 /// while writing it.
 pub(super) fn length_if_complete(path: &str, cx: &mut Cx) -> Result<Option<u64>, Pause> {
     let what = phrase!("disk-check-snapshot", "checking a snapshot");
@@ -46,17 +46,17 @@ pub(super) fn length_if_complete(path: &str, cx: &mut Cx) -> Result<Option<u64>,
     Ok((end.or_pause(what)?[..] == END_MARK).then_some(length))
 }
 
-/// The state of reading after one more piece.
+/// The reader's progress after processing a chunk.
 pub(super) enum ReadProgress {
     NeedsMoreBytes,
-    /// The last piece was read, and the checksum is correct.
+    /// The last chunk was read, and the checksum is valid.
     Complete(Box<DataTree>),
-    /// The last piece was read, but the file ends after the tree, without a checksum. The file
-    /// looked complete because the tree and the file have the same end mark.
+    /// The last chunk was read, but the file ends after the tree, without a checksum. The file
+    /// looked complete because the tree and the file have the same end marker.
     Unfinished,
 }
 
-/// Reads a snapshot file piece by piece.
+/// Reads a snapshot file in chunks.
 pub(super) struct SnapshotReader {
     zxid: Zxid,
     length: u64,
@@ -68,14 +68,14 @@ pub(super) struct SnapshotReader {
 }
 
 impl SnapshotReader {
-    /// For a file of this length, whose name contains `zxid`.
+    /// Creates a reader for a file of this length, whose name contains `zxid`.
     pub fn new(zxid: Zxid, length: u64) -> Self {
         let checksum = Adler32::new();
         let tree = TreeDeserializer::new();
         Self { zxid, length, offset: 0, header: Vec::new(), checksum, tree, tail: Vec::new() }
     }
 
-    /// Where the next piece of the file begins.
+    /// The file offset of the next chunk.
     pub fn offset(&self) -> u64 {
         self.offset
     }

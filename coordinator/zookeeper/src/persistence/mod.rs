@@ -1,16 +1,19 @@
 //! The durable state of a server: the transaction log, snapshots of the tree, and the two epoch
 //! files.
 //!
-//! [`Storage`] is a component: it owns its files and tickets, receives every input of the node and
-//! ignores those of other components. Its calls return at once; [`Storage::next_event`] reports
-//! what has been completed. All work is done in slices (while there are any, [`Storage::wake_at`]
-//! asks for a wake at once), so that faults can happen at any point. A call that would block is
-//! repeated, in order, when the disk is ready.
+//! [`Storage`] is a component: it owns its files and tickets, receives all of the node's inputs,
+//! and ignores those for other components. Its methods return immediately, and
+//! [`Storage::next_event`] reports completed operations. All work is done in small steps, so that
+//! faults can occur at any point; while steps remain, [`Storage::wake_at`] requests an immediate
+//! wake-up. A call that would block is retried, in order, when the disk is ready.
 //!
 //! ```text
-//!   recover ──► Recovered | Unreadable    append ───────► Synced          set_accepted_epoch ► …Persisted
-//!   truncate ─► Recovered | Unreadable    take_snapshot ► SnapshotTaken   set_current_epoch ─► …Persisted
-//!                 any other error: Failed; the log then accepts nothing more until it is recovered
+//!   recover, truncate  ─► Recovered | Unreadable
+//!   append             ─► Synced
+//!   take_snapshot      ─► SnapshotTaken
+//!   set_accepted_epoch ─► AcceptedEpochPersisted
+//!   set_current_epoch  ─► CurrentEpochPersisted
+//!   any other error    ─► Failed; the log then accepts no appends until it is recovered
 //! ```
 //! What the node does after a failure, and which transactions it should have, is decided in
 //! [`crate::zab`].
@@ -48,7 +51,7 @@ use truncate_log::TruncateLog;
 use txn_log::{FileTxnLog, SyncPolicy};
 pub use txn_log_format::read_payloads;
 
-/// How many of the latest transactions a server keeps in memory for followers that lag behind
+/// The number of recent transactions that a server keeps in memory for lagging followers
 /// (`commitLogCount`).
 pub(crate) const COMMIT_LOG_COUNT: usize = 500;
 
@@ -58,8 +61,8 @@ pub(crate) const COMMIT_LOG_COUNT: usize = 500;
 pub struct StorageConfig {
     pub data_dir: String,
     pub data_log_dir: String,
-    /// The log rolls and a snapshot is taken after a random number of transactions between half of
-    /// this and this.
+    /// The log rolls and a snapshot is taken after a random number of transactions between
+    /// `snap_count / 2` and `snap_count`.
     pub snap_count: u64,
     pub snap_retain_count: u64,
     /// Zero disables purging.
@@ -72,7 +75,7 @@ pub struct StorageConfig {
 /// The state found on disk.
 #[derive(Debug)]
 pub struct Recovered {
-    /// The snapshot after replaying the log.
+    /// The tree after loading the snapshot and replaying the log.
     pub tree: DataTree,
     /// The newest replayed transactions, at most `COMMIT_LOG_COUNT`.
     pub committed_log: VecDeque<Arc<TxnLogEntry>>,
@@ -87,9 +90,9 @@ pub struct Recovered {
 /// A completed disk operation.
 #[derive(Debug)]
 pub enum StorageEvent {
-    /// The end of [`Storage::recover`] or [`Storage::truncate`].
+    /// [`Storage::recover`] or [`Storage::truncate`] completed.
     Recovered(Box<Recovered>),
-    /// The files are not valid, and why: the server must not start.
+    /// The files are invalid, for the given reason. The server must not start.
     Unreadable(String),
     /// The log is on disk up to this transaction, or is treated as such.
     Synced { last_zxid: Zxid },
@@ -97,13 +100,13 @@ pub enum StorageEvent {
     AcceptedEpochPersisted { epoch: Epoch },
     /// `currentEpoch` is on disk.
     CurrentEpochPersisted { epoch: Epoch },
-    /// The snapshot begun at this zxid is complete, and on disk if that was requested.
+    /// The snapshot started at this zxid is complete, and on disk if that was requested.
     SnapshotTaken { zxid: Zxid },
     /// A disk operation other than purging failed.
     Failed { operation: Phrase, error: DiskError },
 }
 
-/// A queued change of the log.
+/// A queued log operation.
 enum LogOp {
     Append(Arc<TxnLogEntry>),
     Recover,
@@ -136,7 +139,7 @@ pub struct Storage {
 }
 
 impl Storage {
-    /// Does not access the disk yet. Call [`Self::recover`] first.
+    /// Creates the storage without accessing the disk. Call [`Self::recover`] first.
     pub fn new(config: StorageConfig) -> Self {
         let paths = DataPaths::new(&config.data_dir, &config.data_log_dir);
         let sync_policy =
@@ -170,29 +173,30 @@ impl Storage {
     }
 
     /// Reads the state from disk, after all earlier appends are written (or the disk has failed).
-    /// Everything read is synced. Appends made in the meantime wait. A snapshot in progress is
-    /// abandoned, as if the server had crashed.
+    /// All files that are read are also synced. Appends made in the meantime wait. A snapshot in
+    /// progress is abandoned, as if the server had crashed.
     pub fn recover(&mut self, cx: &mut Cx) {
         self.enqueue_rewrite(LogOp::Recover, cx);
     }
 
     /// Truncates the log after `to`: removes later transactions, and snapshots that contain them
     /// unless the mechanism keeps them. `to` must not be before the last transaction applied to a
-    /// live tree, because a snapshot is named after its beginning and may contain later
-    /// transactions. (No leader requests that, as these transactions are committed.)
+    /// live tree, because a snapshot is named after the zxid at which it started and may contain
+    /// later transactions. (No leader requests that, as these transactions are committed.)
     ///
-    /// Then the state is read from disk; check [`Recovered::last_zxid`]. It can be before `to`, if
-    /// there was no such transaction or only in a snapshot: then transactions after `to` must not
-    /// be logged. It can be after `to`, if a newer snapshot was kept.
+    /// The state is then reloaded from disk; check [`Recovered::last_zxid`]. It can be lower than
+    /// `to` if that transaction did not exist or existed only in a snapshot, in which case
+    /// transactions after `to` must not be logged. It can be higher than `to` if a newer snapshot
+    /// was kept.
     pub fn truncate(&mut self, to: Zxid, cx: &mut Cx) {
         self.enqueue_rewrite(LogOp::Truncate { to, then_recover: true }, cx);
     }
 
-    /// A leader's tree, complete up to `zxid`, has replaced this server's. Drops queued appends,
-    /// begins a new log file with the next one, and abandons a snapshot in progress. The caller
-    /// must take a snapshot of the new tree next. Transactions after `zxid` are removed from the
-    /// log, or the next start would replay them; versions that keep newer snapshots keep these
-    /// transactions too.
+    /// Called after the leader's tree, complete up to `zxid`, has replaced this server's tree.
+    /// Drops queued appends, starts a new log file with the next append, and abandons any snapshot
+    /// in progress. The caller must then take a snapshot of the new tree. Transactions after `zxid`
+    /// are removed from the log, because the next startup would otherwise replay them; versions
+    /// that keep newer snapshots also keep these transactions.
     pub fn reset_after_install(&mut self, zxid: Zxid, cx: &mut Cx) {
         let ahead = self.txn_log.last_logged_zxid() > zxid;
         self.pending_ops.clear();
@@ -210,16 +214,16 @@ impl Storage {
         self.process_pending_ops(cx);
     }
 
-    /// The live tree is about to be replaced, and perhaps also the snapshots that purging would
-    /// retain.
+    /// Cancels background tasks, because the live tree is about to be replaced, possibly along with
+    /// the snapshots that a purge would retain.
     fn cancel_background_tasks(&mut self) {
         self.snapshot_writer = None;
         self.purge = None;
         self.snapshot_due = false;
     }
 
-    /// Appends a transaction to the log. It is in the page cache as soon as the disk accepts it,
-    /// and synced next when no earlier sync is in progress.
+    /// Appends a transaction to the log. It reaches the page cache as soon as the disk accepts the
+    /// write, and is synced once no earlier sync is in progress.
     pub fn append(&mut self, entry: Arc<TxnLogEntry>, cx: &mut Cx) {
         self.pending_ops.push_back(LogOp::Append(entry));
         self.process_pending_ops(cx);
@@ -235,10 +239,10 @@ impl Storage {
         self.advance_epoch_files(None, cx);
     }
 
-    /// Begins a snapshot of `tree`, synced if `synced`. Each [`Self::handle`] continues it from the
-    /// tree given there. A snapshot in progress is abandoned. If there is already a complete
-    /// snapshot with the same zxid and no sync is requested, it is not rewritten, because it may be
-    /// the only copy.
+    /// Starts a snapshot of `tree`, which is synced if `synced` is true. Each call to
+    /// [`Self::handle`] continues it from the tree passed to that call. Any snapshot in progress is
+    /// abandoned. If a complete snapshot with the same zxid exists and no sync is requested, it is
+    /// not rewritten, because it may be the only copy.
     pub fn take_snapshot(&mut self, tree: &DataTree, synced: bool, cx: &mut Cx) {
         self.now = cx.now();
         self.snapshot_due = false;
@@ -250,8 +254,8 @@ impl Storage {
         self.snapshot_writer = Some(DiskTask::new(writer));
     }
 
-    /// Handles any input of the node. `tree` is the live tree, of which a snapshot may be in
-    /// progress.
+    /// Handles any of the node's inputs. `tree` is the live tree, which a snapshot in progress
+    /// reads from.
     pub fn handle(&mut self, input: &Input, tree: &DataTree, cx: &mut Cx) {
         self.now = cx.now();
         self.advance_epoch_files(Some(input), cx);
@@ -265,7 +269,7 @@ impl Storage {
         self.process_pending_ops(cx);
     }
 
-    /// When it needs [`Input::Woke`]: at once while there are slices to do.
+    /// When the storage next needs [`Input::Woke`]: immediately while any task has steps left.
     pub fn wake_at(&self) -> Option<Instant> {
         let has_slices = self.log_rewrite.as_ref().is_some_and(DiskTask::has_yielded)
             || (!self.truncation_comes_first()
@@ -356,7 +360,7 @@ impl Storage {
         }
     }
 
-    /// Continues a snapshot, or begins one that is due.
+    /// Continues a snapshot, or starts one that is due.
     fn advance_snapshot(&mut self, input: &Input, tree: &DataTree, cx: &mut Cx) {
         if self.snapshot_is_next() {
             self.take_snapshot(tree, false, cx);

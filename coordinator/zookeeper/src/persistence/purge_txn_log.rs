@@ -1,8 +1,8 @@
 //! Removes files that are no longer needed: old snapshots, and the logs that none of the retained
 //! snapshots needs (`PurgeTxnLog`).
 //!
-//! One file is removed per slice. The oldest retained snapshot is synced first, because then no
-//! earlier file is needed. An error ends the task silently: the next purge tries again.
+//! One file is removed per step. The oldest retained snapshot is synced first, so that no earlier
+//! file is needed. An error ends the task silently, and the next purge tries again.
 
 use std::collections::VecDeque;
 
@@ -22,8 +22,8 @@ pub(super) struct PurgeTxnLog {
 
 enum PurgePhase {
     List,
-    /// Looks for complete snapshots, newest first: the ones not yet checked, and how many were
-    /// found.
+    /// Searches for complete snapshots, newest first. Holds the unchecked snapshots and the number
+    /// of complete ones found so far.
     FindOldestRetained(Vec<Zxid>, u64),
     SyncOldestRetained(Zxid),
     ListPurgeable(Zxid),
@@ -31,7 +31,8 @@ enum PurgePhase {
 }
 
 impl PurgeTxnLog {
-    /// Retains this many complete snapshots, at least one.
+    /// Creates a purge task that retains `snap_retain_count` complete snapshots, and always at
+    /// least one.
     pub fn new(paths: DataPaths, snap_retain_count: u64) -> Self {
         Self { paths, snap_retain_count: snap_retain_count.max(1), stage: PurgePhase::List }
     }

@@ -2,14 +2,14 @@
 //! epoch files.
 //!
 //! ```text
-//!  Directories ─► Snapshots ─► CheckTail ─► ReadSnapshot ─► Logs ─► ReadLog ─► Sync… ─► Epochs ─► done
-//!                     ▲            │ incomplete │ unreadable          │  ▲
-//!                     └────────────┴────────────┘                     └──┘ next file
+//! Directories ─► Snapshots ─► CheckTail ─► ReadSnapshot ─► Logs ─► ReadLog ─► Sync… ─► Epochs
+//!                   ▲            │ incomplete │ unreadable          │  ▲
+//!                   └────────────┴────────────┘                     └──┘ next file
 //! ```
-//! Recovery tolerates what a power loss can cause: a snapshot or a log without its end. With any
-//! other damage the server does not start. Everything read is synced before it is used: after a
-//! mere process crash, the page cache may contain bytes that are not on disk yet. Otherwise the
-//! server could vote with a history that a later power loss removes.
+//! Recovery tolerates the effects of a power loss: a truncated snapshot or log. With any other
+//! corruption, the server does not start. Everything that is read is synced before use, because
+//! after a process crash the page cache may contain bytes that are not on disk yet. Otherwise the
+//! server could vote with a history that a later power loss destroys.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ pub(super) struct Recovery {
     stage: RecoveryPhase,
     /// Snapshots not yet tried, newest last.
     snapshots: Vec<Zxid>,
-    /// A snapshot that looked complete but could not be read, and why.
+    /// The error for a snapshot that looked complete but could not be read.
     unreadable: Option<String>,
     snapshot_zxid: Option<Zxid>,
     tree: DataTree,
@@ -217,7 +217,7 @@ impl Recovery {
             && self.mechanisms.missing_snapshot == MissingSnapshot::Refused
             && first.counter() != 1
         {
-            let why = format!("there is no snapshot, and the logs begin only with {first}");
+            let why = format!("there is no snapshot, and the logs only start at {first}");
             return Err(Pause::unreadable(why));
         }
         // Replay begins in the file that contains the transaction after the snapshot, or would
@@ -228,8 +228,8 @@ impl Recovery {
         Ok(())
     }
 
-    /// Replays the entries read so far. Returns the stage that follows the log beginning with
-    /// `first`.
+    /// Replays the entries read so far from the log that starts at `first`, and returns the next
+    /// stage.
     fn replay_entries(
         &mut self,
         first: Zxid,
@@ -243,9 +243,9 @@ impl Recovery {
                 Ok(NextEntry::Payload(offset, payload)) => self.replay(payload).map_err(|why| {
                     Pause::unreadable(format!("{path}, entry at {offset}: {why}"))
                 })?,
-                // A full disk or a power loss can leave the last file like this, and an earlier one
-                // if a leader's tree was installed before the file was synced. It contains no
-                // acknowledged transaction.
+                // A full disk or a power loss can leave the last log file without a header. This
+                // can also happen to an earlier file if a leader's tree was installed before the
+                // file was synced. Such a file contains no acknowledged transactions.
                 Err(LogCorruption::ShortHeader)
                     if self.mechanisms.empty_log == EmptyLog::Removed =>
                 {
@@ -274,7 +274,7 @@ impl Recovery {
             // The same transaction may be logged twice. Otherwise the zxids must increase.
             return match self.replayed.binary_search(&(zxid, digest)) {
                 Ok(_) => Ok(()),
-                Err(_) => Err(format!("{zxid} stands behind {}", self.last_zxid)),
+                Err(_) => Err(format!("{zxid} is out of order after {}", self.last_zxid)),
             };
         }
         self.tree.process_txn(&entry.header, &entry.txn);
@@ -316,8 +316,8 @@ impl Recovery {
 }
 
 impl Recovery {
-    /// The epoch of the last transaction if there is no file, or if the file is older and the
-    /// version corrects it.
+    /// Reads `currentEpoch`. Falls back to the epoch of the last transaction if the file is
+    /// missing, or if it is outdated and this version corrects that.
     fn read_current_epoch(&self, cx: &mut Cx) -> Result<Epoch, Pause> {
         let path = self.paths.current_epoch_path();
         let last = self.last_zxid.epoch();
@@ -334,7 +334,7 @@ impl Recovery {
     }
 }
 
-/// Reads the next piece of a snapshot; `None` if the snapshot turns out to be incomplete.
+/// Reads the next chunk of a snapshot. Returns `None` if the snapshot turns out to be incomplete.
 fn read_snapshot(
     path: &str,
     reader: &mut SnapshotReader,
@@ -355,8 +355,8 @@ fn read_snapshot(
     }
 }
 
-/// Returns the accepted and the current epoch. Without an accepted epoch, that of the last
-/// transaction is used. It must hold that last transaction ≤ current ≤ accepted.
+/// Returns the accepted and current epochs. A missing accepted epoch defaults to the last
+/// transaction's epoch. The epochs must satisfy: last transaction's epoch ≤ current ≤ accepted.
 fn check_epochs(
     last: Epoch,
     accepted: Option<Epoch>,

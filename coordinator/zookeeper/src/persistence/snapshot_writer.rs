@@ -1,10 +1,10 @@
-//! Writes a snapshot of the live tree in slices. It may or may not contain transactions applied in
-//! the meantime; replaying the log corrects that.
+//! Writes a snapshot of the live tree in chunks. The snapshot may or may not include transactions
+//! applied in the meantime; replaying the log corrects that.
 //!
 //! A snapshot that need not be synced is written to its final name, as in ZooKeeper: a crash leaves
-//! a file without an end, which recovery skips. A snapshot that must be synced (after a leader's
-//! tree was installed) is written to a temporary name, synced and renamed, as since ZOOKEEPER-2872,
-//! so that it never replaces a valid snapshot before it is valid itself. Its directory is synced as
+//! a truncated file, which recovery skips. A snapshot that must be synced (after a leader's tree
+//! was installed) is written to a temporary name, synced and renamed, as since ZOOKEEPER-2872, so
+//! that it never replaces a valid snapshot before it is valid itself. Its directory is synced as
 //! well.
 
 use adler2::Adler32;
@@ -22,7 +22,7 @@ use crate::id::Zxid;
 pub(super) struct SnapshotWriter {
     directory: String,
     path: String,
-    /// Where it is written: `path`, or a temporary name.
+    /// The path being written: either `path` or a temporary name.
     temporary_path: String,
     serializer: TreeSerializer,
     sync_to_disk: bool,
@@ -33,9 +33,9 @@ pub(super) struct SnapshotWriter {
 enum SnapshotPhase {
     /// Removes an older file with the same name.
     RemoveOld,
-    /// Writes these bytes, and whether they are the last.
+    /// Writes these bytes. The flag is true for the last chunk.
     Write(Bytes, bool),
-    /// Takes the next slice of the tree.
+    /// Serialises the next chunk of the tree.
     Read,
     Sync,
     Rename,
@@ -54,7 +54,7 @@ impl SnapshotWriter {
         Self { directory, path, temporary_path, serializer, sync_to_disk, checksum, stage }
     }
 
-    /// For a snapshot that already exists: nothing is written.
+    /// Creates a writer that writes nothing, for a snapshot that already exists.
     pub fn already_written(paths: &DataPaths, tree: &DataTree) -> Self {
         Self { stage: SnapshotPhase::Done, ..Self::new(paths, tree, false) }
     }

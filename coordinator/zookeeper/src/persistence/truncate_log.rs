@@ -1,13 +1,13 @@
 //! Truncates the log after a transaction, as requested by a leader's TRUNC.
 //!
 //! ```text
-//!  newer snapshots removed ─► directory synced ─► later logs removed, newest first ─► directory synced
-//!      ─► the first later transaction found ─► file cut there ─► file synced ─► done
+//!   remove newer snapshots ─► sync directory ─► remove later logs, newest first ─► sync directory
+//!     ─► find the first later transaction ─► truncate the file there ─► sync the file
 //! ```
-//! With this order, a crash at any point leaves a history without gaps: the log is shortened from
-//! its end, and a snapshot is removed before the transactions it contains. Whether newer snapshots
-//! are removed at all depends on [`Truncation`]: all released versions keep them, and thereby the
-//! truncated transactions (ZOOKEEPER-4837).
+//! The order of operations ensures that a crash at any point leaves a history without gaps: the log
+//! is shortened from its end, and a snapshot is removed before the transactions it contains.
+//! Whether newer snapshots are removed at all depends on [`Truncation`]. All released versions keep
+//! them, and therefore also keep the truncated transactions (ZOOKEEPER-4837).
 
 use locales::phrase;
 
@@ -153,7 +153,8 @@ fn find_entry_after(
     }
 }
 
-/// The zxid in a transaction header: after the session (8 bytes) and the cxid (4).
+/// Reads the zxid from a transaction header, where it follows the session id (8 bytes) and the cxid
+/// (4 bytes).
 fn zxid_of(payload: &[u8]) -> Zxid {
     let zxid = payload.get(12..20).and_then(|bytes| bytes.try_into().ok());
     Zxid(zxid.map_or(0, u64::from_be_bytes))

@@ -7,8 +7,8 @@
 //!     └──────────────── everything in the old file is synced ◄─────────────┘
 //! ```
 //! At most one sync is in progress; the next one covers everything appended in the meantime (group
-//! commit). A new file is begun only when the old one is completely on disk: otherwise a power loss
-//! could keep later transactions and lose earlier ones. An existing log is never opened for
+//! commit). A new file is started only when the old one is completely on disk: otherwise a power
+//! loss could keep later transactions and lose earlier ones. An existing log is never opened for
 //! appending, so nothing follows an incomplete entry.
 
 use std::sync::Arc;
@@ -69,7 +69,8 @@ pub(super) struct FileTxnLog {
 }
 
 impl FileTxnLog {
-    /// Everything up to `last_zxid` must be in other files or in the snapshot.
+    /// Creates the log writer. Everything up to `last_zxid` must already be in other log files or
+    /// in the snapshot.
     pub fn new(
         paths: DataPaths,
         sync_policy: SyncPolicy,
@@ -94,7 +95,7 @@ impl FileTxnLog {
         }
     }
 
-    /// Closes the file: everything up to `last_zxid` is durable, and the next append begins a new
+    /// Closes the file: everything up to `last_zxid` is durable, and the next append starts a new
     /// file.
     pub fn reset(&mut self, last_zxid: Zxid) {
         *self = Self::new(self.paths.clone(), self.sync_policy, self.snap_count, last_zxid);
@@ -110,14 +111,14 @@ impl FileTxnLog {
         self.last_synced_zxid
     }
 
-    /// Whether a disk operation has failed. Then nothing is appended until the log has been
+    /// Whether a disk operation has failed. If so, nothing is appended until the log has been
     /// recovered, because a later transaction must not be logged without the earlier ones
     /// (ZOOKEEPER-4882).
     pub fn failed(&self) -> bool {
         self.failed
     }
 
-    /// Whether a call must be repeated, or a sync is in progress.
+    /// Whether a call must be retried, or a sync is in progress.
     pub fn is_busy(&self) -> bool {
         self.blocked.is_some() || self.sync.is_some()
     }
@@ -160,8 +161,8 @@ impl FileTxnLog {
         file.length += bytes.len() as u64;
         let end_offset = file.length;
         let file = file.path.clone();
-        // Like ZooKeeper, this logs a transaction again that was logged before. Recovery skips the
-        // second copy.
+        // As in ZooKeeper, a transaction that is already in the log is logged again. Recovery skips
+        // the duplicate.
         self.last_logged_zxid = self.last_logged_zxid.max(zxid);
         self.has_unsynced = true;
         self.has_unreported = true;
@@ -170,8 +171,8 @@ impl FileTxnLog {
         Ok(true)
     }
 
-    /// Whether the log rolls after the last append: the next append begins a new file, and a
-    /// snapshot is due.
+    /// Rolls the log if it is full, and returns whether it did. After a roll, the next append
+    /// starts a new file and a snapshot is due.
     pub fn roll_if_full(&mut self, cx: &mut Cx) -> bool {
         let half = (self.snap_count / 2).max(1);
         let more = *self.roll_after.get_or_insert_with(|| cx.rng("snap-count").below(half));
@@ -184,8 +185,8 @@ impl FileTxnLog {
         true
     }
 
-    /// Starts a sync if there are entries that none covers. If the policy does not wait for syncs,
-    /// returns the last transaction that is now reported as synced.
+    /// Starts a sync if any entries are not covered by one yet. If the policy does not wait for
+    /// syncs, returns the last transaction that is now reported as synced.
     pub fn start_sync(&mut self, cx: &mut Cx) -> Option<Zxid> {
         if self.failed {
             return None;
@@ -241,13 +242,14 @@ impl FileTxnLog {
 }
 
 impl LogFile {
-    /// Creates the file as ZooKeeper does: first empty, then the header. If the disk is full in
-    /// between, an empty file remains, with which old versions cannot start (ZOOKEEPER-1621).
+    /// Creates the file as ZooKeeper does: first an empty file, then the header. If the disk fills
+    /// up in between, an empty file remains, which prevents old versions from starting
+    /// (ZOOKEEPER-1621).
     fn open(&mut self, cx: &mut Cx) -> Result<(), Pause> {
         let what = phrase!("disk-create-log", "creating a transaction log");
         if self.stage == LogFileStage::RemoveOld {
-            // An older file of this name contains only an incomplete first entry: recovery found no
-            // transaction in it.
+            // An existing file with this name can contain only an incomplete first entry, because
+            // recovery found no transaction in it.
             remove_file(&self.path, what, cx)?;
             self.stage = LogFileStage::Create;
         }

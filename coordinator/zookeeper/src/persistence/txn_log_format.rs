@@ -1,8 +1,8 @@
 //! The format of a transaction log: a header, then `checksum | length | payload | 'B'` for each
 //! transaction.
 //!
-//! The reader tolerates what a power loss can cause (a missing end) and reports all other damage.
-//! It does not decode the payloads.
+//! The reader tolerates the effect of a power loss (a truncated file) and reports all other
+//! corruption. It does not decode the payloads.
 
 use adler2::adler32_slice;
 use bytes::{Buf, Bytes, BytesMut};
@@ -13,9 +13,10 @@ use crate::jute::OutputArchive;
 const MAGIC: i32 = 0x5a4b_4c47;
 const VERSION: i32 = 2;
 pub(super) const HEADER_LEN: usize = 16;
-/// Before each payload: the checksum (8 bytes) and the length (4).
+/// The length of the prefix before each payload: the checksum (8 bytes) and the length (4 bytes).
 const ENTRY_PREFIX_LEN: usize = 12;
-/// `B`, after each payload. Without it, the entry was not written completely.
+/// The byte `B`, which follows each payload. If it is missing, the entry was only partially
+/// written.
 const END_OF_ENTRY: u8 = 0x42;
 /// The default of `jute.maxbuffer`, and the margin that ZooKeeper adds when it reads its own files.
 const MAX_PAYLOAD_LEN: usize = 0xf_ffff + 1024;
@@ -26,14 +27,14 @@ pub(super) fn file_header() -> Bytes {
     out.finish()
 }
 
-/// One transaction as an entry of the log.
+/// Encodes one transaction as a log entry.
 pub(super) fn encode_entry(payload: &[u8]) -> Bytes {
     let mut out = OutputArchive::new();
     out.long(i64::from(adler32_slice(payload))).buffer(Some(payload)).raw(&[END_OF_ENTRY]);
     out.finish()
 }
 
-/// The payloads of a whole file, up to its first entry that is incomplete or damaged.
+/// The payloads of a whole file, up to its first entry that is incomplete or corrupt.
 pub fn read_payloads(file: &[u8]) -> Vec<Bytes> {
     let mut reader = TxnLogReader::default();
     reader.push(file);
@@ -52,7 +53,7 @@ pub(super) enum LogCorruption {
     WrongHeader,
     /// The length of an entry is out of range.
     InvalidLength,
-    /// An entry is complete, but its checksum is wrong.
+    /// An entry is complete, but its checksum does not match.
     ChecksumMismatch,
 }
 
@@ -60,9 +61,9 @@ impl LogCorruption {
     pub const fn describe(self) -> &'static str {
         match self {
             Self::ShortHeader => "the header is not complete",
-            Self::WrongHeader => "the header is not that of a transaction log",
-            Self::InvalidLength => "unreasonable length of an entry",
-            Self::ChecksumMismatch => "wrong checksum of an entry",
+            Self::WrongHeader => "the header is not a transaction log header",
+            Self::InvalidLength => "invalid entry length",
+            Self::ChecksumMismatch => "entry checksum mismatch",
         }
     }
 }
@@ -77,7 +78,7 @@ pub(super) enum NextEntry {
     End,
 }
 
-/// Reads a log file piece by piece.
+/// Reads a log file in chunks.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TxnLogReader {
     buffer: BytesMut,
@@ -88,12 +89,12 @@ pub(super) struct TxnLogReader {
 }
 
 impl TxnLogReader {
-    /// Where the next piece of the file begins.
+    /// The file offset of the next chunk.
     pub fn offset(&self) -> u64 {
         self.buffer_offset + self.buffer.len() as u64
     }
 
-    /// Adds the next piece; an empty one is the end of the file.
+    /// Adds the next chunk. An empty chunk marks the end of the file.
     pub fn push(&mut self, piece: &[u8]) {
         self.end_of_file |= piece.is_empty();
         self.buffer.extend_from_slice(piece);
@@ -135,8 +136,8 @@ impl TxnLogReader {
         Ok(NextEntry::Payload(begin, payload))
     }
 
-    /// Whether the file contains only the beginning of a header and zeros. A power loss can leave a
-    /// preallocated file like this.
+    /// Whether the file contains only a partial header followed by zeros. A power loss can leave a
+    /// preallocated file in this state.
     fn is_blank(&self) -> bool {
         let header = file_header();
         let same = self.buffer.iter().zip(&header).take_while(|(found, ours)| found == ours);

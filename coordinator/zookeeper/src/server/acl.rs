@@ -1,8 +1,8 @@
-//! Access control lists, and who a client is.
+//! Access control lists (ACLs) and client identities.
 //!
-//! Every client has the identity `ip` with the name of its host. `digest` is the only scheme with
-//! which it can authenticate here; SASL and TLS certificates are not simulated. An `ip` entry of a
-//! list matches a host name, or a range of IPv4 addresses such as `10.0.0.0/8`.
+//! Every client has an `ip` identity, which holds its host name. `digest` is the only supported
+//! authentication scheme; SASL and TLS certificates are not simulated. An `ip` ACL entry matches a
+//! host name or an IPv4 address range such as `10.0.0.0/8`.
 
 use std::sync::Arc;
 
@@ -20,15 +20,15 @@ pub mod perms {
     pub const ADMIN: i32 = 16;
 }
 
-/// Whether a client with these identities has one of the permissions. An empty list allows
-/// everything (`PrepRequestProcessor.checkACL`).
+/// Checks that a client with these identities has at least one of the permissions. An empty ACL
+/// allows everything (`PrepRequestProcessor.checkACL`).
 ///
 /// # Errors
 /// [`error_code::NO_AUTH`]
 pub fn check_acl(acl: &[Acl], permissions: i32, identities: &[Identity]) -> Result<(), i32> {
     let allows = |entry: &Acl| {
         let is_anyone = &*entry.scheme == "world" && &*entry.id == "anyone";
-        let is_client = || identities.iter().any(|one| is_identity(entry, one));
+        let is_client = || identities.iter().any(|identity| is_identity(entry, identity));
         entry.perms & permissions != 0 && (is_anyone || is_client())
     };
     if acl.is_empty() || acl.iter().any(allows) { Ok(()) } else { Err(error_code::NO_AUTH) }
@@ -47,7 +47,7 @@ fn is_in_range(address: &str, range: &str) -> Option<bool> {
     Some((bits(address)? ^ bits(network)?).leading_zeros() >= prefix_bits.parse().ok()?)
 }
 
-/// Removes duplicates, and replaces `auth` by the client's own authenticated identities
+/// Removes duplicates, and replaces `auth` with the client's own authenticated identities
 /// (`PrepRequestProcessor.fixupACL`).
 ///
 /// # Errors
@@ -61,7 +61,7 @@ pub fn fixup_acl(acl: &[Acl], identities: &[Identity]) -> Result<Arc<[Acl]>, i32
             "digest" => entry.id.split(':').count() == 2,
             "ip" => !entry.id.is_empty(),
             "auth" => {
-                let own = identities.iter().filter(|one| &*one.scheme == "digest");
+                let own = identities.iter().filter(|identity| &*identity.scheme == "digest");
                 let before = entries.len();
                 entries.extend(own.cloned().map(|Identity { scheme, id }| Acl {
                     perms: entry.perms,
@@ -88,8 +88,8 @@ pub fn fixup_acl(acl: &[Acl], identities: &[Identity]) -> Result<Arc<[Acl]>, i32
     Ok(entries.into())
 }
 
-/// The list as shown to a client that may read and not administer it: without the digests of
-/// passwords (ZOOKEEPER-1392).
+/// Masks the password digests in an ACL, for a client that has READ but not ADMIN permission
+/// (ZOOKEEPER-1392).
 pub fn mask_digests(acl: &[Acl]) -> Arc<[Acl]> {
     let masked = acl.iter().map(|entry| {
         let user = if &*entry.scheme == "digest" { entry.id.split(':').next() } else { None };
@@ -109,8 +109,8 @@ pub fn authenticate(scheme: &str, credentials: &[u8], host: &Arc<str>) -> Option
     Some(Identity { scheme: scheme.into(), id })
 }
 
-/// `user:password` as in access control lists: the user, and the SHA-1 of both in Base64
-/// (`DigestAuthenticationProvider.generateDigest`).
+/// Converts `user:password` to the form used in ACLs: the user name, and the Base64-encoded SHA-1
+/// of the whole string (`DigestAuthenticationProvider.generateDigest`).
 pub fn generate_digest(user_and_password: &[u8]) -> String {
     let user = user_and_password.split(|byte| *byte == b':').next().unwrap_or_default();
     format!("{}:{}", String::from_utf8_lossy(user), base64(&sha1(user_and_password)))
@@ -177,15 +177,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn digests_are_those_of_zookeeper() {
-        // The example of ZooKeeper's own documentation of superDigest.
+    fn digests_match_zookeeper() {
+        // The superDigest example from the ZooKeeper documentation.
         assert_eq!(generate_digest(b"super:test"), "super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
         assert_eq!(base64(b"abcd"), "YWJjZA==");
         assert_eq!(sha1(&[b'a'; 56])[..4], [0xc2, 0xdb, 0x33, 0x0f], "two blocks");
     }
 
     #[test]
-    fn auth_stands_for_the_identities_of_the_client() {
+    fn auth_scheme_expands_to_the_client_identities() {
         let acl = [Acl { perms: 31, scheme: "auth".into(), id: "".into() }];
         assert_eq!(fixup_acl(&acl, &[]), Err(error_code::INVALID_ACL));
         let host = "client".into();

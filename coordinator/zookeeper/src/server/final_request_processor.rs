@@ -1,5 +1,5 @@
-//! The replies to requests (`FinalRequestProcessor`): reads from the tree, writes from the result
-//! of applying their transaction.
+//! Builds request replies (`FinalRequestProcessor`). Reads are served from the tree, and write
+//! replies come from the result of applying the transaction.
 
 use bytes::Bytes;
 use machine::Conn;
@@ -11,10 +11,11 @@ use crate::server::acl::{check_acl, mask_digests, perms};
 use crate::txn::Identity;
 use crate::wire::client::{MAX_REPLY_FRAME, MultiResult, ReplyHeader, Request, Response};
 
-/// The answer to a read by a client with these identities. The stat of a znode needs no permission.
+/// Builds the response to a read from a client with these identities. Reading a znode's stat
+/// requires no permission.
 ///
 /// # Errors
-/// The error code of the reply.
+/// Returns the error code for the reply.
 pub fn process_read(
     request: &Request,
     session: SessionId,
@@ -85,7 +86,8 @@ fn user_of(identity: &Identity) -> Identity {
     }
 }
 
-/// A short request could ask for gigabytes. A reply that no client would accept is an error here.
+/// Collects the results of a multiRead. A small request could ask for gigabytes, so a reply too
+/// large for any client to accept is an error here.
 fn multi_read(parts: impl Iterator<Item = Result<Response, i32>>) -> Result<Response, i32> {
     let mut bytes = 0;
     let limited = parts.map(|part| {
@@ -95,10 +97,10 @@ fn multi_read(parts: impl Iterator<Item = Result<Response, i32>>) -> Result<Resp
     limited.collect::<Result<_, _>>().map(Response::MultiRead)
 }
 
-/// Sets or removes the watches of a read that has this result.
+/// Registers or removes watches for a read, given its result.
 ///
 /// # Errors
-/// The error code of the reply, instead of the result.
+/// Returns an error code that replaces the result in the reply.
 pub fn update_watches(
     request: &Request,
     result: &Result<Response, i32>,
@@ -149,10 +151,10 @@ pub fn update_watches(
     Ok(())
 }
 
-/// The answer to the author of a write.
+/// Builds the response for the client that submitted a write.
 ///
 /// # Errors
-/// The error code of the reply.
+/// Returns the error code for the reply.
 pub fn write_response(request: &Request, outcome: Result<TxnEffect, i32>) -> Result<Response, i32> {
     Ok(match outcome? {
         TxnEffect::Created { path, stat } if !matches!(request, Request::Create { .. }) => {

@@ -1,8 +1,8 @@
 //! The four-letter words (`FourLetterCommands`): a client sends one instead of a ConnectRequest,
-//! and the server answers with text and closes the connection.
+//! and the server responds with text and closes the connection.
 //!
-//! The formats are those of 3.8.0. What only a JVM knows is left out, and so are `gtmk`, `stmk` and
-//! `hash`. A machine does not know the ports of its clients: they are shown as 0.
+//! The output formats match 3.8.0. JVM-specific information is omitted, as are `gtmk`, `stmk` and
+//! `hash`. The state machine does not know its clients' ports, so they are shown as 0.
 
 use machine::{Conn, SortedMap};
 
@@ -36,7 +36,8 @@ impl ServerMode {
     }
 }
 
-/// Answers a word and closes the connection. `mode` is `None` while no clients are served.
+/// Executes a four-letter word and closes the connection. `mode` is `None` while the server is not
+/// serving clients.
 pub fn execute(
     word: &str,
     conn: Conn,
@@ -76,7 +77,7 @@ pub fn execute(
         }
         _ => format!("{word} is not a command of this server.\n"),
     };
-    server.cnxn_factory.answer_command(conn, text, &mut server.db, cx);
+    server.cnxn_factory.respond_to_command(conn, text, &mut server.db, cx);
 }
 
 fn is_enabled(word: &str, config: &QuorumPeerConfig) -> bool {
@@ -89,7 +90,7 @@ fn is_enabled(word: &str, config: &QuorumPeerConfig) -> bool {
     is_listed || word == "srvr" || (word == "isro" && config.read_only_mode_enabled)
 }
 
-/// The commit and the date are not a release's.
+/// The version string. Its commit hash and build date are not those of a real release.
 fn version(config: &QuorumPeerConfig) -> String {
     let number = config.release.reported_version;
     format!("{number}-rehearsal, built on 1970-01-01 00:00 UTC")
@@ -240,7 +241,7 @@ fn abbreviation(code: i32) -> &'static str {
     }
 }
 
-/// Sessions as a follower lists them, without the times at which they and the connections expire.
+/// Lists sessions as a follower does, without session or connection expiry times.
 fn dump(server: &ZooKeeperServer) -> String {
     let tree = server.db.tree();
     let mut text = format!("SessionTracker dump:\nGlobal Sessions({}):\n", tree.sessions().len());
@@ -255,7 +256,7 @@ fn dump(server: &ZooKeeperServer) -> String {
     text + &owners.concat()
 }
 
-/// The real server does not list child watches either (`DataTree.dumpWatches`).
+/// Lists watches. As in the real server, child watches are omitted (`DataTree.dumpWatches`).
 fn watches(word: &str, server: &ZooKeeperServer) -> String {
     let mut by_session = SortedMap::<_, String>::new();
     let mut by_path = SortedMap::new();

@@ -1,4 +1,4 @@
-//! The client side of a server: connections, sessions, reads, and replies to writes.
+//! The client-facing side of a server: connections, sessions, reads and write replies.
 //!
 //! Agreement on the order of writes is in [`crate::zab`].
 

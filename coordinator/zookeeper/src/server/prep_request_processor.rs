@@ -1,9 +1,9 @@
-//! The first step of a write on the leader (`PrepRequestProcessor`): checks whether it is possible,
-//! and converts it into a transaction.
+//! The first step of a write on the leader (`PrepRequestProcessor`): validates the write, and
+//! converts it into a transaction.
 //!
 //! Writes are prepared before earlier ones are committed, so they are checked against the tree
 //! *and* the outstanding changes. A write that fails becomes [`Txn::Error`] and still gets a zxid.
-//! Whether the session is open and connected to the right server is checked elsewhere.
+//! Session validity and ownership are checked elsewhere.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,12 +19,13 @@ use crate::server::acl::{check_acl, fixup_acl, perms};
 use crate::txn::{Acl, EphemeralType, Identity, Txn, TxnHeader};
 use crate::wire::client::{CreateFlags, Request};
 
-/// The changes that are proposed but not yet applied, as far as later writes depend on them.
+/// Tracks changes that are proposed but not yet applied, to the extent that later writes depend on
+/// them.
 #[derive(Clone, Debug, Default)]
 pub struct PrepRequestProcessor {
     /// The latest outstanding change of each path.
     outstanding_changes_for_path: SortedMap<Arc<str>, ChangeRecord>,
-    /// All outstanding changes in the order of their zxids.
+    /// All outstanding changes, in zxid order.
     outstanding_changes: VecDeque<(Zxid, Arc<str>)>,
 }
 
@@ -93,12 +94,12 @@ impl PrepRequestProcessor {
     }
 }
 
-/// A write while it is prepared.
+/// The state of a write that is being prepared.
 struct PrepareContext<'a> {
     processor: &'a mut PrepRequestProcessor,
     tree: &'a DataTree,
     header: &'a TxnHeader,
-    /// Who the author is.
+    /// The identities of the client that submitted the write.
     identities: &'a [Identity],
     config: &'a QuorumPeerConfig,
     /// The previous outstanding change of each path that this write has changed.
@@ -169,8 +170,9 @@ impl PrepareContext<'_> {
         }
     }
 
-    /// Makes the checks in the same order as the real server, because clients can tell the
-    /// difference. `mode` is the type and whether it is sequential; `None` for invalid flags.
+    /// Validates a create in the same order as the real server, because the order determines which
+    /// error clients see. `mode` holds the znode type and whether it is sequential, or `None` for
+    /// invalid flags.
     fn create(
         &mut self,
         requested: &Arc<str>,
@@ -233,7 +235,8 @@ impl PrepareContext<'_> {
         Ok(Txn::Delete { path: path.clone() })
     }
 
-    /// The znode was chosen from the tree. With an outstanding change it waits for the next check.
+    /// Deletes an expired container that was selected from the tree. If it has an outstanding
+    /// change, it is left until the next container check.
     fn delete_container(&mut self, path: &Arc<str>) -> Result<Txn, i32> {
         if self.processor.outstanding_changes_for_path.contains_key(path) {
             return Err(error_code::BAD_VERSION);
@@ -243,9 +246,9 @@ impl PrepareContext<'_> {
         Ok(Txn::Delete { path: path.clone() })
     }
 
-    /// If a part fails, all parts become errors: code 0 before it, its own code, −2 after it. (Real
-    /// servers log the parts before it unchanged, and convert them when they apply the
-    /// transaction.)
+    /// Prepares a multi. If an operation fails, all operations become errors: code 0 for earlier
+    /// ones, the actual code for the failed one, and −2 for later ones. (Real servers log the
+    /// earlier operations unchanged, and convert them when they apply the transaction.)
     fn multi(&mut self, parts: &[Request]) -> Vec<Txn> {
         let mut txns = Vec::with_capacity(parts.len());
         for part in parts {
@@ -268,9 +271,10 @@ impl PrepareContext<'_> {
         txns
     }
 
-    /// Deletes the session's ephemerals in the tree and in outstanding creates, except those
-    /// already being deleted. Their parents lose a child, so that they can be deleted at once;
-    /// before 3.4.7 such a parent could become impossible to delete (ZOOKEEPER-1878).
+    /// Deletes the session's ephemeral znodes, both in the tree and in outstanding creates, except
+    /// those already being deleted. Their parents' child counts are decremented, so the parents can
+    /// be deleted immediately. Before 3.4.7, such a parent could become impossible to delete
+    /// (ZOOKEEPER-1878).
     fn close_session(&mut self) {
         let session = self.header.session;
         let mut owned: SortedSet<Arc<str>> = self.tree.ephemerals_of(session).cloned().collect();
@@ -319,7 +323,7 @@ impl PrepareContext<'_> {
         self.replaced_changes.push((path.clone(), before));
     }
 
-    /// Reverts every change of this write, including those of parents (ZOOKEEPER-1624).
+    /// Reverts every change of this write, including changes to parent znodes (ZOOKEEPER-1624).
     fn rollback_pending_changes(&mut self) {
         while let Some((path, before)) = self.replaced_changes.pop() {
             match before {
@@ -331,7 +335,7 @@ impl PrepareContext<'_> {
     }
 }
 
-/// The version after a change that expects the version `expected`; −1 is any.
+/// Checks the version against `expected` (−1 matches any version), and returns the next version.
 fn check_and_inc_version(current: i32, expected: i32) -> Result<i32, i32> {
     if expected != -1 && expected != current {
         return Err(error_code::BAD_VERSION);

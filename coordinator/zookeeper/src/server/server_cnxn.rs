@@ -5,10 +5,9 @@
 //! AwaitingConnectRequest ------> OpeningSession ------------------------------> Open ---> (closed)
 //! ```
 //!
-//! The requests of one connection are answered in the order in which they arrive: a read waits for
-//! earlier writes. Requests that only the leader can handle are forwarded at once as
-//! [`LeaderRequest`]s; their results return through [`ServerCnxnFactory::txn_applied`] and the
-//! `finish_…` methods.
+//! Requests on a connection get their replies in arrival order, so a read waits for earlier writes.
+//! Requests that only the leader can handle are forwarded immediately as [`LeaderRequest`]s; their
+//! results return through [`ServerCnxnFactory::txn_applied`] and the `finish_…` methods.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -33,10 +32,10 @@ use crate::wire::client::{
 use crate::wire::quorum_packet::{LeaderRequest, MAX_IDENTITIES};
 use crate::{error_code, opcode};
 
-/// While more bytes than this wait for a client to read them, its further requests wait too.
+/// A client's requests are throttled while its unread replies exceed this size in bytes.
 const THROTTLE_BYTES: usize = 2 << 20;
-/// A connection that holds more bytes is closed. Watch events cannot wait, nor can reads that a
-/// write follows.
+/// A connection is closed if its queued bytes exceed this limit. Throttling is not enough, because
+/// watch events, and reads that are followed by a write, cannot be delayed.
 const QUEUED_BYTES_MAX: usize = 32 << 20;
 
 /// All client connections of a server.
@@ -52,11 +51,11 @@ pub struct ServerCnxnFactory {
     newly_opened: Vec<Conn>,
     next_session_id: SessionId,
     serving: bool,
-    /// Whether it answers reads without a quorum (`ReadOnlyZooKeeperServer`). Its sessions are
-    /// local, and end with their connections.
+    /// Whether the server serves reads without a quorum (`ReadOnlyZooKeeperServer`). In this mode,
+    /// sessions are local and end with their connections.
     read_only: bool,
     stats: ServerStats,
-    /// A four-letter word that is not answered yet.
+    /// A four-letter word that is waiting to be executed.
     command: Option<(Conn, String)>,
 }
 
@@ -68,7 +67,7 @@ pub(super) struct ServerCnxn {
     state: CnxnState,
     pending_requests: VecDeque<PendingRequest>,
     pub stats: ServerStats,
-    /// On the wall clock.
+    /// The wall-clock time at which the connection was established.
     pub established_ms: i64,
     pub last_response: LastResponse,
 }
@@ -94,12 +93,12 @@ enum CnxnState {
     Open { session: SessionId, timeout_ms: i32 },
 }
 
-/// A request that is not answered yet.
+/// A request that is awaiting its reply.
 #[derive(Clone, Debug)]
 struct PendingRequest {
     xid: i32,
     request: Request,
-    /// Whether it waits only for earlier requests, and not for a commit or a sync.
+    /// Whether the request is waiting only for earlier requests, not for a commit or a sync.
     ready: bool,
     received_at: Instant,
 }
@@ -154,12 +153,12 @@ impl ServerCnxnFactory {
         self.cnxns.values_mut().for_each(|cnxn| cnxn.stats = ServerStats::default());
     }
 
-    /// The four-letter word that [`Self::received`] has found.
+    /// Takes the four-letter word that [`Self::received`] detected, if any.
     pub fn take_command(&mut self) -> Option<(Conn, String)> {
         self.command.take()
     }
 
-    pub(super) fn answer_command(
+    pub(super) fn respond_to_command(
         &mut self,
         conn: Conn,
         text: String,
@@ -236,7 +235,8 @@ impl ServerCnxnFactory {
         self.cnxns.insert(conn, cnxn);
     }
 
-    /// A connection was closed. The session stays open until it expires or its client returns.
+    /// Handles a closed connection. The session stays open until it expires or its client
+    /// reconnects.
     pub fn closed(&mut self, conn: Conn, db: &mut ZkDatabase) {
         if let Some(cnxn) = self.cnxns.remove(&conn)
             && let CnxnState::Open { session, .. } = cnxn.state
@@ -266,9 +266,9 @@ impl ServerCnxnFactory {
         self.read_frames(conn, db, cx);
     }
 
-    /// The client has read its replies.
+    /// Called when the client has read its pending replies.
     pub fn drained(&mut self, conn: Conn, db: &mut ZkDatabase, cx: &mut Cx) {
-        self.answer_ready_requests(conn, db, cx);
+        self.reply_to_ready_requests(conn, db, cx);
         self.read_frames(conn, db, cx);
     }
 
@@ -296,13 +296,14 @@ impl ServerCnxnFactory {
         let latency_ms = at_ms - pending.received_at.as_micros() / 1_000;
         cnxn.stats.latency_ms.add(latency_ms);
         self.stats.latency_ms.add(latency_ms);
-        // Pings and other requests with reserved numbers do not count.
+        // Pings and other requests with reserved xids do not update the last cxid.
         let cxid = if pending.xid < 0 { cnxn.last_response.cxid } else { pending.xid };
         cnxn.last_response = LastResponse { opcode: pending.request.opcode(), cxid, zxid, at_ms };
         self.send(conn, reply_frame(pending.xid, zxid, result), db, cx);
     }
 
-    /// Reads no frames while the session is being opened (NIOServerCnxn.disableRecv).
+    /// Reads request frames. Nothing is read while the session is being opened
+    /// (NIOServerCnxn.disableRecv).
     fn read_frames(&mut self, conn: Conn, db: &mut ZkDatabase, cx: &mut Cx) {
         while let Some(cnxn) = self.cnxns.get_mut(&conn)
             && !matches!(cnxn.state, CnxnState::OpeningSession { .. })
@@ -323,7 +324,7 @@ impl ServerCnxnFactory {
                     self.command = Some((conn, word));
                     return;
                 }
-                Err(_) => Err("a frame of a client"),
+                Err(_) => Err("a client frame"),
             };
             if let Err(what) = result {
                 cx.emit(QuorumPeerEvent::MalformedMessage(what));
@@ -358,7 +359,7 @@ impl ServerCnxnFactory {
         let timeout_ms = request.timeout_ms.max(ms(min)).min(ms(max));
         let is_new = request.session == SessionId::NONE;
         let session = if is_new { self.next_session_id } else { request.session };
-        let cnxn = self.cnxns.get_mut(&conn).expect("the caller looked it up");
+        let cnxn = self.cnxns.get_mut(&conn).expect("the caller checked that the entry exists");
         let read_only = request.read_only;
         cnxn.state = CnxnState::OpeningSession { session, timeout_ms, read_only };
         if is_new {
@@ -376,8 +377,8 @@ impl ServerCnxnFactory {
         } else if request.password[..] != generate_password(session) {
             self.complete_handshake(conn, false, db, cx);
         } else {
-            // A write that is still in an older connection must not follow the revalidation
-            // (`ZooKeeperServer.processConnectRequest`).
+            // Close any older connection first, so that a write still pending on it cannot follow
+            // the revalidation (`ZooKeeperServer.processConnectRequest`).
             if let Some(older) = self.by_session.get(&session).copied() {
                 self.close_cnxn(older, db, cx);
             }
@@ -386,7 +387,8 @@ impl ServerCnxnFactory {
         Ok(())
     }
 
-    /// The session was created, or the leader has answered whether it is still open.
+    /// Called when the session has been created, or when the leader has reported whether it is
+    /// still open.
     pub fn finish_session_init(
         &mut self,
         session: SessionId,
@@ -439,7 +441,7 @@ impl ServerCnxnFactory {
         db: &mut ZkDatabase,
         cx: &mut Cx,
     ) -> Result<(), &'static str> {
-        let cnxn = self.cnxns.get_mut(&conn).expect("the caller looked it up");
+        let cnxn = self.cnxns.get_mut(&conn).expect("the caller checked that the entry exists");
         let CnxnState::Open { session, timeout_ms } = cnxn.state else {
             return Err("a request before the session was open");
         };
@@ -482,11 +484,12 @@ impl ServerCnxnFactory {
             ready,
             received_at: cx.now(),
         });
-        self.answer_ready_requests(conn, db, cx);
+        self.reply_to_ready_requests(conn, db, cx);
         Ok(())
     }
 
-    /// Everything that the leader had proposed when this sync was requested has been applied.
+    /// Completes a sync, once everything that the leader had proposed at the time of the request
+    /// has been applied.
     pub fn finish_sync(&mut self, session: SessionId, cxid: i32, db: &mut ZkDatabase, cx: &mut Cx) {
         let Some(&conn) = self.by_session.get(&session) else { return };
         let Some(cnxn) = self.cnxns.get_mut(&conn) else { return };
@@ -496,12 +499,13 @@ impl ServerCnxnFactory {
         if let Some(sync) = cnxn.pending_requests.iter_mut().find(is_sync) {
             sync.ready = true;
         }
-        self.answer_ready_requests(conn, db, cx);
+        self.reply_to_ready_requests(conn, db, cx);
     }
 
-    /// Answers requests in order, up to the first one that waits for the leader. Reads wait for a
-    /// slow client, unless they would then see a write that it has sent after them.
-    fn answer_ready_requests(&mut self, conn: Conn, db: &mut ZkDatabase, cx: &mut Cx) {
+    /// Replies to requests in order, up to the first one that is waiting for the leader. Reads from
+    /// a slow client are delayed, unless they would then see a write that the client sent after
+    /// them.
+    fn reply_to_ready_requests(&mut self, conn: Conn, db: &mut ZkDatabase, cx: &mut Cx) {
         while let Some(ServerCnxn { pending_requests, .. }) = self.cnxns.get_mut(&conn)
             && pending_requests.front().is_some_and(|first| first.ready)
             && (!is_throttled(conn, cx) || pending_requests.iter().any(|later| !later.ready))
@@ -557,8 +561,8 @@ impl ServerCnxnFactory {
         result
     }
 
-    /// Called after a committed transaction was applied: watches fire, then its author gets the
-    /// reply, then later requests that waited for it are answered.
+    /// Called after a committed transaction is applied. Fires watches, replies to the submitting
+    /// client, then replies to later requests that were waiting for the transaction.
     pub fn txn_applied(
         &mut self,
         entry: &TxnLogEntry,
@@ -578,7 +582,7 @@ impl ServerCnxnFactory {
         }
     }
 
-    /// Answers the author of a write, if it is connected here.
+    /// Replies to the client that submitted a write, if it is connected to this server.
     pub fn answer_write(
         &mut self,
         entry: &TxnLogEntry,
@@ -606,7 +610,7 @@ impl ServerCnxnFactory {
             }
         });
         self.send_response(conn, &author, entry.header.zxid, response, db, cx);
-        self.answer_ready_requests(conn, db, cx);
+        self.reply_to_ready_requests(conn, db, cx);
     }
 
     fn session_closed(&mut self, entry: &TxnLogEntry, db: &mut ZkDatabase, cx: &mut Cx) {
@@ -629,7 +633,7 @@ fn is_throttled(conn: Conn, cx: &Cx) -> bool {
     cx.queued_bytes(conn) > THROTTLE_BYTES
 }
 
-/// Replies that a client does not read are not kept for it.
+/// Closes the connection, or aborts it so that unread replies are not retained.
 fn close_or_abort(conn: Conn, cx: &mut Cx) {
     if is_throttled(conn, cx) { cx.abort(conn) } else { cx.close(conn) }
 }

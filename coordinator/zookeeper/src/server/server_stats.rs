@@ -1,8 +1,8 @@
-//! What a server counts for the four-letter words, in total and for each connection.
+//! Server-wide and per-connection statistics for the four-letter words.
 
 use crate::id::Zxid;
 
-/// The last, the smallest and the largest of some numbers, and their sum (`AvgMinMaxCounter`).
+/// The last, minimum and maximum values of a series, and their sum (`AvgMinMaxCounter`).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AvgMinMaxCounter {
     pub last: u64,
@@ -21,7 +21,7 @@ impl AvgMinMaxCounter {
         self.count += 1;
     }
 
-    /// With one to four decimals.
+    /// The average, formatted with one to four decimal places.
     pub fn average(&self) -> String {
         let scaled = self.total * 10_000 / self.count.max(1);
         let decimals = format!("{:04}", scaled % 10_000);
@@ -34,16 +34,16 @@ pub struct ServerStats {
     pub packets_received: u64,
     pub packets_sent: u64,
     pub latency_ms: AvgMinMaxCounter,
-    /// In bytes. Not counted for connections.
+    /// Proposal sizes in bytes. Not tracked per connection.
     pub proposal_size: AvgMinMaxCounter,
 }
 
-/// The last request that was answered on a connection.
+/// The last response sent on a connection.
 #[derive(Clone, Copy, Debug)]
 pub struct LastResponse {
     pub opcode: i32,
     pub cxid: i32,
     pub zxid: Zxid,
-    /// On the monotonic clock.
+    /// The time of the response, on the monotonic clock.
     pub at_ms: u64,
 }

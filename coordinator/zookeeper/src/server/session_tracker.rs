@@ -1,9 +1,9 @@
-//! The leader's table of sessions (`SessionTrackerImpl`): which are open, when they expire, and to
-//! which server their client is connected.
+//! The leader's session table (`SessionTrackerImpl`): the open sessions, their expiry times, and
+//! the server that each client is connected to.
 //!
 //! Expiry times are rounded up to ticks: a session touched at `now` expires at `((now + timeout) /
 //! tick + 1) * tick`, so between `timeout` and `timeout + tick` after the last touch. All times are
-//! ms of the clock chosen by [`crate::mechanism::SessionClock`].
+//! in ms on the clock chosen by [`crate::mechanism::SessionClock`].
 
 use crate::error_code::{SESSION_EXPIRED, SESSION_MOVED};
 use crate::id::{ServerId, SessionId};
@@ -75,7 +75,8 @@ impl SessionTracker {
         let mut expired = Vec::new();
         while let Some((_, session)) = self.expiry_queue.first().filter(|(at, _)| *at <= now_ms) {
             let session = *session;
-            let tracked = self.sessions_by_id.get(&session).expect("the queue has open sessions");
+            let tracked =
+                self.sessions_by_id.get(&session).expect("the queue contains only open sessions");
             let idle_ms = now_ms.saturating_sub(tracked.touched_at_ms);
             expired.push(ExpiredSession { session, idle_ms, timeout_ms: tracked.timeout_ms });
             self.set_session_closing(session);
@@ -93,7 +94,7 @@ impl SessionTracker {
         self.expiry_queue.first().map(|(at, _)| *at)
     }
 
-    /// Checks whether `owner` may send a request of `session`. The first server to do so becomes
+    /// Checks whether `owner` may submit a request for `session`. The first server to do so becomes
     /// the owner.
     ///
     /// # Errors
@@ -104,7 +105,7 @@ impl SessionTracker {
         if current == owner { Ok(()) } else { Err(SESSION_MOVED) }
     }
 
-    /// The client is connected to `owner` from now on.
+    /// Records that the session's client is now connected to `owner`.
     pub fn set_owner(&mut self, session: SessionId, owner: ServerId) {
         if let Some(tracked) = self.sessions_by_id.get_mut(&session) {
             tracked.owner = Some(owner);
@@ -119,7 +120,7 @@ impl SessionTracker {
         }
     }
 
-    /// The session is closed.
+    /// Removes a closed session.
     pub fn remove_session(&mut self, session: SessionId) {
         self.set_session_closing(session);
         self.sessions_by_id.remove(&session);

@@ -48,7 +48,7 @@ impl ZkDatabase {
         &self.committed_log
     }
 
-    /// The last transaction of this server, which also counts in an election.
+    /// This server's last zxid, which it also uses in leader elections.
     pub fn last_zxid(&self) -> Zxid {
         self.tree.last_zxid()
     }
@@ -67,8 +67,8 @@ impl ZkDatabase {
         self.storage.handle(input, &self.tree, cx);
     }
 
-    /// The next completed disk operation. The database already contains what was recovered, and the
-    /// epochs are updated, in every role.
+    /// Returns the next completed disk operation, after updating the database with any recovered
+    /// state or persisted epoch. This happens in every role.
     pub fn next_event(&mut self) -> Option<StorageEvent> {
         let mut event = self.storage.next_event()?;
         match &mut event {
@@ -100,14 +100,14 @@ impl ZkDatabase {
         self.tree.advance_last_zxid(Zxid::new(epoch, 0));
     }
 
-    /// Replaces the tree by the leader's. The caller must take a snapshot of it next.
+    /// Replaces the tree with the leader's. The caller must then take a snapshot of it.
     pub fn install_snapshot(&mut self, tree: DataTree, cx: &mut Cx) {
         self.tree = tree;
         self.committed_log.clear();
         self.storage.reset_after_install(self.tree.last_zxid(), cx);
     }
 
-    /// Begins a snapshot of the tree, synced if `synced`.
+    /// Starts a snapshot of the tree, which is synced if `synced` is true.
     pub fn take_snapshot(&mut self, synced: bool, cx: &mut Cx) {
         self.storage.take_snapshot(&self.tree, synced, cx);
     }

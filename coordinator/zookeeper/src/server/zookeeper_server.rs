@@ -32,8 +32,8 @@ impl ZooKeeperServer {
         }
     }
 
-    /// Applies a committed transaction. Only here do transactions become visible: the tree changes,
-    /// watches fire, the author gets a reply.
+    /// Applies a committed transaction. This is the only place where transactions become visible:
+    /// the tree changes, watches fire, and the submitting client gets its reply.
     pub fn process_txn(&mut self, entry: &Arc<TxnLogEntry>, cx: &mut Cx) {
         defect!(cx, KeepsEphemerals if entry.txn == crate::txn::Txn::CloseSession => {
             self.db.tree.ephemerals.remove(&entry.header.session);

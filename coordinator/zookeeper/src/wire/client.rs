@@ -20,16 +20,17 @@ pub use crate::{error_code, opcode};
 pub use request::{CreateFlags, MultiOp, Request};
 pub use response::{MultiResult, Response};
 
-/// The longest frame a server accepts, in bytes: the default of `jute.maxbuffer`.
+/// The maximum frame size that a server accepts, in bytes: the default of `jute.maxbuffer`.
 pub const MAX_REQUEST_FRAME: usize = 0xf_ffff;
 
-/// The longest reply a client accepts, in bytes: the client's own default of `jute.maxbuffer`.
+/// The maximum reply size that a client accepts, in bytes: the client-side default of
+/// `jute.maxbuffer`.
 pub const MAX_REPLY_FRAME: usize = 4 * 1024 * 1024;
 
 /// The length of a session password in bytes.
 pub const PASSWORD_LENGTH: usize = 16;
 
-/// Reserved request numbers. Ordinary requests are numbered from 1.
+/// Reserved request ids (xids). Ordinary requests are numbered from 1.
 pub mod xid {
     /// A [`super::WatcherEvent`].
     pub const NOTIFICATION: i32 = -1;
@@ -38,17 +39,17 @@ pub mod xid {
     pub const SET_WATCHES: i32 = -8;
 }
 
-/// The first frame of a client.
+/// The first frame that a client sends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConnectRequest {
     /// Always 0.
     pub protocol_version: i32,
     /// The last transaction whose effects this client has seen. A server that has not applied it
-    /// must refuse the client.
+    /// must reject the client.
     pub last_zxid_seen: Zxid,
     /// The requested session timeout in ms.
     pub timeout_ms: i32,
-    /// The session to resume; `NONE` asks for a new one.
+    /// The session to resume; `NONE` requests a new session.
     pub session: SessionId,
     /// The session's password; zeros for a new session.
     pub password: Bytes,
@@ -80,7 +81,7 @@ impl ConnectRequest {
     }
 }
 
-/// The first frame of a server.
+/// The first frame that a server sends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConnectResponse {
     /// Always 0.
@@ -124,10 +125,10 @@ impl ConnectResponse {
     }
 }
 
-/// Precedes every request after the first frame.
+/// The header of every request after the handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestHeader {
-    /// The client's number of the request, or one of [`xid`].
+    /// The client's request id, or a reserved [`xid`].
     pub xid: i32,
     /// One of [`opcode`], or an unknown value.
     pub opcode: i32,
@@ -145,15 +146,15 @@ impl RequestHeader {
     }
 }
 
-/// Precedes everything that a server sends after the first frame.
+/// The header of every server message after the handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplyHeader {
-    /// The number of the request, or one of [`xid`].
+    /// The request id, or a reserved [`xid`].
     pub xid: i32,
-    /// The zxid of the write, or the last one applied when the server answered a read. −1 (all bits
-    /// set) for watch events.
+    /// For a write, its zxid. For a read, the last zxid applied when the server responded. For a
+    /// watch event, −1 (all bits set).
     pub zxid: Zxid,
-    /// One of [`error_code`]. Nothing follows an error.
+    /// One of [`error_code`]. An error reply has no body.
     pub err: i32,
 }
 
@@ -181,7 +182,7 @@ impl ReplyHeader {
     }
 }
 
-/// A watch fired.
+/// A watch notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WatcherEvent {
     /// 1 created, 2 deleted, 3 data changed, 4 children changed, −1 none.

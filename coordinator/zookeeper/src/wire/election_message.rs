@@ -1,6 +1,6 @@
 //! The messages on the election port: the initial message with the server's id, and votes.
 //!
-//! [`crate::election`] decides who connects to whom and how votes are counted.
+//! [`crate::election`] decides which server opens each connection and how votes are counted.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::jute::{InputArchive, Malformed, OutputArchive, ReadError, take_whole}
 const PROTOCOL_VERSION: i64 = -65_536;
 /// The longest accepted `host:port`, as in the real server.
 const MAX_ADDRESS_LEN: usize = 2_048;
-/// A longer body closes the connection, as in the real server.
+/// The maximum body length. As in the real server, a longer body closes the connection.
 const MAX_NOTIFICATION_LEN: usize = 512 * 1_024;
 
 /// The state of a server in notifications (`QuorumPeer.ServerState`).
@@ -85,7 +85,8 @@ pub struct InitialMessage {
 }
 
 impl InitialMessage {
-    /// In the format of 3.4 without an address, in that of 3.5 with one.
+    /// Encodes the message in the 3.4 format if there is no address, or in the 3.5 format
+    /// otherwise.
     pub fn encode(&self) -> Bytes {
         let mut out = OutputArchive::new();
         let server = self.server.0.cast_signed();
@@ -123,7 +124,7 @@ impl ElectionMessageStream {
         Self::default()
     }
 
-    /// Adds the next piece of the stream.
+    /// Adds the next chunk of the stream.
     pub fn push(&mut self, piece: &Bytes) {
         self.pending.extend_from_slice(piece);
     }

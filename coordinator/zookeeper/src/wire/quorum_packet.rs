@@ -18,7 +18,7 @@ use crate::txn::{Identity, TxnLogEntry};
 pub const PROTOCOL_VERSION: i32 = 0x1_0000;
 /// Ends a snapshot on the wire.
 const SIGNATURE: &str = "BenWasHere";
-/// The most identities that a client may have.
+/// The maximum number of identities per client.
 pub const MAX_IDENTITIES: i32 = 256;
 
 /// The types of the packets, as `Leader` defines them.
@@ -52,10 +52,10 @@ pub enum LeaderRequest {
         cxid: i32,
         opcode: i32,
         body: Bytes,
-        /// Who the client is, for access control lists.
+        /// The client's identities, for ACL checks.
         identities: Arc<[Identity]>,
     },
-    /// Asks whether the session of a client that has moved from another server is still open.
+    /// Checks whether a session is still open after its client has moved from another server.
     Revalidate { session: SessionId, timeout_ms: i32 },
 }
 
@@ -74,7 +74,7 @@ pub enum QuorumPacket {
     /// Leader to follower, with the leader's last proposal. The follower returns it with the
     /// sessions that were active since the last ping, and their timeouts in ms.
     Ping { zxid: Zxid, touch_table: Option<Vec<(SessionId, i32)>> },
-    /// Leader to follower: the answer to [`LeaderRequest::Revalidate`].
+    /// Leader to follower: the response to [`LeaderRequest::Revalidate`].
     Revalidated { session: SessionId, valid: bool },
     /// Leader to follower: the follower's oldest sync is complete.
     Sync,
@@ -99,9 +99,9 @@ pub enum QuorumPacket {
     ObserverInfo(LearnerInfo),
     /// Leader to follower: the new epoch, and [`PROTOCOL_VERSION`].
     LeaderInfo { epoch: Epoch, protocol: i32 },
-    /// Follower to leader: the follower accepts the epoch. Contains its last logged transaction and
-    /// the epoch of the last leader whose history it has. `None` if it had already accepted this
-    /// epoch, so that the leader does not count this acknowledgement.
+    /// Follower to leader: the follower accepts the epoch. Contains its last logged zxid and the
+    /// epoch of the last leader whose history it has. `current_epoch` is `None` if the follower had
+    /// already accepted this epoch, so that the leader does not count this acknowledgement.
     AckEpoch { current_epoch: Option<Epoch>, last_zxid: Zxid },
 }
 
@@ -127,7 +127,7 @@ impl LearnerInfo {
 }
 
 impl QuorumPacket {
-    /// The bytes for the stream.
+    /// Encodes the packet for the stream.
     pub fn encode(&self) -> Bytes {
         // The zxid of packets that do not concern a transaction is −1.
         const NONE: Zxid = Zxid(u64::MAX);
@@ -195,7 +195,8 @@ impl QuorumPacket {
         let mut packet = OutputArchive::new();
         packet.int(kind).zxid(zxid).buffer(data.as_deref());
         match identities {
-            Some(all) => packet.vector(all, |out, one| out.string(&one.scheme).string(&one.id)),
+            Some(all) => packet
+                .vector(all, |out, identity| out.string(&identity.scheme).string(&identity.id)),
             None => packet.int(-1),
         };
         packet.finish()
@@ -257,7 +258,7 @@ impl QuorumPacket {
     }
 }
 
-/// A tree in the format that follows SNAP.
+/// Encodes a tree in the format that follows SNAP.
 pub fn encode_snapshot(tree: &DataTree) -> Bytes {
     let mut out = OutputArchive::new();
     out.raw(&snapshot::encode(tree)).string(SIGNATURE);
@@ -277,7 +278,7 @@ impl QuorumPacketStream {
         Self::default()
     }
 
-    /// Adds the next piece of the stream.
+    /// Adds the next chunk of the stream.
     pub fn push(&mut self, piece: &Bytes) {
         self.pending.extend_from_slice(piece);
     }

@@ -1,5 +1,5 @@
-//! Every message is decoded as it was encoded, some are compared with bytes derived by hand from
-//! the format, and damaged ones are refused.
+//! Wire format tests. Every message must round-trip, some are compared with bytes derived by hand
+//! from the format, and corrupt messages must be rejected.
 
 use std::sync::Arc;
 
@@ -215,7 +215,7 @@ fn body(frame: Bytes) -> Bytes {
 }
 
 #[test]
-fn client_messages_are_read_as_they_were_written() {
+fn client_messages_round_trip() {
     for request in requests() {
         let (header, body) = RequestHeader::split(body(request.frame(9))).expect("a header");
         assert_eq!(header, RequestHeader { xid: 9, opcode: request.opcode() });
@@ -240,7 +240,7 @@ fn client_messages_are_read_as_they_were_written() {
 }
 
 #[test]
-fn log_entries_are_read_as_they_were_written() {
+fn log_entries_round_trip() {
     for entry in entries() {
         assert_eq!(TxnLogEntry::decode(entry.bytes.clone()), Ok(entry));
     }
@@ -347,7 +347,7 @@ fn election_messages_byte_for_byte() {
 }
 
 #[test]
-fn a_snapshot_without_its_signature_is_refused() {
+fn a_snapshot_without_its_signature_is_rejected() {
     let mut stream = QuorumPacketStream::new();
     stream.push(&QuorumPacket::Snap { zxid: Zxid(1) }.encode());
     let snapshot = encode_snapshot(&DataTree::new());
@@ -358,7 +358,7 @@ fn a_snapshot_without_its_signature_is_refused() {
     assert_eq!(stream.take(), Err(Malformed("signature of a snapshot")));
 }
 
-/// Splits a stream into pieces of these lengths, repeating them as needed.
+/// Splits a stream into chunks of these lengths, repeating them as needed.
 fn pieces(mut stream: Bytes, lengths: &[usize]) -> Vec<Bytes> {
     let lengths = lengths.iter().cycle();
     let pieces = lengths.map_while(|length| {
@@ -369,7 +369,7 @@ fn pieces(mut stream: Bytes, lengths: &[usize]) -> Vec<Bytes> {
 
 proptest! {
     #[test]
-    fn packets_are_read_from_any_pieces(lengths in vec(1_usize..60, 1..8)) {
+    fn packets_are_decoded_from_arbitrary_chunks(lengths in vec(1_usize..60, 1..8)) {
         let packets = packets();
         let sent: Vec<_> = packets.iter().map(QuorumPacket::encode).collect();
         let mut stream = QuorumPacketStream::new();
@@ -384,7 +384,9 @@ proptest! {
     }
 
     #[test]
-    fn votes_are_read_from_any_pieces(lengths in vec(1_usize..60, 1..8), has_address: bool) {
+    fn votes_are_decoded_from_arbitrary_chunks(
+        lengths in vec(1_usize..60, 1..8), has_address: bool
+    ) {
         let address = has_address.then(|| "h:1".into());
         let greeting = InitialMessage { server: ServerId(3), address };
         let states = [ServerState::Looking, ServerState::Following, ServerState::Leading];
@@ -412,16 +414,16 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_read_or_refused(
+    fn arbitrary_bytes_are_decoded_or_rejected(
         bytes in vec(prop_oneof![Just(0_u8), any::<u8>()], 0..200),
         opcode in -12..110,
     ) {
         decode_all(opcode, &bytes.into())?;
     }
 
-    /// Nearly valid messages are decoded further than random bytes.
+    /// Nearly valid messages exercise more of the decoder than random bytes do.
     #[test]
-    fn damaged_messages_are_read_or_refused(
+    fn corrupt_messages_are_decoded_or_rejected(
         message: Index,
         at: Index,
         byte: u8,

@@ -1,5 +1,5 @@
-//! The common part of all workloads: the session, the request rate, the parents of their znodes,
-//! and retries after a lost connection.
+//! The common part of all workloads: the session, the request rate, creation of parent znodes, and
+//! retries after a lost connection.
 
 use std::iter::successors;
 use std::sync::Arc;
@@ -19,7 +19,8 @@ use crate::wire::client::{CreateFlags, Response};
 /// How long a client waits after an error or a lost reply before it sends its next request.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A client with a workload. If its configuration is invalid, it exits at once with code 1.
+/// A client that runs a workload. If its configuration is invalid, it exits immediately with code
+/// 1.
 pub struct WorkloadClient(Result<RunningWorkload, ConnectStringError>);
 
 struct RunningWorkload {
@@ -40,11 +41,11 @@ struct RunningWorkload {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WorkloadPhase {
-    /// The session begins at this time.
+    /// The session starts at this time.
     NotStarted(Option<Instant>),
     /// The next request is due at this time.
     Due(Instant),
-    /// The request with this tag has no reply yet.
+    /// The request with this tag is awaiting its reply.
     AwaitingReply(u64),
     /// Waits for an event.
     Idle,
@@ -54,18 +55,18 @@ enum WorkloadPhase {
 /// The visible state of a client.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct WorkloadClientView {
-    /// 0 before the first session.
+    /// The session id; 0 until the first session is established.
     pub session: SessionId,
     pub connected: bool,
     /// The last transaction whose effects the client has seen.
     pub last_zxid: Zxid,
     pub request_in_flight: bool,
-    /// The lock that the client holds as far as it knows.
+    /// The lock that the client believes it holds.
     pub held_lock: Option<Arc<str>>,
 }
 
 impl WorkloadClient {
-    /// [`WorkloadConfig::check`] says whether the configuration is valid.
+    /// Creates the client. Use [`WorkloadConfig::check`] to validate the configuration.
     pub fn new(config: WorkloadConfig) -> Self {
         Self(RunningWorkload::new(&config))
     }
@@ -191,8 +192,8 @@ impl RunningWorkload {
         self.cnxn.queue_packet(tag, request, cx);
     }
 
-    /// Emits an event when the client acquires or releases its lock. It holds none once its session
-    /// may have expired.
+    /// Emits an event when the client acquires or releases its lock. The lock counts as released
+    /// once its session may have expired.
     fn report_lock(&mut self, cx: &mut Cx) {
         if self.cnxn.session_valid_until().is_none_or(|until| until <= cx.now()) {
             self.workload.release_lock();

@@ -1,9 +1,9 @@
 //! Acquires a lock with one of the two common recipes, and relies on it only while its session is
 //! certain to be open.
 //!
-//! Without a queue, all clients try to create the same ephemeral znode, and the others watch it.
-//! With a queue, every client creates an ephemeral sequential znode and watches the one before its
-//! own (ZooKeeper's lock recipe). A client that loses its connection releases the lock when its
+//! Without a queue, all clients try to create the same ephemeral znode, and those that fail watch
+//! it. With a queue, every client creates an ephemeral sequential znode and watches the one before
+//! its own (ZooKeeper's lock recipe). A client that loses its connection releases the lock when its
 //! session may have expired by its own clock, and checks again once it is connected.
 
 use std::sync::Arc;
@@ -35,7 +35,8 @@ pub(super) struct Lock {
 enum Step {
     /// Create the ephemeral znode.
     Create,
-    /// Catch up with the leader: an earlier create may have succeeded although its reply was lost.
+    /// Sync with the leader, because an earlier create may have succeeded even though its reply was
+    /// lost.
     Sync,
     ListQueue,
     /// Read this znode and set a watch on it.
@@ -58,7 +59,7 @@ impl Lock {
         lock
     }
 
-    /// The first step to find out who holds the lock.
+    /// The first step in finding out which client holds the lock.
     fn first_step(&self) -> Step {
         if self.queued { Step::Sync } else { Step::Watch(path::join(&self.parent, "lock")) }
     }

@@ -1,9 +1,9 @@
 //! Clients that generate load on an ensemble and record its replies.
 //!
 //! A [`WorkloadClient`] keeps a session open and runs one workload in it, one operation at a time.
-//! It behaves as careful applications do: an operation whose reply is lost may or may not have been
-//! executed, and an expired session is replaced by a new one. Its events record its requests and
-//! their results; whether these are consistent is checked elsewhere.
+//! Like a careful application, it assumes that an operation whose reply is lost may or may not have
+//! been executed, and it replaces an expired session with a new one. Its events record its requests
+//! and their results, which are checked for consistency elsewhere.
 
 mod client;
 mod lock;
@@ -35,7 +35,7 @@ pub struct WorkloadConfig {
     pub connect: String,
     pub session_timeout: Duration,
     pub kind: WorkloadKind,
-    /// The time between its start and its first connection.
+    /// The delay between the client's start and its first connection.
     pub start_after: Duration,
 }
 
@@ -44,16 +44,16 @@ pub struct WorkloadConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WorkloadKind {
-    /// Creates `path` and keeps setting its data to new values, padded to `bytes`; with `checked`,
-    /// it expects the version it knows.
+    /// Creates `path` and repeatedly sets its data to new values, padded to `bytes`. If `checked`
+    /// is true, each write is conditional on the last known version.
     Writer { path: String, interval: Duration, bytes: usize, checked: bool },
-    /// Reads the data of `path`; with `sync`, after a sync each time.
+    /// Reads the data of `path`. If `sync` is true, each read is preceded by a sync.
     Reader { path: String, interval: Duration, sync: bool },
     /// Acquires a lock below `path` and holds it as long as its session is certain to be open. With
     /// `queued`, clients wait in a queue of ephemeral sequential znodes; otherwise all try to
     /// create the same ephemeral znode.
     LockHolder { path: String, queued: bool },
-    /// Watches `path`, which need not exist, and optionally its children. Sets the watches again
+    /// Watches `path`, which need not exist, and optionally its children. Re-registers the watches
     /// after every event.
     Watcher { path: String, children: bool },
     /// Creates sequential znodes below `path`; every fourth operation deletes its oldest one.
@@ -111,13 +111,14 @@ impl WorkloadKind {
 
 impl WorkloadConfig {
     /// # Errors
-    /// The connect string or the path of the workload is invalid. In the second case the position
-    /// refers to the path.
+    /// Fails if the connect string or the workload path is invalid. In the second case, the error
+    /// position refers to the path.
     pub fn check(&self) -> Result<(), ConnectStringError> {
         self.resolve().map(drop)
     }
 
-    /// The servers without the chroot, and the path of the work with it.
+    /// Returns the connect string without the chroot, and the workload path with the chroot
+    /// prepended.
     fn resolve(&self) -> Result<(ConnectString, Arc<str>), ConnectStringError> {
         let connect: ConnectString = self.connect.parse()?;
         path::validate(self.kind.path())
@@ -142,36 +143,36 @@ enum NextRequest {
 
 /// A workload as a state machine that makes one request at a time. Paths include the chroot.
 trait ZkWorkload {
-    /// A number that is unique among clients, for names and values. Set once, before anything else.
+    /// Sets a number that is unique among clients, for use in names and values. Called once, before
+    /// any other method.
     fn set_unique_id(&mut self, _unique_id: u32) {}
 
     fn next_request(&mut self) -> Request;
 
     fn handle_reply(&mut self, reply: Reply, session: SessionId) -> NextRequest;
 
-    /// No reply will arrive: the request may or may not have been executed. The next request
-    /// follows after a pause.
+    /// Called when no reply will arrive, so the request may or may not have been executed. The next
+    /// request follows after a delay.
     fn handle_connection_loss(&mut self) {}
 
     fn handle_session_expired(&mut self) {}
 
-    /// The session has a connection, for the first time or again. Returns whether there is a
-    /// request to send.
+    /// Called when the session connects or reconnects. Returns whether there is a request to send.
     fn handle_connected(&mut self) -> bool {
         false
     }
 
-    /// A watch fired. Returns whether there is a request to send.
+    /// Called when a watch fires. Returns whether there is a request to send.
     fn handle_watch(&mut self, _event_type: i32, _path: &str) -> bool {
         false
     }
 
-    /// The lock that the client holds as far as it knows.
+    /// The lock that the client believes it holds.
     fn held_lock(&self) -> Option<&Arc<str>> {
         None
     }
 
-    /// The session may have expired, and with it the lock.
+    /// Releases the lock because the session may have expired.
     fn release_lock(&mut self) {}
 }
 

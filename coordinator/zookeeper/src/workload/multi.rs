@@ -1,5 +1,6 @@
-//! Changes several znodes in one transaction: creates one, sets a marker to its number and deletes
-//! the previous one. Now and then a check fails intentionally, and then nothing may change.
+//! Changes several znodes in one transaction: creates a znode, sets a marker to its number and
+//! deletes the previous znode. Periodically, a `check` operation fails intentionally, in which case
+//! the multi must have no effect.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use crate::error_code;
 use crate::id::SessionId;
 use crate::wire::client::{CreateFlags, Request};
 
-/// One in this many multis fails.
+/// Every nth multi fails.
 const FAIL_EVERY: u64 = 4;
 
 /// A version that no znode of this workload has.
@@ -24,7 +25,7 @@ pub(super) struct Multi {
     count: u64,
     /// The znode created by the last successful multi. The next one deletes it.
     last_path: Option<Arc<str>>,
-    /// The znode of the multi that has no reply yet.
+    /// The znode created by the multi that is awaiting its reply.
     new_path: Option<Arc<str>>,
 }
 

@@ -1,5 +1,5 @@
-//! Creates read-only sequential znodes. Now and then it deletes the oldest one, or tries to change
-//! it, which must fail.
+//! Creates read-only sequential znodes. Periodically, it deletes the oldest one, or attempts to
+//! modify it, which must fail.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use crate::server::acl::perms;
 use crate::txn::Acl;
 use crate::wire::client::{CreateFlags, Request, Response};
 
-/// One in this many operations is a delete.
+/// Every nth operation is a delete.
 const DELETE_EVERY: u64 = 4;
-/// One in this many operations is a write without the permission.
+/// Every nth operation is an unauthorised write.
 const WRITE_EVERY: u64 = 23;
 
 pub(super) struct Sequencer {

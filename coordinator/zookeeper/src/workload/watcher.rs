@@ -1,4 +1,4 @@
-//! Watches one znode, whether or not it exists, and sets the watch again after every event.
+//! Watches one znode, whether or not it exists, and re-registers the watch after every event.
 
 use std::sync::Arc;
 
@@ -11,7 +11,8 @@ pub(super) struct Watcher {
     path: Arc<str>,
     children: bool,
     node_watch_set: bool,
-    /// Also true if no such watch is needed: none was requested, or the znode does not exist.
+    /// Whether the child watch is set. Also true if none is needed, because it was not requested or
+    /// the znode does not exist.
     child_watch_set: bool,
     /// How to read the znode itself.
     next_read: Read,

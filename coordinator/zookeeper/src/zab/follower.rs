@@ -1,4 +1,4 @@
-//! A follower: it accepts the leader's epoch, copies the leader's history, then logs and
+//! A follower: it accepts the leader's epoch, synchronises with the leader's history, then logs and
 //! acknowledges the leader's proposals.
 //!
 //! ```text
@@ -11,8 +11,8 @@
 //! The stages in brackets depend on the version's [`Synchronisation`]; see
 //! `Follower::process_new_leader`.
 //!
-//! An observer is the same, except that it acknowledges no transaction: the leader sends it each
-//! one when it is committed (INFORM).
+//! An observer behaves the same way, except that it does not acknowledge transactions. The leader
+//! sends it each transaction once it is committed (INFORM).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ use crate::wire::quorum_packet::{
     LeaderRequest, LearnerInfo, PROTOCOL_VERSION, QuorumPacket, QuorumPacketStream,
 };
 
-/// How often a follower tries to connect to its leader (Learner.connectToLeader).
+/// The number of times a follower tries to connect to its leader (Learner.connectToLeader).
 const MAX_CONNECT_ATTEMPTS: u32 = 5;
 
 #[derive(Debug)]
@@ -41,7 +41,7 @@ pub struct Follower {
     is_observer: bool,
     conn: Option<Conn>,
     connect_attempts: u32,
-    /// When it gives up to connect, whatever the number of attempts.
+    /// The deadline for connecting to the leader, regardless of the number of attempts.
     connect_until: Instant,
     reconnect_at: Option<Instant>,
     stream: QuorumPacketStream,
@@ -49,11 +49,12 @@ pub struct Follower {
     epoch: Epoch,
     /// Whether the synchronised state is made durable by a snapshot instead of the log.
     snapshot_needed: bool,
-    /// Proposed and not yet committed here, in order, each with whether it is in the log.
+    /// Proposed transactions that are not yet committed on this server, in order. The flag is true
+    /// if the transaction is in the log.
     pending_txns: VecDeque<(Arc<TxnLogEntry>, bool)>,
     /// Commits received during a DIFF that wait for their transactions to be logged.
     packets_committed: VecDeque<Zxid>,
-    /// Logged and not yet acknowledged.
+    /// Transactions that are logged but not yet acknowledged.
     unacknowledged: VecDeque<Zxid>,
     /// The zxid after which the leader wants the log truncated.
     truncate_to: Zxid,
@@ -79,8 +80,8 @@ enum FollowerStage {
 use FollowerStage::*;
 
 impl FollowerStage {
-    /// Whether packets are read. In the other stages, the thread of a real learner waits for its
-    /// disk.
+    /// Whether the follower reads packets in this stage. In the other stages, a real learner's
+    /// thread is blocked on its disk.
     fn reads_packets(self) -> bool {
         matches!(
             self,
@@ -135,7 +136,7 @@ impl Follower {
         self.stage == Truncating
     }
 
-    /// Whether the tree may contain transactions of which no snapshot has been begun.
+    /// Whether the tree may contain transactions for which no snapshot has been started.
     pub fn has_unsaved_tree(&self) -> bool {
         self.stage == Synchronising && self.snapshot_needed
     }
@@ -152,8 +153,8 @@ impl Follower {
         }
     }
 
-    /// The read timeout, or the time of the next connection attempt.
-    /// When it gives its leader up, unless it hears from it.
+    /// When the follower gives up on its leader unless a packet arrives (the read timeout), or the
+    /// time of the next connection attempt.
     pub fn deadline(&self) -> Instant {
         self.deadline
     }
@@ -162,10 +163,10 @@ impl Follower {
         self.reconnect_at.map_or(self.deadline, |at| at.min(self.deadline))
     }
 
-    /// Handles inputs of the connection to the leader, and timeouts.
+    /// Handles timeouts and inputs from the leader connection.
     ///
     /// # Errors
-    /// Why the role ends.
+    /// Returns the reason why the server must stop following.
     pub fn handle(
         &mut self,
         input: &Input,
@@ -211,7 +212,7 @@ impl Follower {
     }
 
     /// # Errors
-    /// Why the role ends.
+    /// Returns the reason why the server must stop following.
     pub fn handle_storage_event(
         &mut self,
         event: &StorageEvent,
@@ -257,15 +258,15 @@ impl Follower {
             }
             _ => {}
         }
-        // The read timeout begins when the learner's thread reads again. Once it serves, another
-        // thread waits for the disk, and only packets extend the timeout.
+        // The read timeout starts when the learner's thread resumes reading. Once the follower is
+        // serving, another thread waits for the disk, and only packets extend the timeout.
         if has_waited_for_disk {
             self.extend_deadline(server, cx);
         }
         self.read_packets(server, cx)
     }
 
-    /// Forwards a request of one of this server's clients to the leader.
+    /// Forwards a request from one of this server's clients to the leader.
     pub fn process_request(&mut self, request: LeaderRequest, cx: &mut Cx) {
         if let LeaderRequest::Request { session, cxid, opcode: opcode::SYNC, .. } = request {
             self.pending_syncs.push_back((session, cxid));
@@ -286,7 +287,7 @@ impl Follower {
         self.conn = Some(cx.connect(&format!("{}:{}", leader.host, leader.quorum_port)));
     }
 
-    /// Schedules the next attempt to connect. Returns false if there is none.
+    /// Schedules the next connection attempt. Returns false if no attempts are left.
     fn schedule_reconnect(&mut self, server: &ZooKeeperServer, cx: &Cx) -> bool {
         let pause = match server.config.mechanisms.leader_connection {
             LeaderConnection::FiveAttempts => Duration::from_secs(1),
@@ -354,7 +355,7 @@ impl Follower {
                 Ok(Some(packet)) => self.process_packet(packet, server, cx)?,
                 Ok(None) => break,
                 Err(_) => {
-                    cx.emit(QuorumPeerEvent::MalformedMessage("a packet of the leader"));
+                    cx.emit(QuorumPeerEvent::MalformedMessage("a packet from the leader"));
                     return Err(RoleLost(phrase!(
                         "zab-leader-malformed",
                         "the leader sent a malformed packet"
@@ -411,7 +412,7 @@ impl Follower {
                 let touch_table = Some(touched.into_iter().collect());
                 self.send(&QuorumPacket::Ping { zxid, touch_table }, cx);
             }
-            // Not answered during synchronisation (Learner.syncWithLeader).
+            // Pings get no reply during synchronisation (Learner.syncWithLeader).
             (_, QuorumPacket::Ping { .. }) => {}
             (_, QuorumPacket::Revalidated { session, valid }) => {
                 server.cnxn_factory.finish_session_init(session, valid, &mut server.db, cx);
@@ -666,8 +667,8 @@ impl Follower {
         }
     }
 
-    /// Acknowledges synced transactions in zxid order, but not before NEWLEADER. An observer
-    /// acknowledges none.
+    /// Acknowledges synced transactions in zxid order, but not before NEWLEADER. An observer sends
+    /// no acknowledgements.
     fn ack_synced_txns(&mut self, server: &ZooKeeperServer, cx: &mut Cx) {
         if !matches!(self.stage, AwaitingUpToDate | Serving) {
             return;

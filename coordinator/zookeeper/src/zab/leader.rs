@@ -33,12 +33,13 @@ pub struct Leader {
     learner_handlers: SortedMap<Conn, LearnerHandler>,
     /// The servers counted for the quorum of the current stage.
     quorum_members: SortedSet<ServerId>,
-    /// The largest epoch accepted by any server that has connected, even if it is gone.
+    /// The largest epoch accepted by any server that has connected, even if it has since
+    /// disconnected.
     max_accepted_epoch: Epoch,
     /// Set only while serving.
     pub(crate) processor: Option<ProposalRequestProcessor>,
     stage_deadline: Instant,
-    /// The earliest time at which it can serve clients; `None` once that has come.
+    /// The earliest time at which the leader can serve clients; `None` once that time has passed.
     startup_at: Option<Instant>,
     next_ping_at: Instant,
     half_ticks: u64,
@@ -58,7 +59,7 @@ impl Leader {
     /// Opens the quorum port and waits for a quorum.
     ///
     /// # Errors
-    /// The quorum port cannot be opened.
+    /// Fails if the quorum port cannot be opened.
     pub fn new(server: &mut ZooKeeperServer, cx: &mut Cx) -> Result<Self, RoleLost> {
         let own = &server.config.servers[&server.config.id];
         let address = format!("{}:{}", own.host, own.quorum_port);
@@ -82,7 +83,7 @@ impl Leader {
         Ok(leader)
     }
 
-    /// Whether this is the connection of a follower.
+    /// Whether this is a follower connection.
     pub fn owns(&self, conn: Conn) -> bool {
         self.learner_handlers.contains_key(&conn)
     }
@@ -99,7 +100,8 @@ impl Leader {
 
     pub fn mode(&self) -> ServerMode {
         let synced = self.learner_handlers.values().filter(|learner| learner.is_forwarding());
-        let (observers, followers): (Vec<_>, Vec<_>) = synced.partition(|one| one.is_observer());
+        let (observers, followers): (Vec<_>, Vec<_>) =
+            synced.partition(|learner| learner.is_observer());
         ServerMode::Leader {
             learners: self.learner_handlers.len(),
             synced_followers: followers.len(),
@@ -122,10 +124,10 @@ impl Leader {
         deadlines.chain(own).chain(expiry_at).chain(self.startup_at).min()
     }
 
-    /// Handles inputs of the followers' connections, and timeouts.
+    /// Handles timeouts and inputs from follower connections.
     ///
     /// # Errors
-    /// Why the role ends.
+    /// Returns the reason why the server must stop leading.
     pub fn handle(
         &mut self,
         input: &Input,
@@ -199,7 +201,7 @@ impl Leader {
         self.stage == stage && server.voters.is_quorum(self.quorum_members.iter().copied())
     }
 
-    /// With a quorum, the new epoch is one more than the largest accepted one
+    /// Once a quorum has connected, proposes an epoch one higher than the largest accepted epoch
     /// (Leader.getEpochToPropose).
     fn try_propose_epoch(&mut self, server: &mut ZooKeeperServer, cx: &mut Cx) -> RoleResult {
         if self.has_quorum(LeaderStage::AwaitingFollowerInfo, server) {
@@ -239,7 +241,7 @@ impl Leader {
         }
     }
 
-    // -- packets of followers in each stage (LearnerHandler.run)
+    // -- follower packets in each stage (LearnerHandler.run)
 
     fn received(
         &mut self,
@@ -260,7 +262,7 @@ impl Leader {
                 }
                 Ok(None) => break,
                 Err(_) => {
-                    cx.emit(QuorumPeerEvent::MalformedMessage("a packet of a follower"));
+                    cx.emit(QuorumPeerEvent::MalformedMessage("a packet from a follower"));
                     self.disconnect_learner(
                         conn,
                         phrase!("zab-follower-malformed", "it sent a malformed packet"),
@@ -280,7 +282,10 @@ impl Leader {
         cx: &mut Cx,
     ) -> RoleResult {
         use LearnerStage::*;
-        let learner = self.learner_handlers.get_mut(&conn).expect("it has sent the packet");
+        let learner = self
+            .learner_handlers
+            .get_mut(&conn)
+            .expect("the learner that sent the packet is registered");
         let sid = learner.sid().unwrap_or_default();
         match (learner.stage(), packet) {
             (AwaitingFollowerInfo, QuorumPacket::FollowerInfo(info)) => {
@@ -294,8 +299,8 @@ impl Leader {
             }
             (AwaitingNewLeaderAck, QuorumPacket::Ack { zxid }) => {
                 if zxid != Zxid::new(self.epoch, 0) {
-                    // This ACK of a transaction has overtaken that of NEWLEADER and does not
-                    // replace it (ZOOKEEPER-4685).
+                    // This transaction ACK overtook the NEWLEADER ACK, and does not count in its
+                    // place (ZOOKEEPER-4685).
                     return Ok(());
                 }
                 learner.enter_stage(NewLeaderAcked, &server.config, cx.now());
@@ -341,7 +346,7 @@ impl Leader {
         cx: &mut Cx,
     ) -> RoleResult {
         let sid = info.server_id;
-        // A server that connects again has lost its older connection, even if the leader has not
+        // A server that reconnects has lost its older connection, even if the leader has not
         // noticed yet.
         if let Some(older) = self.learner(sid).map(LearnerHandler::conn) {
             self.disconnect_learner(
@@ -350,7 +355,10 @@ impl Leader {
                 cx,
             );
         }
-        let learner = self.learner_handlers.get_mut(&conn).expect("it has sent the packet");
+        let learner = self
+            .learner_handlers
+            .get_mut(&conn)
+            .expect("the learner that sent the packet is registered");
         learner.introduce(sid, is_observer, &server.config, cx.now());
         self.max_accepted_epoch = self.max_accepted_epoch.max(info.accepted_epoch);
         if self.stage >= LeaderStage::AwaitingAckEpoch {
@@ -371,13 +379,16 @@ impl Leader {
         server: &mut ZooKeeperServer,
         cx: &mut Cx,
     ) {
-        let learner = self.learner_handlers.get_mut(&conn).expect("it has sent the packet");
+        let learner = self
+            .learner_handlers
+            .get_mut(&conn)
+            .expect("the learner that sent the packet is registered");
         learner.ack_epoch(last_zxid, &server.config, cx.now());
         if self.stage == LeaderStage::AwaitingAckEpoch {
             if let (Some(current_epoch), Some(sid)) = (current_epoch, learner.sid()) {
                 let own = (server.db.current_epoch(), server.db.last_zxid());
                 if (current_epoch, last_zxid) > own {
-                    // Only this follower is refused (Leader.waitForEpochAck), because there may be
+                    // Only this follower is rejected (Leader.waitForEpochAck), because there may be
                     // a quorum without it.
                     return self.disconnect_learner(
                         conn,
@@ -413,7 +424,7 @@ impl Leader {
         invariant!(
             cx,
             server.db.current_epoch() == epoch,
-            "the leader serves in epoch {epoch} before that is in currentEpoch"
+            "the leader serves in epoch {epoch} before it is written to currentEpoch"
         );
         cx.emit(QuorumPeerEvent::LeaderEstablished { epoch, last_zxid });
         self.enter_stage(LeaderStage::Serving, server, cx);
@@ -435,10 +446,10 @@ impl Leader {
 
     // -- broadcast
 
-    /// Handles a request of a client connected to `through`, which is this server or a follower.
+    /// Handles a request from a client connected to `through`, which is this server or a follower.
     ///
     /// # Errors
-    /// Why the role ends.
+    /// Returns the reason why the server must stop leading.
     pub fn process_request(
         &mut self,
         request: LeaderRequest,
@@ -475,8 +486,8 @@ impl Leader {
         Ok(())
     }
 
-    /// Sends proposals to the followers first, then to its own log, so that all disks work in
-    /// parallel.
+    /// Sends proposals to the followers before appending them to the leader's own log, so that all
+    /// disks work in parallel.
     fn send_proposals(
         &mut self,
         entries: Vec<Arc<TxnLogEntry>>,
@@ -524,7 +535,7 @@ impl Leader {
         }
     }
 
-    /// Sends a packet to those of these learners that have received NEWLEADER.
+    /// Sends a packet to the learners that match `is_receiver` and have received NEWLEADER.
     fn forward(
         &self,
         packet: &QuorumPacket,
@@ -548,7 +559,7 @@ impl Leader {
         }
     }
 
-    // -- time
+    // -- timeouts
 
     fn tick(&self) -> u64 {
         self.half_ticks / 2
@@ -588,7 +599,7 @@ impl Leader {
         let config = &server.config;
         self.next_ping_at = now + config.tick_time.divided_by(2);
         self.half_ticks += 1;
-        // A follower must acknowledge each proposal within syncLimit, even if it answers pings.
+        // A follower must acknowledge each proposal within syncLimit, even if it responds to pings.
         let is_slow = |learner: &LearnerHandler| learner.is_slow(config.sync_timeout(), now);
         self.disconnect_if(
             is_slow,
@@ -598,7 +609,8 @@ impl Leader {
         let zxid = self.processor.as_ref().map_or(Zxid::ZERO, |p| p.last_proposed());
         self.forward(&QuorumPacket::Ping { zxid, touch_table: None }, |_| true, cx);
         if self.half_ticks.is_multiple_of(2) {
-            let synced = self.learner_handlers.values().filter(|one| one.is_synced(self.tick()));
+            let synced =
+                self.learner_handlers.values().filter(|learner| learner.is_synced(self.tick()));
             let supporters = synced.filter_map(LearnerHandler::sid).chain([config.id]);
             if !server.voters.is_quorum(supporters) {
                 defect!(cx, LeadsWithoutQuorum => return Ok(()));

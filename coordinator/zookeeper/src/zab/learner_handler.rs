@@ -1,4 +1,4 @@
-//! The leader's state of one follower (`LearnerHandler`): its stage, when it was last heard from,
+//! The leader's state for one follower (`LearnerHandler`): its stage, when it was last heard from,
 //! and how it is synchronised.
 
 use std::collections::VecDeque;
@@ -23,12 +23,12 @@ pub struct LearnerHandler {
     is_observer: bool,
     stage: LearnerStage,
     pub stream: QuorumPacketStream,
-    /// Its last transaction when it connected.
+    /// The follower's last zxid when it connected.
     peer_last_zxid: Zxid,
     /// The connection is closed if no packet arrives by then; `NEVER` while the follower waits for
     /// the leader.
     deadline: Instant,
-    /// The last tick in which it counts for the leader's quorum.
+    /// The last tick in which the follower counts towards the leader's quorum.
     tick_of_next_ack_deadline: u64,
     sync_limit_check: SyncLimitCheck,
 }
@@ -37,14 +37,14 @@ pub struct LearnerHandler {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LearnerStage {
     AwaitingFollowerInfo,
-    /// Waits for the new epoch.
+    /// The follower is waiting for the new epoch.
     AwaitingEpoch,
     AwaitingAckEpoch,
-    /// Waits until the leader can synchronise it.
+    /// The follower is waiting for the leader to synchronise it.
     EpochAcked,
-    /// The history and NEWLEADER were sent to it.
+    /// The leader has sent its history and NEWLEADER.
     AwaitingNewLeaderAck,
-    /// Waits for UPTODATE.
+    /// The follower is waiting for UPTODATE.
     NewLeaderAcked,
     Active,
 }
@@ -81,18 +81,19 @@ impl LearnerHandler {
         self.deadline
     }
 
-    /// Whether the follower counts for the leader's quorum. As in `LearnerHandler.synced`, this
+    /// Whether the follower counts towards the leader's quorum. As in `LearnerHandler.synced`, this
     /// includes followers that are being synchronised.
     pub fn is_synced(&self, tick: u64) -> bool {
         self.tick_of_next_ack_deadline >= tick
     }
 
-    /// Whether it gets transactions only when they are committed.
+    /// Whether the learner is an observer, which receives transactions only once they are
+    /// committed.
     pub fn is_observer(&self) -> bool {
         self.is_observer
     }
 
-    /// Whether it receives every proposal and commit.
+    /// Whether the learner receives every proposal and commit.
     pub fn is_forwarding(&self) -> bool {
         self.stage >= LearnerStage::AwaitingNewLeaderAck
     }
@@ -130,7 +131,7 @@ impl LearnerHandler {
         self.extend_deadline(config, now);
     }
 
-    /// A packet arrived.
+    /// Records that a packet arrived.
     pub fn heard_from(&mut self, tick: u64, config: &QuorumPeerConfig, now: Instant) {
         self.extend_deadline(config, now);
         if self.stage == LearnerStage::Active {
@@ -149,14 +150,14 @@ impl LearnerHandler {
         };
     }
 
-    /// A proposal was sent.
+    /// Records that a proposal was sent.
     pub fn proposal_sent(&mut self, zxid: Zxid, now: Instant) {
         if self.stage >= LearnerStage::NewLeaderAcked && !self.is_observer {
             self.sync_limit_check.update_proposal(zxid, now);
         }
     }
 
-    /// Everything up to `zxid` is acknowledged.
+    /// Records that everything up to `zxid` is acknowledged.
     pub fn proposal_acked(&mut self, zxid: Zxid) {
         self.sync_limit_check.update_ack(zxid);
     }
@@ -192,7 +193,7 @@ impl LearnerHandler {
             SyncMode::Snap => ("SNAP", QuorumPacket::Snap { zxid: leader_last }),
         };
         cx.emit(QuorumPeerEvent::FollowerSyncStarted {
-            follower: self.sid.expect("it has sent its id before its epoch"),
+            follower: self.sid.expect("a learner sends its id before it acknowledges the epoch"),
             mode: name,
             follower_last_zxid: peer_last,
             leader_last_zxid: leader_last,
@@ -216,7 +217,7 @@ impl LearnerHandler {
 }
 
 /// Measures how long proposals wait for their acknowledgement. One proposal is timed at a time;
-/// when it is acknowledged, the latest one sent in the meantime follows
+/// when it is acknowledged, timing moves to the latest proposal sent in the meantime
 /// (`LearnerHandler.SyncLimitCheck`).
 #[derive(Clone, Copy, Debug, Default)]
 struct SyncLimitCheck {
@@ -237,21 +238,22 @@ impl SyncLimitCheck {
     }
 }
 
-/// How a follower is brought to the leader's history.
+/// How a follower is synchronised with the leader's history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SyncMode {
-    /// It keeps its history and gets the missing transactions.
+    /// The follower keeps its history and receives the missing transactions.
     Diff,
-    /// It first truncates its log after this zxid.
+    /// The follower first truncates its log after this zxid.
     Trunc(Zxid),
-    /// It gets the whole tree.
+    /// The follower receives the whole tree.
     Snap,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct SyncPlan {
     mode: SyncMode,
-    /// The index in the committed log of the first transaction to send; its length for none.
+    /// The index in the committed log of the first transaction to send. Equal to the log's length
+    /// if there is nothing to send.
     send_from: usize,
 }
 
@@ -262,13 +264,13 @@ fn plan_sync(
     leader_last: Zxid,
     committed_log: &VecDeque<Arc<TxnLogEntry>>,
 ) -> SyncPlan {
-    // A zxid with counter 0 is that of a NEWLEADER, not a transaction: there is nothing to
+    // A zxid with counter 0 belongs to a NEWLEADER, not a transaction, so there is nothing to
     // truncate.
     let truncate = |to| if peer_last.counter() == 0 { SyncMode::Diff } else { SyncMode::Trunc(to) };
     let without_log = |mode| SyncPlan { mode, send_from: committed_log.len() };
     let (Some(first), Some(last)) = (committed_log.front(), committed_log.back()) else {
-        // Without a committed log, the zxids can only be compared (since 3.5 the log then spans
-        // exactly the last zxid).
+        // If the committed log is empty, the zxids can only be compared directly (since 3.5, the
+        // log then covers exactly the last zxid).
         return without_log(match peer_last {
             zxid if zxid == leader_last => SyncMode::Diff,
             zxid if zxid > leader_last && zxid.counter() != 0 => SyncMode::Trunc(leader_last),
@@ -305,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn each_follower_gets_what_it_lacks_and_loses_what_the_leader_does_not_know() {
+    fn sync_sends_missing_transactions_and_truncates_divergent_ones() {
         let committed_log = [zxid(1, 3), zxid(1, 4), zxid(3, 1), zxid(3, 2)].map(|zxid| {
             let header = TxnHeader { session: SessionId(1), cxid: 0, zxid, time_ms: 0 };
             Arc::new(TxnLogEntry::new(header, Txn::CloseSession))
@@ -327,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_log_only_the_end_is_known() {
+    fn sync_without_a_committed_log_compares_only_last_zxids() {
         let mode = |peer_last| plan_sync(peer_last, zxid(2, 0), &VecDeque::new()).mode;
         assert_eq!(mode(zxid(2, 0)), SyncMode::Diff);
         assert_eq!(mode(zxid(1, 9)), SyncMode::Snap);

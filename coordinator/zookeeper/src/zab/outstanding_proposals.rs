@@ -7,7 +7,7 @@ use crate::quorum::Voters;
 use crate::txn::TxnLogEntry;
 use machine::{SortedMap, SortedSet};
 
-/// By zxid: the transaction, and the servers that acknowledged it.
+/// Each transaction and the servers that acknowledged it, keyed by zxid.
 #[derive(Clone, Debug, Default)]
 pub struct OutstandingProposals(SortedMap<Zxid, (Arc<TxnLogEntry>, SortedSet<ServerId>)>);
 
@@ -23,8 +23,8 @@ impl OutstandingProposals {
         }
     }
 
-    /// Removes and returns the first transaction if a quorum has acknowledged it. Call it until
-    /// `None`.
+    /// Removes and returns the first transaction if a quorum has acknowledged it. Call this until
+    /// it returns `None`.
     pub fn try_to_commit(&mut self, voters: &Voters) -> Option<Arc<TxnLogEntry>> {
         let (_, (_, ack_set)) = self.0.first_key_value()?;
         let has_quorum = voters.is_quorum(ack_set.iter().copied());
@@ -70,7 +70,7 @@ mod tests {
         proposals.add_ack(second.header.zxid, ServerId(2));
         proposals.add_ack(second.header.zxid, ServerId(3));
         assert_eq!(proposals.try_to_commit(&voters), None, "the second may not overtake the first");
-        for (server, why) in [(2, "one of three"), (2, "the same one"), (9, "no voter")] {
+        for (server, why) in [(2, "one of three"), (2, "duplicate ACK"), (9, "not a voter")] {
             proposals.add_ack(first.header.zxid, ServerId(server));
             assert_eq!(proposals.try_to_commit(&voters), None, "{why}");
         }

@@ -27,7 +27,7 @@ pub type LearnerSyncRequest = (ServerId, SessionId, i32);
 #[derive(Clone, Debug)]
 pub struct RequestAuthor {
     pub session: SessionId,
-    /// The client's number of the request.
+    /// The client's request id.
     pub cxid: i32,
     pub identities: Arc<[Identity]>,
 }
@@ -38,7 +38,7 @@ pub struct ProposalRequestProcessor {
     session_tracker: SessionTracker,
     proposals: OutstandingProposals,
     last_proposed: Zxid,
-    /// Pending syncs, by the transaction they wait for.
+    /// Pending syncs, keyed by the transaction that they are waiting for.
     pending_syncs: SortedMap<Zxid, Vec<LearnerSyncRequest>>,
     /// When the next session expires, on the node's monotonic clock.
     session_expiry_at: Option<Instant>,
@@ -122,8 +122,8 @@ impl ProposalRequestProcessor {
             });
     }
 
-    /// Whether the session of a client that has moved to `owner` is still open. If so, the session
-    /// is touched and now belongs to `owner`.
+    /// Returns whether a session is still open after its client has moved to `owner`. If so, the
+    /// session is touched and its owner is updated.
     pub fn revalidate_session(
         &mut self,
         session: SessionId,
@@ -146,7 +146,8 @@ impl ProposalRequestProcessor {
     /// error transaction. The caller sends it to the followers and then logs it.
     ///
     /// # Errors
-    /// The zxids of the epoch are exhausted: a new epoch must begin (ZOOKEEPER-1277).
+    /// Fails if the epoch's zxids are exhausted, in which case a new epoch must start
+    /// (ZOOKEEPER-1277).
     pub fn submit_request(
         &mut self,
         author: RequestAuthor,
@@ -187,7 +188,7 @@ impl ProposalRequestProcessor {
     /// Proposes to close each session that has expired, and to delete expired containers.
     ///
     /// # Errors
-    /// As [`Self::submit_request`].
+    /// See [`Self::submit_request`].
     pub fn expire(
         &mut self,
         server: &ZooKeeperServer,
@@ -232,13 +233,13 @@ impl ProposalRequestProcessor {
         }
     }
 
-    /// A follower acknowledged a transaction.
+    /// Records a follower's acknowledgement of a transaction.
     pub fn process_ack(&mut self, zxid: Zxid, follower: ServerId) {
         self.proposals.add_ack(zxid, follower);
     }
 
     /// Applies the next transaction that a quorum has acknowledged, and returns it with the syncs
-    /// that waited for it. Call it until `None`.
+    /// that waited for it. Call this until it returns `None`.
     pub fn try_to_commit(
         &mut self,
         server: &mut ZooKeeperServer,

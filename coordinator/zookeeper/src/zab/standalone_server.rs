@@ -1,5 +1,5 @@
-//! A server without an ensemble: it commits its own proposals as soon as they are on its disk. Its
-//! zxids continue after the last one; there are no epochs.
+//! A standalone server, which commits its own proposals as soon as they are on disk. Its zxids
+//! continue from the last one, and there are no epochs.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ impl StandaloneServer {
     }
 
     /// # Errors
-    /// The zxids are exhausted.
+    /// Fails if the zxids are exhausted.
     pub fn process_request(
         &mut self,
         request: LeaderRequest,
@@ -79,7 +79,7 @@ impl StandaloneServer {
     }
 
     /// # Errors
-    /// The zxids are exhausted.
+    /// Fails if the zxids are exhausted.
     pub fn woke(&mut self, server: &mut ZooKeeperServer, cx: &mut Cx) -> RoleResult {
         if self.wake_at().is_some_and(|at| at <= cx.now()) {
             let proposals = self.processor.expire(server, cx)?;

@@ -1,5 +1,5 @@
-//! A session client whose servers answer, stop responding, close connections or report an expired
-//! session.
+//! Client session tests with servers that respond, stop responding, close connections or report an
+//! expired session.
 
 use std::fmt;
 
@@ -14,8 +14,8 @@ use zookeeper::wire::client::{ReplyHeader, Request, Response};
 use crate::client_harness::{ClientHarness, data, stat};
 use crate::streams::brief;
 
-/// A machine that is only a session client. [`Input::DiskReady`] with ticket n sends the n-th
-/// request, from 1.
+/// A state machine that contains only a session client. [`Input::DiskReady`] with ticket n sends
+/// the nth request, counting from 1.
 struct Owner {
     session: ClientCnxn,
     requests: Vec<Request>,
@@ -90,7 +90,7 @@ fn get(path: &str, watch: bool) -> Request {
 }
 
 #[test]
-fn requests_before_the_first_connection_are_sent_with_it() {
+fn requests_are_queued_until_the_first_connection() {
     let mut client = client("zk-1:2181", &[get("/a", false), get("/b", false)]);
     request(&mut client, 1);
     request(&mut client, 2);
@@ -99,7 +99,7 @@ fn requests_before_the_first_connection_are_sent_with_it() {
 }
 
 #[test]
-fn an_idle_client_pings_and_leaves_a_silent_server() {
+fn an_idle_client_pings_and_disconnects_from_an_unresponsive_server() {
     let mut client = client("zk-1:2181", &[get("/a", false)]);
     client.accept(0x1001).text();
     client.wait(2_000).reply_to_ping();
@@ -123,15 +123,15 @@ fn a_session_and_its_watches_move_to_another_server() {
     client.reply(8, Response::Children2 { children: vec!["c".into()], stat: stat(0, 2, 0) });
     client.reply(8, data(b"y", 0, 3)).event(3, "/fired").text();
     client.harness.closed(client.conn, CloseReason::Reset);
-    client.wait(1_000).comment("the next server refuses");
-    let conn = client.harness.connects().last().expect("it tries another one").0;
+    client.wait(1_000).comment("the next server refuses the connection");
+    let conn = client.harness.connects().last().expect("the client tries another server").0;
     client.harness.closed(conn, CloseReason::Refused);
     client.wait(1_000).accept(0x1001).reply(9, Response::Empty).event(1, "/missing");
     assert_snapshot!(client.text());
 }
 
 #[test]
-fn an_expired_session_is_followed_by_one_without_its_watches() {
+fn a_new_session_does_not_inherit_watches_after_expiry() {
     let mut client = client("zk-1:2181,zk-2:2181", &[get("/a", true)]);
     client.accept(0x1001);
     request(&mut client, 1);
@@ -146,17 +146,17 @@ fn an_expired_session_is_followed_by_one_without_its_watches() {
 fn a_client_pauses_after_it_has_tried_all_servers() {
     let mut client = client("zk-1:2181,zk-2:2181,zk-3:2181", &[get("/a", false)]);
     for _ in 0..3 {
-        let conn = client.harness.connects().last().expect("it tries").0;
+        let conn = client.harness.connects().last().expect("the client tries to connect").0;
         client.harness.closed(conn, CloseReason::Refused);
     }
     client.wait(1_000);
     request(&mut client, 1);
-    client.comment("now no server answers at all").wait(3_000);
+    client.comment("now no server responds").wait(3_000);
     assert_snapshot!(client.text());
 }
 
 #[test]
-fn a_reply_out_of_order_ends_the_connection() {
+fn an_out_of_order_reply_closes_the_connection() {
     let mut client = client("zk-1:2181", &[get("/a", false), get("/b", false)]);
     client.accept(0x1001);
     (1..=2).for_each(|number| request(&mut client, number));
@@ -178,7 +178,7 @@ fn the_chroot_is_added_to_requests_and_removed_from_replies() {
 }
 
 #[test]
-fn no_request_follows_the_end_of_the_session() {
+fn no_request_is_sent_after_the_session_is_closed() {
     let mut client = client("zk-1:2181", &[get("/a", false)]);
     client.accept(0x1001);
     client.harness.deliver(Input::Stop);
@@ -190,7 +190,7 @@ fn no_request_follows_the_end_of_the_session() {
 }
 
 #[test]
-fn many_watches_are_set_again_in_batches() {
+fn many_watches_are_re_registered_in_batches() {
     let long = "x".repeat(1_000);
     let requests: Vec<_> = (0..300).map(|n| get(&format!("/{n:03}{long}"), true)).collect();
     let mut client = client("zk-1:2181", &requests);
@@ -209,7 +209,7 @@ fn many_watches_are_set_again_in_batches() {
 }
 
 #[test]
-fn connect_strings_mean_what_they_mean_in_java() {
+fn connect_string_parsing_matches_java() {
     let parse = |text: &str| {
         let connect = text.parse::<ConnectString>().map_err(|error| error.position)?;
         Ok((connect.servers().join(" "), connect.chroot().map(|path| path.to_string())))

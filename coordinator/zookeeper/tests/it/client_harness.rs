@@ -1,4 +1,4 @@
-//! A client whose server is simulated by the test.
+//! A test harness that runs a client against a scripted server.
 
 use bytes::Bytes;
 use machine::testing::MachineHarness;
@@ -14,7 +14,7 @@ use crate::streams;
 
 pub struct ClientHarness<M: Machine> {
     pub harness: MachineHarness<M>,
-    /// The last connection.
+    /// The most recent connection.
     pub conn: Conn,
     answered: usize,
 }
@@ -52,14 +52,14 @@ impl<M: Machine> ClientHarness<M> {
         self
     }
 
-    /// Answers the oldest request.
+    /// Replies to the oldest request.
     pub fn reply(&mut self, zxid: u64, response: Response) -> &mut Self {
         let header = ReplyHeader { xid: self.next_xid(), zxid: Zxid(zxid), err: error_code::OK };
         self.harness.receive(self.conn, response.frame(&header));
         self
     }
 
-    /// Answers the oldest request with an error.
+    /// Replies to the oldest request with an error.
     pub fn reply_error(&mut self, zxid: u64, err: i32) -> &mut Self {
         let header = ReplyHeader { xid: self.next_xid(), zxid: Zxid(zxid), err };
         self.harness.receive(self.conn, header.frame());

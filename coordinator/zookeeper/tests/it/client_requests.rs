@@ -1,5 +1,5 @@
-//! The replies of a server to its clients: the order of replies and events, and sessions that end
-//! or move.
+//! Tests of a server's replies to its clients: the order of replies and events, and sessions that
+//! end or move.
 
 use bytes::Bytes;
 use insta::assert_snapshot;
@@ -29,7 +29,8 @@ fn standalone() -> ServerHarness {
     ServerHarness::new(1, 1, Mechanisms::default())
 }
 
-/// A client that has created `/a`. From now on the test completes the syncs.
+/// Returns a server and a client that has created `/a`. From then on, the test completes disk syncs
+/// manually.
 fn connected() -> (ServerHarness, Conn) {
     let mut server = standalone();
     let client = server.connect_client();
@@ -92,14 +93,14 @@ fn a_client_that_reconnects_replaces_its_old_connection() {
     let new = server.connect_client_with(session, password, Zxid(2));
     server.request(new, &[(3, get("/a", false))]);
     server.harness.complete_syncs();
-    server.harness.comment("a wrong password, and a client that has seen the future");
+    server.harness.comment("a wrong password, and a client that has seen a newer zxid");
     server.connect_client_with(session, NO_PASSWORD, Zxid(2));
     server.connect_client_with(SessionId::NONE, NO_PASSWORD, Zxid(99));
     assert_snapshot!(server.text());
 }
 
 #[test]
-fn one_address_may_have_only_so_many_connections() {
+fn connections_per_address_are_limited() {
     let (mut server, _) = connected();
     server.harness.accept("client", "kafka1");
     server.harness.accept("client", "kafka1");
@@ -118,12 +119,12 @@ fn requests_sent_with_the_connect_request_wait_for_the_session() {
 }
 
 #[test]
-fn a_closed_session_takes_its_ephemeral_znode_along() {
+fn closing_a_session_deletes_its_ephemeral_znode() {
     let mut server = standalone();
     let client = server.connect_client();
     server.request(client, &[(1, create("/ephemeral", 1))]);
     server.request(client, &[(2, Request::CloseSession)]);
-    server.harness.comment("its transactions are still there after a restart");
+    server.harness.comment("the session's transactions survive a restart");
     let config = server.harness.machine().config().clone();
     server.harness.restart(QuorumPeer::new(config));
     server.settle();
@@ -131,11 +132,11 @@ fn a_closed_session_takes_its_ephemeral_znode_along() {
 }
 
 #[test]
-fn a_silent_session_expires() {
+fn an_inactive_session_expires() {
     let mut server = standalone();
     let client = server.connect_client();
     server.text();
-    server.harness.comment("its timeout is 6 s, and a tick 2 s");
+    server.harness.comment("the session timeout is 6 s and the tick time is 2 s");
     server.wait(5_000);
     server.request(client, &[(-2, Request::Ping)]);
     server.wait(9_000);
@@ -166,16 +167,16 @@ fn only_the_owner_reads_a_protected_znode() {
         (5, Request::SetData { path: path(), data: None, version: -1 }),
         (6, Request::Exists { path: path(), watch: false }),
     ];
-    server.harness.comment("the stat is all that others see");
+    server.harness.comment("other clients can see only the stat");
     server.request(other, &reads);
     server.harness.comment("the owner");
     server.request(owner, &reads[..4]);
-    server.harness.comment("an unknown scheme ends the connection");
+    server.harness.comment("an unknown scheme closes the connection");
     server.request(other, &[(-4, login("plain"))]);
     assert_snapshot!(server.text());
 }
 
-/// The answer to a four-letter word.
+/// Returns the output of a four-letter word.
 fn command(server: &mut ServerHarness, word: &'static str) -> String {
     let conn = server.harness.accept("client", "monitor");
     server.harness.receive(conn, word);
@@ -205,8 +206,8 @@ fn four_letter_words_need_the_whitelist() {
     let client = server.connect_client();
     server.request(client, &[(1, create("/a", 1)), (2, get("/a", true))]);
     let words = "ruok isro envi stat mntr conf cons dump wchs wchc wchp dirs srst crst".split(' ');
-    let answers = words.map(|word| format!("> {word}\n{}\n", command(&mut server, word)));
-    assert_snapshot!(answers.collect::<String>());
+    let outputs = words.map(|word| format!("> {word}\n{}\n", command(&mut server, word)));
+    assert_snapshot!(outputs.collect::<String>());
 }
 
 #[test]
@@ -252,7 +253,7 @@ fn containers_and_ttl_znodes_expire_after_a_restart() {
     restart_with(&mut server, |_| {});
     for expected in [[true, true], [true, false], [false, false]] {
         server.wait(60_000);
-        let tree = server.harness.machine().tree().expect("it runs");
+        let tree = server.harness.machine().tree().expect("the server is running");
         assert_eq!(["/c", "/c/t"].map(|path| tree.get(path).is_some()), expected);
         let mut copy = snapshot::TreeDeserializer::new();
         assert_eq!(copy.push(&snapshot::encode(tree)), Ok(true));

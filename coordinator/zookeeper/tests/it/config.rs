@@ -1,4 +1,4 @@
-//! How a server reads its `zoo.cfg`: defaults, errors and warnings with ZooKeeper's messages.
+//! Tests of `zoo.cfg` parsing: defaults, and errors and warnings with ZooKeeper's messages.
 
 use insta::assert_snapshot;
 use proptest::prelude::*;
@@ -7,8 +7,8 @@ use zookeeper::id::ServerId;
 use zookeeper::mechanism::Mechanisms;
 use zookeeper::release::{ZooKeeperRelease, table};
 
-/// Server `me` of an ensemble of this size, also used by other tests; standalone if there is only
-/// one.
+/// The config for server `me` in an ensemble of `servers` servers; standalone if there is only one.
+/// Also used by other tests.
 pub fn server(me: u64, servers: u64, mechanisms: Mechanisms) -> QuorumPeerConfig {
     let mut zoo_cfg = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/data\nclientPort=2181
         maxClientCnxns=2"
@@ -38,7 +38,7 @@ fn read(
     QuorumPeerConfig::from_properties(&properties(zoo_cfg), myid, release, release.mechanisms())
 }
 
-/// The error or the warnings.
+/// Parses a config and returns its error or its warnings.
 fn messages(zoo_cfg: &str, myid: Option<&str>, release: &'static ZooKeeperRelease) -> String {
     match read(zoo_cfg, myid, release) {
         Err(error) => format!("{:?}: {error}", error.kind),
@@ -77,7 +77,7 @@ fn since_3_5_the_client_port_may_follow_a_semicolon() {
 }
 
 #[test]
-fn one_two_or_four_servers_are_warned_about() {
+fn one_two_or_four_servers_produce_warnings() {
     let texts = [1, 2, 3, 4].map(|count| {
         let mut text = "dataDir=/d\nclientPort=2181\ninitLimit=5\nsyncLimit=2".to_owned();
         for id in 1..=count {
@@ -96,7 +96,7 @@ fn one_two_or_four_servers_are_warned_about() {
 }
 
 #[test]
-fn refusals_have_zookeepers_words() {
+fn config_errors_match_zookeeper_messages() {
     let three = "dataDir=/d\nclientPort=2181\ninitLimit=5\nsyncLimit=2
         server.1=a:2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888";
     let cases = [
@@ -173,32 +173,32 @@ fn observers_and_groups_are_valid() {
 }
 
 #[test]
-fn a_dynamic_configuration_file_is_not_called_invalid() {
+fn a_dynamic_configuration_file_is_not_reported_as_invalid() {
     let zoo_cfg = "dataDir=/data\ndynamicConfigFile=/conf/zoo.cfg.dynamic";
     let text = messages(zoo_cfg, Some("1"), table::V3_6_3);
     assert!(text.starts_with("NotModelled: "), "{text}");
 }
 
 #[test]
-fn settings_without_effect_are_warned_about() {
+fn settings_without_effect_produce_warnings() {
     let text = "dataDir=/d\nclientPort=2181\nticktime=2000\npreAllocSize=65536\nsnapCount=1
         admin.enableServer=no\nquorumListenOnAllIPs=true\nautopurge.snapRetainCount=1
         dataDir=/e\nmaxClientCnxn=5\nzookeeper.purple=1";
     assert_snapshot!(messages(text, None, table::V3_4_14), @r#"
-    ticktime [Unknown] ZooKeeper does not know `ticktime`: it has no effect; did you mean `tickTime`?
-    preAllocSize [NotModelled] `preAllocSize` is known to ZooKeeper and not modelled: no effect here
+    ticktime [Unknown] ZooKeeper does not recognise `ticktime`: it has no effect; did you mean `tickTime`?
+    preAllocSize [NotModelled] `preAllocSize` is a valid ZooKeeper setting, but is not modelled and has no effect here
     snapCount [Logged] SnapCount should be 2 or more. Now, snapCount is reset to 2
-    admin.enableServer [NotModelled] `admin.enableServer` is known to ZooKeeper and not modelled: no effect here
+    admin.enableServer [NotModelled] `admin.enableServer` is a valid ZooKeeper setting, but is not modelled and has no effect here
     autopurge.snapRetainCount [Logged] Invalid autopurge.snapRetainCount: 1. Defaulting to 3
-    dataDir [Repeated] `dataDir` is set more than once: the last one counts
-    maxClientCnxn [Unknown] ZooKeeper does not know `maxClientCnxn`: it has no effect; did you mean `maxClientCnxns`?
-    zookeeper.purple [Unknown] ZooKeeper does not know `zookeeper.purple`: it has no effect
+    dataDir [Repeated] `dataDir` is set more than once: the last value is used
+    maxClientCnxn [Unknown] ZooKeeper does not recognise `maxClientCnxn`: it has no effect; did you mean `maxClientCnxns`?
+    zookeeper.purple [Unknown] ZooKeeper does not recognise `zookeeper.purple`: it has no effect
     "#);
 }
 
 proptest! {
     #[test]
-    fn any_properties_are_accepted_or_refused(
+    fn arbitrary_properties_are_accepted_or_rejected(
         pairs in proptest::collection::vec(
             ("(tickTime|clientPort|dataDir|server\\.[0-9]{1,3}|server\\..{0,4}|.{0,8})", ".{0,24}"), 0..8),
         myid in proptest::option::of(".{0,6}"),

@@ -1,4 +1,4 @@
-//! One server looks for a leader; the others are simulated by the test.
+//! Leader election tests with one real server and scripted peers.
 
 use bytes::Bytes;
 use insta::assert_snapshot;
@@ -14,15 +14,15 @@ use zookeeper::wire::election_message::{InitialMessage, Notification, ServerStat
 use crate::server_harness::zxid;
 use crate::{config, streams};
 
-/// A server that only takes part in elections. [`Input::Stop`] makes it look for a leader again,
-/// and [`Input::DiskReady`] with ticket n says that its leader is established in epoch n.
+/// A server that only takes part in elections. [`Input::Stop`] makes it start a new election, and
+/// [`Input::DiskReady`] with ticket n signals that its leader is established in epoch n.
 pub struct Elector {
     pub election: FastLeaderElection,
     pub last_zxid: Zxid,
 }
 
 impl Elector {
-    /// Server `me` of an ensemble of this size, with this last transaction.
+    /// Creates server `me` in an ensemble of `servers` servers, with this last zxid.
     pub fn new(me: u64, servers: u64, last_zxid: Zxid) -> Self {
         let config = config::server(me, servers, Mechanisms::default());
         let voters = Voters::majority((1..=servers).map(ServerId));
@@ -56,7 +56,7 @@ impl Machine for Elector {
     fn view(&self) {}
 }
 
-/// A booted server `me`, with this many transactions of epoch 1 (0: an empty history).
+/// Starts server `me` with `transactions` transactions in epoch 1 (0 for an empty history).
 fn server(me: u64, servers: u64, transactions: u32) -> MachineHarness<Elector> {
     let mut server = MachineHarness::new(Elector::new(me, servers, history(transactions)))
         .render_with(streams::renderer());
@@ -68,7 +68,7 @@ fn history(transactions: u32) -> Zxid {
     if transactions > 0 { zxid(1, transactions) } else { Zxid::ZERO }
 }
 
-/// A vote for `leader`, which has this many transactions of epoch 1.
+/// A vote for `leader`, which has `transactions` transactions in epoch 1.
 fn vote(state: ServerState, leader: u64, transactions: u32, round: u64) -> Bytes {
     let leader = ServerId(leader);
     let zxid = history(transactions);
@@ -92,10 +92,10 @@ fn connect(server: &mut MachineHarness<Elector>, id: u64) -> Conn {
 fn three_servers_start() {
     let mut server = server(2, 3, 2);
     let first = server.connects()[0].0;
-    server.comment("a smaller server accepts the connection, and it stays");
+    server.comment("a server with a smaller id accepts the connection, which stays open");
     server.connected(first).receive(first, vote(Looking, 1, 5, 1));
     server.comment("1 has more transactions: two of three vote for it").advance(millis(150));
-    server.comment("3 accepts, connects itself, and agrees");
+    server.comment("3 accepts, connects back, and agrees");
     let third = server.connects()[1].0;
     server.connected(third);
     let third = connect(&mut server, 3);
@@ -126,67 +126,67 @@ fn a_late_server_joins_an_established_ensemble() {
     server.connected(first).connected(second).take_transcript();
     server.comment("a follower of 2, elected in round 7, is not enough");
     server.receive(first, vote(Following, 2, 4, 7));
-    server.comment("2 says itself that it leads, whatever the zxid in its vote");
+    server.comment("2 itself reports LEADING, regardless of the zxid in its vote");
     server.receive(second, vote(Leading, 2, 3, 7)).advance(millis(1_000));
     assert_snapshot!(server.take_transcript());
 }
 
 #[test]
-fn a_leader_must_say_itself_that_it_leads() {
+fn a_leader_must_declare_its_own_leadership() {
     let mut server = server(1, 3, 1);
     let second = connect(&mut server, 2);
     let third = connect(&mut server, 3);
     server.take_transcript();
-    server.comment("2 and 3 are a quorum, but 3 does not say that it leads");
+    server.comment("2 and 3 form a quorum, but 3 does not report LEADING");
     server.receive(second, vote(Following, 3, 1, 4)).receive(third, vote(Following, 3, 1, 4));
-    server.comment("now it does").receive(third, vote(Leading, 3, 1, 4));
+    server.comment("now 3 reports LEADING").receive(third, vote(Leading, 3, 1, 4));
     assert_snapshot!(server.take_transcript());
 }
 
 #[test]
-fn votes_of_an_earlier_round_make_no_leader() {
+fn votes_from_an_earlier_round_do_not_elect_a_leader() {
     let mut server = server(3, 3, 1);
     let first = server.connects()[0].0;
     let second = server.connects()[1].0;
     server.connected(first).connected(second).take_transcript();
     server.comment("this server was their leader in round 4, before it restarted");
     server.receive(first, vote(Following, 3, 1, 4)).receive(second, vote(Following, 3, 1, 4));
-    server.comment("they look for a leader again: now it may lead");
+    server.comment("they start a new election: now this server may lead");
     server.receive(first, vote(Looking, 1, 1, 5)).receive(first, vote(Looking, 3, 1, 5));
     server.advance(millis(200));
     assert_snapshot!(server.take_transcript());
 }
 
 #[test]
-fn a_newer_round_is_joined_and_an_older_one_is_answered() {
+fn a_server_joins_a_newer_round_and_replies_to_an_older_one() {
     let mut server = server(1, 3, 3);
     let second = connect(&mut server, 2);
     server.deliver(Input::Stop).take_transcript();
     server.receive(second, vote(Looking, 2, 9, 1));
-    server.comment("in a new round it chooses between that vote and its own first one");
+    server.comment("in a new round, the server chooses between that vote and its own initial vote");
     server.receive(second, vote(Looking, 2, 1, 6));
     assert_snapshot!(server.take_transcript());
 }
 
 #[test]
-fn votes_with_other_zxids_or_rounds_are_not_one_quorum() {
+fn votes_with_different_zxids_or_rounds_do_not_form_a_quorum() {
     let mut server = server(1, 5, 1);
     let peers: Vec<Conn> = (2..=5).map(|id| connect(&mut server, id)).collect();
     server.take_transcript();
     server.receive(peers[3], vote(Looking, 5, 4, 3)).receive(peers[0], vote(Looking, 5, 3, 3));
     server.receive(peers[1], vote(Looking, 5, 4, 2)).receive(peers[2], vote(Following, 5, 4, 1));
     server.comment("two of five agree").advance(millis(199));
-    server.comment("with a third they are a quorum").receive(peers[0], vote(Looking, 5, 4, 3));
+    server.comment("a third vote completes the quorum").receive(peers[0], vote(Looking, 5, 4, 3));
     server.advance(millis(200));
     assert_snapshot!(server.take_transcript());
 }
 
 #[test]
-fn a_follower_answers_only_those_who_look_for_a_leader() {
+fn a_follower_replies_only_to_looking_servers() {
     let mut server = server(1, 3, 0);
     let second = connect(&mut server, 2);
     server.receive(second, vote(Looking, 2, 0, 1)).advance(millis(250)).take_transcript();
-    server.comment("2 was elected, and is established in epoch 1; 3 comes late");
+    server.comment("2 was elected and is established in epoch 1; 3 joins late");
     server.deliver(Input::DiskReady { ticket: Ticket(1) });
     let third = connect(&mut server, 3);
     server.receive(third, vote(Looking, 3, 0, 1)).receive(second, vote(Leading, 2, 0, 1));
@@ -194,48 +194,52 @@ fn a_follower_answers_only_those_who_look_for_a_leader() {
 }
 
 #[test]
-fn the_larger_server_connects() {
+fn the_server_with_the_larger_id_connects() {
     let mut server = server(2, 3, 0);
-    server.comment("1 connects while it is called: it is called again when that call fails");
+    server.comment("1 connects during an outgoing attempt to 1, which is retried when it fails");
     let first = connect(&mut server, 1);
     assert!(!server.machine().election.owns(first));
     let call = server.connects()[0].0;
     server.closed(call, CloseReason::Refused);
-    let first = server.connects().last().expect("it calls again").0;
+    let first = server.connects().last().expect("the server reconnects").0;
     server.connected(first);
-    server.comment("1 has restarted and connects: it is called instead");
+    server.comment("1 restarts and connects: this server connects back instead");
     connect(&mut server, 1);
-    server.comment("3 accepts a call: it learns who called, and connects itself");
+    server.comment("3 accepts a connection, reads this server's id, and connects back");
     let third = server.connects()[1].0;
     server.connected(third);
     connect(&mut server, 3);
-    server.comment("3 connects again: the last message is repeated");
+    server.comment("3 reconnects: the last message is resent");
     connect(&mut server, 3);
-    server.comment("a stranger, and a connection from this server itself");
+    server.comment("an unknown server, and a connection from this server itself");
     connect(&mut server, 9);
     connect(&mut server, 2);
     assert_snapshot!(server.take_transcript());
 }
 
 #[test]
-fn the_newest_message_waits_and_the_last_one_is_repeated() {
+fn the_newest_message_is_queued_and_the_last_one_is_resent() {
     let mut server = server(3, 3, 0);
     let second = server.connects()[1].0;
-    server.connected(second).comment("a newer vote replaces the one that waits for 1");
+    server.connected(second).comment("a newer vote replaces the one queued for 1");
     server.receive(second, vote(Looking, 2, 5, 1));
     let first = server.connects()[0].0;
-    server.connected(first).comment("1 is lost, and called when there is a new message");
+    server
+        .connected(first)
+        .comment("1 disconnects, and is reconnected when there is a new message");
     server.closed(first, CloseReason::Reset).receive(second, vote(Looking, 2, 6, 1));
-    server.comment("2 is lost after a vote was sent; it connects and is called back");
+    server.comment(
+        "2 disconnects after a vote was sent; it connects again and this server connects back",
+    );
     server.closed(second, CloseReason::Reset);
     connect(&mut server, 2);
-    let second = server.connects().last().expect("2 is called back").0;
+    let second = server.connects().last().expect("the server connects back to 2").0;
     server.connected(second);
     assert_snapshot!(server.take_transcript());
 }
 
 #[test]
-fn silence_doubles_the_wait() {
+fn the_notification_timeout_doubles_without_replies() {
     let mut server = server(1, 2, 0);
     let mut refused = 0;
     let mut called_at = vec![server.now()];
@@ -246,7 +250,7 @@ fn silence_doubles_the_wait() {
         }
         refused = calls.len();
         while server.connects().len() == refused {
-            let wake = server.machine().wake_at().expect("it looks for a leader");
+            let wake = server.machine().wake_at().expect("the server is in an election");
             server.advance(wake.duration_since(server.now()));
         }
         called_at.push(server.now());
@@ -257,7 +261,7 @@ fn silence_doubles_the_wait() {
 }
 
 #[test]
-fn an_unanswered_call_and_a_silent_caller_are_given_up() {
+fn stalled_outgoing_and_incoming_connections_time_out() {
     let mut server = server(1, 2, 0);
     let silent = server.accept("election", "somebody");
     server.advance(Duration::from_secs(6));
@@ -266,7 +270,7 @@ fn an_unanswered_call_and_a_silent_caller_are_given_up() {
 }
 
 #[test]
-fn malformed_messages_end_the_connection() {
+fn malformed_messages_close_the_connection() {
     let mut server = server(1, 2, 0);
     let second = connect(&mut server, 2);
     server.receive(second, vote(Looking, 2, 1, 1)).take_transcript();

@@ -1,4 +1,4 @@
-//! Elections in a simulated world with cut links and restarts.
+//! Leader election tests in a simulation with network partitions and restarts.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -20,7 +20,7 @@ const ROLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// including itself.
 type Leaders = Rc<RefCell<SortedMap<u64, u64>>>;
 
-/// A server that looks for another leader if the elected one is not established in time.
+/// A server that starts a new election if the elected leader is not established in time.
 struct Voter {
     me: u64,
     servers: u64,
@@ -72,12 +72,13 @@ struct Ensemble {
     world: World<Voter>,
     histories: Vec<Zxid>,
     leaders: Leaders,
-    /// Votes have no checksum, so a damaged one can claim any history.
+    /// Whether votes were corrupted. Votes have no checksum, so a corrupt vote can claim any
+    /// history.
     has_damaged_votes: bool,
 }
 
 impl Ensemble {
-    /// Server n has the n-th history.
+    /// Creates an ensemble in which server n has the nth history.
     fn new(seed: u64, histories: Vec<Zxid>) -> Self {
         let mut world = World::new(seed);
         let leaders = Leaders::default();
@@ -94,7 +95,8 @@ impl Ensemble {
         Self { world, histories, leaders, has_damaged_votes: false }
     }
 
-    /// Checks that every elected leader has a history at least as late as that of a quorum.
+    /// Runs the ensemble, and checks that every elected leader's history is at least as recent as
+    /// that of a quorum.
     fn run(&mut self, span: Duration) {
         let end = self.world.now() + span;
         while let Some(step) = self.world.step_until(end) {
@@ -129,7 +131,7 @@ proptest! {
     fn connected_servers_elect_the_best_history(seed: u64, histories in histories()) {
         let mut ensemble = Ensemble::new(seed, histories);
         ensemble.run(Duration::from_secs(1));
-        let best = ensemble.histories.iter().zip(1..).max().expect("there are servers").1;
+        let best = ensemble.histories.iter().zip(1..).max().expect("the ensemble is not empty").1;
         let leaders = ensemble.leaders.borrow();
         prop_assert_eq!(leaders.len(), ensemble.histories.len());
         prop_assert!(leaders.values().all(|leader| *leader == best), "{leaders:?}, not {best}");
@@ -160,7 +162,8 @@ proptest! {
         }
         ensemble.world.apply(&Fault::HealAll);
         ensemble.run(Duration::from_secs(300));
-        // After a damaged length, `RecvWorker` waits for the rest of that vote without a timeout.
+        // After a corrupt length prefix, `RecvWorker` waits for the rest of the vote without a
+        // timeout.
         if ensemble.has_damaged_votes {
             return Ok(());
         }

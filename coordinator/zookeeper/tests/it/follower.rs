@@ -1,4 +1,4 @@
-//! A follower: discovery, synchronisation, broadcast, and the loss of its leader.
+//! Follower tests: discovery, synchronisation, broadcast and loss of the leader.
 
 use insta::assert_snapshot;
 use machine::{CloseReason, Conn};
@@ -136,7 +136,7 @@ fn a_truncation_ends_before_the_next_election() {
 }
 
 #[test]
-fn a_snapshot_of_the_leader_is_installed() {
+fn a_snapshot_from_the_leader_is_installed() {
     let (mut server, leader) = with_a_past(Mechanisms::default());
     let mut tree = DataTree::new();
     let newest = create(1, 900);
@@ -164,7 +164,7 @@ fn an_epoch_is_accepted_once() {
 }
 
 #[test]
-fn pings_name_active_sessions_and_a_silent_leader_is_given_up() {
+fn pings_list_active_sessions_and_an_unresponsive_leader_times_out() {
     let (mut server, leader) = following(Mechanisms::default());
     leader_info(&mut server, leader, 1);
     server.receive(leader, QuorumPacket::Diff { zxid: Zxid::ZERO });
@@ -184,9 +184,9 @@ fn pings_name_active_sessions_and_a_silent_leader_is_given_up() {
     assert_snapshot!(server.text());
 }
 
-/// Five attempts of 10 s with pauses of a second in 3.4, and 20 s altogether since 3.6.
+/// 3.4 makes five attempts of 10 s, one second apart. Since 3.6, the total limit is 20 s.
 #[test]
-fn a_leader_that_has_vanished_is_given_up_after_the_time_of_each_version() {
+fn the_timeout_for_an_unreachable_leader_depends_on_the_version() {
     for (release, attempts, ms) in [(table::V3_4_14, 5, 54_000), (table::V3_6_3, 1, 20_000)] {
         let mut server = ServerHarness::new(1, 3, release.mechanisms());
         server.elect(3, Zxid::ZERO);
@@ -199,14 +199,15 @@ fn a_leader_that_has_vanished_is_given_up_after_the_time_of_each_version() {
     }
 }
 
-/// The leader does not listen yet when its follower connects.
+/// The leader is not listening yet when its follower connects.
 #[test]
-fn a_refused_connection_is_tried_again_after_the_pause_of_each_version() {
+fn the_retry_delay_for_a_refused_connection_depends_on_the_version() {
     for (release, ms) in [(table::V3_4_14, 1_000), (table::V3_6_3, 100)] {
         let mut server = ServerHarness::new(1, 3, release.mechanisms());
         server.elect(3, Zxid::ZERO);
         for _ in 1..5 {
-            let (conn, _) = server.harness.connects().last().expect("it connects").clone();
+            let (conn, _) =
+                server.harness.connects().last().expect("the follower connects").clone();
             server.text();
             server.harness.closed(conn, CloseReason::Refused);
             server.wait(ms - 1);
@@ -214,7 +215,7 @@ fn a_refused_connection_is_tried_again_after_the_pause_of_each_version() {
             server.wait(1);
             assert!(server.text().contains("zk3:2888"), "{release}");
         }
-        let (conn, _) = server.harness.connects().last().expect("it connects").clone();
+        let (conn, _) = server.harness.connects().last().expect("the follower connects").clone();
         server.harness.closed(conn, CloseReason::Refused);
         assert!(server.text().contains("gives up its role"), "{release}");
     }

@@ -1,4 +1,4 @@
-//! A leader: discovery, synchronisation, broadcast, and the loss of its quorum.
+//! Leader tests: discovery, synchronisation, broadcast and loss of the quorum.
 
 use bytes::Bytes;
 use insta::assert_snapshot;
@@ -19,7 +19,7 @@ fn elected() -> ServerHarness {
     server
 }
 
-/// The same leader with the followers 2 and 1.
+/// Server 3 of three, established as the leader with followers 2 and 1.
 fn established() -> (ServerHarness, Conn, Conn) {
     let mut server = elected();
     let second = join(&mut server, 2);
@@ -28,7 +28,7 @@ fn established() -> (ServerHarness, Conn, Conn) {
     (server, second, first)
 }
 
-/// From FOLLOWERINFO to the ACK of NEWLEADER.
+/// Runs a follower's handshake, from FOLLOWERINFO to the NEWLEADER ACK.
 fn join(server: &mut ServerHarness, id: u64) -> Conn {
     let conn = server.connect_follower(id, 0);
     server.receive(conn, ack_epoch(Zxid::ZERO));
@@ -59,7 +59,7 @@ fn from_the_election_to_the_first_client() {
 }
 
 #[test]
-fn a_follower_that_is_ahead_is_refused() {
+fn a_follower_that_is_ahead_is_rejected() {
     let mut server = elected();
     let second = server.connect_follower(2, 0);
     server.receive(second, ack_epoch(zxid(0, 7)));
@@ -77,7 +77,10 @@ fn a_write_is_committed_by_a_quorum() {
     server.harness.comment("two followers are a quorum without the leader's own disk");
     ack(&mut server, first, 1, 1);
     server.request(client, &[(1, create("/a", 0))]);
-    server.harness.comment("the leader's disk and one follower are one, too").complete_syncs();
+    server
+        .harness
+        .comment("the leader's disk and one follower also form a quorum")
+        .complete_syncs();
     ack(&mut server, second, 1, 2);
     assert_snapshot!(server.text());
 }
@@ -97,7 +100,7 @@ fn a_session_that_moved_loses_its_old_connection() {
 }
 
 #[test]
-fn a_late_follower_gets_what_it_lacks_and_what_is_in_progress() {
+fn a_late_follower_receives_missing_and_outstanding_transactions() {
     let mut server = elected();
     let second = join(&mut server, 2);
     let client = server.connect_client();
@@ -107,7 +110,7 @@ fn a_late_follower_gets_what_it_lacks_and_what_is_in_progress() {
     server.text();
     let first = server.connect_follower(1, 0);
     server.receive(first, ack_epoch(Zxid::ZERO));
-    server.harness.comment("committed while 1 is being synchronised: it is told, too");
+    server.harness.comment("committed while 1 is being synchronised: 1 also receives the commit");
     ack(&mut server, second, 1, 2);
     server.harness.complete_syncs();
     ack(&mut server, first, 1, 0);
@@ -116,7 +119,7 @@ fn a_late_follower_gets_what_it_lacks_and_what_is_in_progress() {
 }
 
 #[test]
-fn a_leader_without_a_quorum_gives_up_within_a_tick() {
+fn a_leader_without_a_quorum_steps_down_within_a_tick() {
     let (mut server, second, first) = established();
     server.wait(1_000);
     let ping = QuorumPacket::Ping { zxid: zxid(1, 0), touch_table: Some(Vec::new()) };
@@ -124,7 +127,7 @@ fn a_leader_without_a_quorum_gives_up_within_a_tick() {
     server.receive(first, ping);
     server.wait(1_000);
     server.reset(first);
-    server.harness.comment("one is enough");
+    server.harness.comment("one follower is enough");
     server.wait(2_000);
     server.reset(second);
     server.wait(2_000);
@@ -132,7 +135,7 @@ fn a_leader_without_a_quorum_gives_up_within_a_tick() {
 }
 
 #[test]
-fn a_sync_ends_with_the_connection_of_its_follower() {
+fn a_pending_sync_is_dropped_when_its_follower_disconnects() {
     let (server, second, first) = established();
     let mut server = server.with_manual_sync();
     server.connect_client();

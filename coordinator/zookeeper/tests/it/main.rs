@@ -1,5 +1,5 @@
-//! Tests of whole components, with all other servers and clients simulated by the test: what they
-//! send, write to disk and report.
+//! Component tests in which all other servers and clients are scripted. They check what the
+//! component sends, writes to disk and reports.
 
 mod client_cnxn;
 mod client_harness;

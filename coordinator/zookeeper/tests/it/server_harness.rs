@@ -1,4 +1,4 @@
-//! A server whose peers and clients are simulated by the test.
+//! A test harness that runs a server against scripted peers and clients.
 
 use bytes::Bytes;
 use machine::SortedMap;
@@ -16,7 +16,7 @@ use crate::{config, streams};
 
 pub const NO_PASSWORD: Bytes = Bytes::from_static(&[0; PASSWORD_LENGTH]);
 
-/// Booted on an empty disk.
+/// A server started on an empty disk.
 pub struct ServerHarness {
     pub harness: MachineHarness<QuorumPeer>,
     me: u64,
@@ -25,7 +25,7 @@ pub struct ServerHarness {
 }
 
 impl ServerHarness {
-    /// Server `me` of an ensemble of this size; standalone if there is only one.
+    /// Creates server `me` in an ensemble of `servers` servers; standalone if there is only one.
     pub fn new(me: u64, servers: u64, mechanisms: Mechanisms) -> Self {
         let peer = QuorumPeer::new(config::server(me, servers, mechanisms));
         let harness = MachineHarness::new(peer).render_with(streams::renderer());
@@ -35,7 +35,7 @@ impl ServerHarness {
         server
     }
 
-    /// From now on syncs complete only when the test requests it.
+    /// Makes disk syncs complete only when the test requests it.
     pub fn with_manual_sync(mut self) -> Self {
         self.harness = self.harness.with_manual_sync();
         self
@@ -50,7 +50,7 @@ impl ServerHarness {
         self.harness.advance(Duration::from_millis(ms));
     }
 
-    /// The transcript since the last call, without wakes and syncs that had no effect.
+    /// The transcript since the last call, without wake-ups and syncs that had no effect.
     pub fn text(&mut self) -> String {
         let text = self.harness.take_transcript();
         let lines: Vec<&str> = text.lines().chain([""]).collect();
@@ -91,7 +91,7 @@ impl ServerHarness {
         } else {
             let address = format!("zk{peer}:3888");
             let call = self.harness.connects().iter().rfind(|(_, to)| *to == address);
-            let conn = call.expect("the larger server calls").0;
+            let conn = call.expect("the server with the larger id connects").0;
             self.harness.connected(conn);
             conn
         };
@@ -101,8 +101,9 @@ impl ServerHarness {
 
     /// The leader accepts the connection of this follower.
     pub fn accept_by_leader(&mut self) -> Conn {
-        let (conn, address) = self.harness.connects().last().expect("it calls its leader").clone();
-        assert!(address.ends_with(":2888"), "{address} is no quorum port");
+        let (conn, address) =
+            self.harness.connects().last().expect("the follower connects to its leader").clone();
+        assert!(address.ends_with(":2888"), "{address} is not a quorum port");
         self.harness.connected(conn);
         conn
     }
@@ -119,7 +120,7 @@ impl ServerHarness {
         conn
     }
 
-    /// A packet of another server arrives.
+    /// Delivers a packet from another server.
     pub fn receive(&mut self, conn: Conn, packet: QuorumPacket) {
         self.harness.receive(conn, packet.encode());
         self.settle();
@@ -131,7 +132,7 @@ impl ServerHarness {
         self.settle();
     }
 
-    /// A client connects and opens a session of 6 s.
+    /// A client connects and opens a session with a 6 s timeout.
     pub fn connect_client(&mut self) -> Conn {
         self.connect_client_with(SessionId::NONE, NO_PASSWORD, Zxid::ZERO)
     }
@@ -149,7 +150,7 @@ impl ServerHarness {
         conn
     }
 
-    /// Requests of a client that arrive together.
+    /// Delivers several client requests together.
     pub fn request(&mut self, conn: Conn, requests: &[(i32, Request)]) {
         let frames: Vec<_> = requests.iter().map(|(xid, request)| request.frame(*xid)).collect();
         self.harness.receive(conn, frames.concat());

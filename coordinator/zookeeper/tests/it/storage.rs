@@ -1,4 +1,4 @@
-//! The disk calls of a server, one by one.
+//! Tests of the exact sequence of disk calls that a server makes.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -18,7 +18,7 @@ use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};
 
 use crate::server_harness::zxid;
 
-/// A machine with only the storage, and a tree for its snapshots.
+/// A state machine that contains only the storage and a tree to snapshot.
 pub struct StorageMachine {
     pub storage: Storage,
     pub tree: DataTree,
@@ -31,20 +31,20 @@ pub struct StorageMachine {
     uncommitted: VecDeque<Arc<TxnLogEntry>>,
 }
 
-/// Executed at the next wake.
+/// Commands to execute at the next wake-up.
 pub type Commands = Rc<RefCell<VecDeque<Command>>>;
 
 #[derive(Clone, Debug)]
 pub enum Command {
     Append(Arc<TxnLogEntry>),
-    /// Applies this many synced transactions to the tree.
+    /// Applies the given number of synced transactions to the tree.
     Commit(usize),
     Snapshot {
         synced: bool,
     },
     Recover,
     Truncate(Zxid),
-    /// Replaces this server's tree by that of a leader.
+    /// Replaces this server's tree with a leader's.
     Install(DataTree),
     AcceptEpoch(u32),
     EnterEpoch(u32),
@@ -150,7 +150,7 @@ pub fn config(mechanisms: Mechanisms) -> StorageConfig {
     }
 }
 
-/// Appends the creation of `/n<counter>`.
+/// Appends a transaction that creates `/n<counter>`.
 pub fn append(epoch: u32, counter: u32) -> Command {
     let txn = Txn::Create {
         path: format!("/n{counter}").into(),
@@ -165,7 +165,7 @@ pub fn append(epoch: u32, counter: u32) -> Command {
     Append(TxnLogEntry::new(header, txn).into())
 }
 
-/// Booted on an empty disk.
+/// Starts a server on an empty disk.
 pub fn started(config: StorageConfig) -> MachineHarness<StorageMachine> {
     let mut storage = MachineHarness::new(StorageMachine::new(config, Commands::default()));
     storage.boot().advance(Duration::ZERO);
@@ -182,7 +182,7 @@ pub fn send(
     }
 }
 
-/// The transcript of these commands on a new server that has already executed others.
+/// Returns the transcript of `commands` on a new server that has already executed `before`.
 fn transcript(
     config: StorageConfig,
     before: impl IntoIterator<Item = Command>,
@@ -220,7 +220,7 @@ fn transactions_can_be_acknowledged_before_they_are_on_disk() {
 }
 
 #[test]
-fn released_versions_do_not_sync_the_directory_of_an_epoch() {
+fn released_versions_do_not_sync_the_epoch_file_directory() {
     let released = table::V3_6_3.mechanisms();
     let texts = [EpochFile::RenameAndSyncDirectory, released.epoch_file].map(|epoch_file| {
         let config = config(Mechanisms { epoch_file, ..released.clone() });
@@ -243,7 +243,7 @@ fn old_versions_keep_the_snapshots_of_truncated_transactions() {
 }
 
 #[test]
-fn a_full_log_is_followed_by_a_new_one_and_a_snapshot_and_purged_later() {
+fn a_full_log_rolls_triggers_a_snapshot_and_is_purged_later() {
     let hour = Duration::from_secs(3_600);
     let snap_count = 2;
     let snap_retain_count = 1;
@@ -259,7 +259,7 @@ fn a_full_log_is_followed_by_a_new_one_and_a_snapshot_and_purged_later() {
 }
 
 #[test]
-fn an_installed_tree_begins_a_new_log_and_truncates_the_old_one() {
+fn installing_a_tree_starts_a_new_log_and_truncates_the_old_one() {
     let before = [append(1, 1), append(1, 2), append(1, 3)];
     let mut tree = DataTree::new();
     tree.advance_last_zxid(zxid(1, 2));

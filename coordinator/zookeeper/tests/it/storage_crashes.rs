@@ -1,5 +1,5 @@
-//! Storage in a simulated world: a crash at any point loses nothing that was synced, and disk
-//! errors are reported.
+//! Simulation tests of the storage: a crash at any point loses no synced data, and disk errors are
+//! reported.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};
 use crate::storage::Command::{self, *};
 use crate::storage::{Commands, StorageMachine, append, config};
 
-/// One server in a world of its own.
+/// A simulation with a single server.
 struct StorageWorld {
     world: World<StorageMachine>,
     host: HostId,
@@ -38,7 +38,7 @@ impl StorageWorld {
     }
 
     fn machine(&self) -> &StorageMachine {
-        self.world.machine(self.node).expect("it runs")
+        self.world.machine(self.node).expect("the server is running")
     }
 
     fn disk(&mut self, fault: DiskFault) {
@@ -71,9 +71,9 @@ impl StorageWorld {
 }
 
 #[test]
-fn a_log_that_cannot_be_created_stops_a_server_for_good() {
+fn failure_to_create_a_log_stops_a_server_permanently() {
     for (empty_log, after) in [
-        (EmptyLog::Removed, "recovers up to 0x0: snapshot 0x0, 0 logged after it"),
+        (EmptyLog::Removed, "recovers up to 0x0: snapshot 0x0 plus 0 from the transaction log"),
         (
             EmptyLog::Refused,
             "fails to start: /d/version-2/log.100000001: the header is not complete",
@@ -133,17 +133,17 @@ enum Act {
     Snapshot {
         synced: bool,
     },
-    /// Removes this many of the last transactions.
+    /// Removes the last n transactions.
     Truncate(usize),
-    /// Installs the tree of a leader that is missing some of the last transactions and has some
-    /// others.
+    /// Installs the tree of a leader that lacks some of this server's latest transactions and has
+    /// others of its own.
     Install(usize, u32),
     /// Accepts the next epoch, or enters the accepted one.
     NextEpoch,
-    /// Handles this many inputs.
+    /// Handles n inputs.
     Run(u8),
     Settle,
-    /// Stalls the disk for this many inputs.
+    /// Stalls the disk for n inputs.
     Stall(u8),
     Kill,
     PowerLoss,
@@ -172,16 +172,16 @@ type History = Vec<Arc<TxnLogEntry>>;
 struct CheckedStorage {
     storage: StorageWorld,
     purges: bool,
-    /// Whether it has started, and no truncation or installation is in progress.
+    /// Whether the server has started and no truncation or snapshot installation is in progress.
     ready: bool,
-    /// Everything appended and not truncated, and the tree after it.
+    /// All transactions that were appended and not truncated, and the resulting tree.
     history: History,
     tree: DataTree,
     /// The last transaction that must survive power loss.
     synced: Zxid,
     /// The last transaction that must survive a kill.
     written: Zxid,
-    /// The last transaction that a leader never truncates.
+    /// The last committed transaction, which no leader truncates.
     committed: Zxid,
     truncated_to: Option<Zxid>,
     installing: Option<History>,
@@ -194,7 +194,8 @@ struct CheckedStorage {
 impl CheckedStorage {
     fn new(seed: u64, purges: bool) -> Self {
         let purge_interval = if purges { Duration::from_millis(50) } else { Duration::ZERO };
-        // Otherwise a power loss at the beginning of a log stops the server.
+        // Without this, a power loss at the start of a new log would prevent the server from
+        // restarting.
         let empty_log = EmptyLog::Removed;
         let config = config(Mechanisms { empty_log, ..Mechanisms::default() });
         let config = StorageConfig { snap_count: 8, purge_interval, ..config };
@@ -301,7 +302,7 @@ impl CheckedStorage {
         }
         self.synced = self.synced.min(last_zxid(&new));
         self.written = Zxid::ZERO;
-        // A leader has its own epoch.
+        // The leader's additional transactions must belong to a new epoch.
         let is_new_epoch = last_zxid(&self.history).epoch() < self.epoch;
         if is_new_epoch {
             for counter in 1..=has {
@@ -325,7 +326,10 @@ impl CheckedStorage {
             if self.storage.machine().recovered.is_some() {
                 self.check_recovered();
             } else {
-                self.history = self.installing.take().expect("nothing else needs no recovery");
+                self.history = self
+                    .installing
+                    .take()
+                    .expect("only a snapshot installation completes without a recovery");
                 self.committed = synced;
                 self.synced = synced;
             }
@@ -335,12 +339,20 @@ impl CheckedStorage {
         self.synced = self.synced.max(synced);
     }
 
-    /// Checks the state that a server finds at its start or after a truncation.
+    /// Checks the state that a server finds at startup or after a truncation.
     fn check_recovered(&mut self) {
-        let found = self.storage.machine().recovered.as_ref().expect("it was read");
+        let found = self.storage.machine().recovered.as_ref().expect("the state was recovered");
         let last = found.last_zxid;
-        assert!(last >= self.synced, "{} was synced, {last} is there", self.synced);
-        assert!(last >= self.written, "{} was written, {last} is there", self.written);
+        assert!(
+            last >= self.synced,
+            "{} was synced, but the last recovered zxid is {last}",
+            self.synced
+        );
+        assert!(
+            last >= self.written,
+            "{} was written, but the last recovered zxid is {last}",
+            self.written
+        );
         if let Some(to) = self.truncated_to.take() {
             assert_eq!(last, to);
         }
@@ -349,7 +361,11 @@ impl CheckedStorage {
             self.committed = last;
         }
         self.history.retain(|entry| entry.header.zxid <= last);
-        assert_eq!(last_zxid(&self.history), last, "it was appended and not truncated");
+        assert_eq!(
+            last_zxid(&self.history),
+            last,
+            "the transaction was appended and not truncated"
+        );
         let tree = tree_of(&self.history);
         assert_eq!((found.tree.digest(), found.tree.sessions()), (tree.digest(), tree.sessions()));
         assert!(

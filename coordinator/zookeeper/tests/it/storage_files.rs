@@ -1,4 +1,4 @@
-//! The format of the files, and how a server handles damaged ones.
+//! Tests of the file formats and of how a server handles corrupt files.
 
 use insta::assert_snapshot;
 use machine::Duration;
@@ -64,7 +64,7 @@ fn a_truncated_log_keeps_its_complete_entries() {
 }
 
 #[test]
-fn a_truncated_snapshot_is_ignored_and_a_damaged_one_refused() {
+fn a_truncated_snapshot_is_ignored_and_a_corrupt_one_is_rejected() {
     let (log, whole) = files();
     for length in 0..whole.len() {
         let last = start(&[(LOG, &log), (SNAPSHOT, &whole[..length])]);
@@ -78,12 +78,12 @@ fn a_truncated_snapshot_is_ignored_and_a_damaged_one_refused() {
 }
 
 #[test]
-fn a_damaged_entry_is_never_read_as_another_transaction() {
+fn a_corrupt_entry_is_never_read_as_another_transaction() {
     let (whole, _) = files();
     for bit in HEADER_LEN * 8..whole.len() * 8 {
         let mut damaged = whole.clone();
         damaged[bit / 8] ^= 1 << (bit % 8);
-        // A damaged length can look like the end of the log. Then later transactions are lost
+        // A corrupt length can look like the end of the log. Later transactions are then lost
         // silently, as in ZooKeeper.
         let last = start(&[(LOG, &damaged)]);
         assert!(last.is_none_or(|last| last < 2), "bit {bit}: {last:?}");
@@ -92,7 +92,7 @@ fn a_damaged_entry_is_never_read_as_another_transaction() {
 
 proptest! {
     #[test]
-    fn any_bytes_are_recovered_or_refused(
+    fn arbitrary_bytes_are_recovered_or_rejected(
         bytes in vec(any::<u8>(), 0..200),
         epoch in vec(any::<u8>(), 0..40),
     ) {

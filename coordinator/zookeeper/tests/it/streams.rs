@@ -13,7 +13,7 @@ use zookeeper::wire::client::{
 use zookeeper::wire::election_message::ElectionMessageStream;
 use zookeeper::wire::quorum_packet::{QuorumPacket, QuorumPacketStream};
 
-/// Both directions of a stream. Each piece must contain whole messages.
+/// Both directions of a stream. Each chunk must contain whole messages.
 enum Stream {
     Election { greeted: bool, messages: ElectionMessageStream },
     Quorum(QuorumPacketStream),

@@ -1,5 +1,5 @@
-//! The first steps of every workload, and its behaviour when a reply, the connection or the session
-//! is lost.
+//! Tests of each workload's first steps, and of its behaviour when a reply, the connection or the
+//! session is lost.
 
 use insta::assert_snapshot;
 use machine::{Duration, Input};
@@ -53,7 +53,7 @@ fn a_writer_creates_its_znode_and_continues_after_every_loss() {
 }
 
 #[test]
-fn a_checked_writer_reads_the_version_it_cannot_know() {
+fn a_checked_writer_reads_the_version_when_it_is_unknown() {
     let path = "/config".into();
     let mut client =
         client(WorkloadKind::Writer { path, interval: INTERVAL, bytes: 0, checked: true });
@@ -74,7 +74,7 @@ fn a_reader_can_sync_before_it_reads() {
 }
 
 #[test]
-fn a_lock_is_released_when_the_session_may_have_expired_and_found_again() {
+fn a_lock_is_released_on_possible_session_expiry_and_regained_on_reconnect() {
     let mut client = client(WorkloadKind::LockHolder { path: "/locks".into(), queued: false });
     client.reply(1, created("/locks")).reply_error(1, error_code::NO_NODE);
     client.reply(2, created("/locks/lock")).event(1, "/locks/lock").reply(2, owned_by(0x1001));
@@ -84,11 +84,11 @@ fn a_lock_is_released_when_the_session_may_have_expired_and_found_again() {
 }
 
 #[test]
-fn a_client_waits_for_a_lock_that_another_one_holds() {
+fn a_client_waits_for_a_lock_held_by_another_client() {
     let mut client = client(WorkloadKind::LockHolder { path: "/locks".into(), queued: false });
     client.reply_error(1, error_code::NODE_EXISTS).reply(1, owned_by(0x9)).text();
     client.event(2, "/locks/lock").reply_error(2, error_code::NO_NODE);
-    client.reply_error(4, error_code::NODE_EXISTS).comment("another one was faster").wait(1_000);
+    client.reply_error(4, error_code::NODE_EXISTS).comment("another client was faster").wait(1_000);
     client.reply(4, owned_by(0x8)).event(2, "/locks/lock").reply_error(5, error_code::NO_NODE);
     client.reply(6, created("/locks/lock")).reply(6, owned_by(0x1001));
     client.comment("another client deletes it").event(2, "/locks/lock");
@@ -96,7 +96,7 @@ fn a_client_waits_for_a_lock_that_another_one_holds() {
 }
 
 #[test]
-fn a_client_has_one_place_in_the_queue() {
+fn a_client_joins_the_lock_queue_only_once() {
     let mut client = client(WorkloadKind::LockHolder { path: "/locks".into(), queued: true });
     let children = |names: &[&str]| Response::Children {
         children: names.iter().map(|name| (*name).into()).collect(),
@@ -106,7 +106,7 @@ fn a_client_has_one_place_in_the_queue() {
         .reply(1, synced("/locks"))
         .reply(1, children(&[]));
     let Some((_, Request::Create { path, .. })) = client.requests().pop() else {
-        panic!("it does not join the queue");
+        panic!("the client does not join the queue");
     };
     let own = format!("{}0000000007", path.trim_start_matches("/locks/"));
     client.comment("the reply to the create is lost, but the znode exists");
@@ -120,12 +120,12 @@ fn a_client_has_one_place_in_the_queue() {
 }
 
 #[test]
-fn a_watcher_watches_again_after_every_event() {
+fn a_watcher_re_registers_its_watch_after_every_event() {
     let mut client = client(WorkloadKind::Watcher { path: "/config".into(), children: true });
     let children = Response::Children2 { children: Vec::new(), stat: stat(0, 2, 0) };
     client.reply_error(1, error_code::NO_NODE).reply_error(1, error_code::NO_NODE);
-    client.comment("it waits").event(1, "/config").reply(2, data(b"x", 0, 2));
-    client.reply(2, children.clone()).comment("it waits").event(3, "/config");
+    client.comment("the client waits").event(1, "/config").reply(2, data(b"x", 0, 2));
+    client.reply(2, children.clone()).comment("the client waits").event(3, "/config");
     client.reply(3, data(b"y", 1, 3)).event(4, "/config").reply(4, children);
     client.event(2, "/config").reply_error(5, error_code::NO_NODE);
     assert_snapshot!(client.text());

@@ -1,4 +1,4 @@
-//! Which writes are refused, and how outstanding writes affect later ones.
+//! Tests of which writes are rejected, and how outstanding writes affect later ones.
 
 use std::sync::Arc;
 
@@ -81,7 +81,7 @@ fn path_of(txn: &Txn) -> &str {
 }
 
 #[test]
-fn invalid_writes_are_refused_with_zookeepers_codes() {
+fn invalid_writes_are_rejected_with_zookeeper_error_codes() {
     let mut leader = Leader::new();
     leader.write(create("/a", 0));
     leader.write(create("/a/b", 1));
@@ -122,7 +122,7 @@ fn invalid_writes_are_refused_with_zookeepers_codes() {
 }
 
 #[test]
-fn a_write_sees_those_before_it_that_are_not_applied_yet() {
+fn a_write_sees_earlier_outstanding_writes() {
     let mut leader = Leader::new();
     leader.write(create("/a", 0));
     assert!(matches!(leader.write(set("/a", 0)), Txn::SetData { version: 1, .. }));
@@ -164,11 +164,13 @@ fn a_failed_multi_changes_nothing() {
 }
 
 #[test]
-fn parts_of_a_multi_see_each_other() {
+fn multi_operations_see_earlier_operations() {
     let mut leader = Leader::new();
     let check = Request::Check { path: "/a".into(), version: 1 };
     let parts = vec![create("/a", 0), set("/a", 0), check, create("/a/b", 0), delete("/a/b")];
-    let Txn::Multi(txns) = leader.write(Request::Multi(parts)) else { panic!("it was a multi") };
+    let Txn::Multi(txns) = leader.write(Request::Multi(parts)) else {
+        panic!("the transaction is a multi")
+    };
     assert!(!txns.iter().any(|txn| matches!(txn, Txn::Error { .. })), "{txns:?}");
     let nested = Request::Multi(vec![Request::Multi(vec![])]);
     assert_eq!(leader.write(nested), Txn::Multi(vec![refused(error_code::UNIMPLEMENTED)]));
@@ -200,7 +202,7 @@ fn a_closing_session_deletes_ephemeral_znodes_that_are_not_applied_yet() {
 }
 
 #[test]
-fn writes_need_a_permission_of_world_anyone() {
+fn writes_require_a_world_anyone_permission() {
     let mut leader = Leader::new();
     let only_read = Acl { perms: 1, scheme: "world".into(), id: "anyone".into() };
     let someone = Acl { perms: 31, scheme: "digest".into(), id: "bob:hash".into() };

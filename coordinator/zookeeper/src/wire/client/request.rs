@@ -1,5 +1,4 @@
-//! The requests of clients. The fields have their values on the wire, and only the format is
-//! checked.
+//! Client requests. Fields hold their raw wire values, and only the format is validated.
 
 use std::sync::Arc;
 
@@ -10,16 +9,17 @@ use crate::jute::{InputArchive, Malformed, OutputArchive, ReadError};
 use crate::opcode;
 use crate::txn::Acl;
 
-/// One request, without its header. Versions are the expected ones, −1 for any.
+/// A request without its header. Each `version` is the expected version, or −1 to match any.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Answered with the path including its sequential suffix. For the flags see [`CreateFlags`].
+    /// Creates a znode and returns its path, including any sequential suffix. See [`CreateFlags`]
+    /// for the flags.
     Create { path: Arc<str>, data: Option<Bytes>, acl: Arc<[Acl]>, flags: i32 },
-    /// The same, answered with path and stat (3.5).
+    /// Like `Create`, but returns the path and the stat (3.5).
     Create2 { path: Arc<str>, data: Option<Bytes>, acl: Arc<[Acl]>, flags: i32 },
-    /// Creates a container (3.5.1), with the flags 4. Answered with path and stat.
+    /// Creates a container znode (3.5.1), with `flags` set to 4. Returns the path and the stat.
     CreateContainer { path: Arc<str>, data: Option<Bytes>, acl: Arc<[Acl]>, flags: i32 },
-    /// Creates a TTL znode (3.5.3), with the flags 5, or 6 for a sequential one.
+    /// Creates a TTL znode (3.5.3), with `flags` set to 5, or to 6 for a sequential znode.
     CreateTtl { path: Arc<str>, data: Option<Bytes>, acl: Arc<[Acl]>, flags: i32, ttl_ms: i64 },
     /// The leader's own request to delete a container or TTL znode.
     DeleteContainer { path: Arc<str> },
@@ -43,7 +43,7 @@ pub enum Request {
     Check { path: Arc<str>, version: i32 },
     /// Waits until this server has applied everything the leader has proposed.
     Sync { path: Arc<str> },
-    /// Creates, deletes, setDatas and checks, executed atomically.
+    /// A sequence of `create`, `delete`, `setData` and `check` operations, executed atomically.
     Multi(Vec<Request>),
     /// Keeps the session alive.
     Ping,
@@ -53,27 +53,30 @@ pub enum Request {
     CloseSession,
     /// Authenticates the client; `kind` is always 0.
     Auth { kind: i32, scheme: Arc<str>, auth: Option<Bytes> },
-    /// The client's watches from before a reconnection, and the last zxid it saw. Watches that a
-    /// later change would have triggered fire at once. `exist` are watches on missing znodes.
+    /// Re-registers the client's watches after a reconnection, given the last zxid it saw. Watches
+    /// that a later change would have triggered fire immediately. `exist` lists watches on missing
+    /// znodes.
     SetWatches {
         relative_zxid: Zxid,
         data: Vec<Arc<str>>,
         exist: Vec<Arc<str>>,
         child: Vec<Arc<str>>,
     },
-    /// The same since 3.6: data, exist, child, persistent and persistent recursive watches.
+    /// Like `SetWatches`, since 3.6. `paths` holds the data, exist, child, persistent and
+    /// persistent recursive watches.
     SetWatches2 { relative_zxid: Zxid, paths: Box<[Vec<Arc<str>>; 5]> },
     /// Sets a persistent watch (3.6): `mode` is 0, or 1 for a recursive one.
     AddWatch { path: Arc<str>, mode: i32 },
-    /// Whether the client has a watch (3.5): 1 children, 2 data, 3 any, 4 persistent, 5 recursive.
+    /// Checks whether the client has a watch of this type (3.5): 1 children, 2 data, 3 any, 4
+    /// persistent, 5 recursive.
     CheckWatches { path: Arc<str>, watcher_type: i32 },
-    /// Removes such watches.
+    /// Removes the client's watches of this type. The types are the same as for `CheckWatches`.
     RemoveWatches { path: Arc<str>, watcher_type: i32 },
-    /// The ephemeral znodes of the session whose paths begin with this text (3.6).
+    /// Lists the session's ephemeral znodes whose paths start with this prefix (3.6).
     GetEphemerals { prefix: Arc<str> },
-    /// How many znodes are below this one, at any depth (3.6).
+    /// Counts all descendants of a znode (3.6).
     GetAllChildrenNumber { path: Arc<str> },
-    /// Several getData and getChildren, of which each may fail (3.6).
+    /// Several `getData` and `getChildren` operations, each of which can fail independently (3.6).
     MultiRead(Vec<Request>),
     /// The identities of the client (3.7).
     WhoAmI,
@@ -81,20 +84,20 @@ pub enum Request {
     Unknown { opcode: i32 },
 }
 
-/// One part of a multi.
+/// One operation in a multi.
 pub type MultiOp = Request;
 
 /// The flags of a create.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CreateFlags {
-    /// Deleted with the session.
+    /// The znode is deleted when its session ends.
     pub ephemeral: bool,
-    /// Gets an increasing number as a suffix.
+    /// The znode name gets a monotonically increasing suffix.
     pub sequential: bool,
 }
 
 impl CreateFlags {
-    /// `None` for containers and TTL znodes, which have requests of their own.
+    /// Returns `None` for containers and TTL znodes, which have their own request types.
     pub const fn from_wire(flags: i32) -> Option<Self> {
         match flags {
             0..=3 => Some(Self { ephemeral: flags & 1 != 0, sequential: flags & 2 != 0 }),
@@ -159,7 +162,7 @@ impl Request {
         )
     }
 
-    /// All paths in the request, including those in the parts of a multi.
+    /// All paths in the request, including those in the operations of a multi.
     pub(crate) fn paths_mut(&mut self) -> Vec<&mut Arc<str>> {
         match self {
             Self::Create { path, .. }
@@ -274,14 +277,14 @@ impl Request {
         })
     }
 
-    /// What follows the header, in the form that a follower also forwards to its leader.
+    /// The request body, in the same form that a follower forwards to its leader.
     pub fn body(&self) -> Bytes {
         let mut out = OutputArchive::new();
         self.write(&mut out);
         out.finish()
     }
 
-    /// The whole frame, with this number in its header.
+    /// Encodes the whole frame, with `xid` in its header.
     pub fn frame(&self, xid: i32) -> Bytes {
         let mut out = OutputArchive::framed();
         self.write(out.int(xid).int(self.opcode()));
@@ -341,8 +344,8 @@ impl Request {
     }
 }
 
-/// Reads the parts of a multi, each after a header `{type, done, err}`, until a header has `done`
-/// set.
+/// Reads the operations of a multi, each preceded by a `{type, done, err}` header, until a header
+/// has `done` set.
 pub(super) fn read_multi<T>(
     r: &mut InputArchive,
     part: impl Fn(i32, &mut InputArchive) -> Result<T, ReadError>,

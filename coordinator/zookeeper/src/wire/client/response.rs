@@ -1,5 +1,5 @@
-//! The responses of servers. A reply header with an error has no response; a failed multi has its
-//! errors in its parts.
+//! Server responses. A reply header with an error has no response body. A failed multi reports its
+//! errors in the per-operation results.
 
 use std::sync::Arc;
 
@@ -30,19 +30,19 @@ pub enum Response {
     Acl { acl: Arc<[Acl]>, stat: Stat },
     /// sync: the path of the request.
     Sync { path: Arc<str> },
-    /// multi: one result for each part. If one is an error, all are.
+    /// multi: one result per operation. If one result is an error, all are.
     Multi(Vec<MultiResult>),
-    /// multiRead: [`Self::Data`], [`Self::Children`] or an error code for each part.
+    /// multiRead: [`Self::Data`], [`Self::Children`] or an error code for each operation.
     MultiRead(Vec<Result<Response, i32>>),
-    /// getAllChildrenNumber. addWatch: always 0.
+    /// getAllChildrenNumber: the count. addWatch: always 0.
     Number(i32),
-    /// whoAmI: without the digests of passwords.
+    /// whoAmI: the client's identities, without password digests.
     WhoAmI(Vec<Identity>),
     /// delete, ping, closeSession, auth, setWatches: only the header.
     Empty,
 }
 
-/// The result of one part of a multi.
+/// The result of one operation in a multi.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MultiResult {
     /// The full path, including the sequential suffix.
@@ -55,7 +55,8 @@ pub enum MultiResult {
     SetData { stat: Stat },
     /// The znode had the expected version.
     Check,
-    /// The multi failed: 0 for a part before the failed one, −2 for one after it.
+    /// The multi failed. The code is 0 for operations before the failed one, and −2 for those after
+    /// it.
     Error { code: i32 },
 }
 
@@ -133,7 +134,7 @@ impl Response {
             }
             Self::Number(number) => out.int(*number),
             Self::WhoAmI(all) => {
-                out.vector(all, |out, one| out.string(&one.scheme).string(&one.id))
+                out.vector(all, |out, identity| out.string(&identity.scheme).string(&identity.id))
             }
             Self::Empty => out,
         }
