@@ -1,97 +1,101 @@
-//! The injected defects of the KRaft quorum and controller. `kafka_wire::defect` says which defects
-//! are kept.
+//! Injected bugs for the KRaft quorum and controller. See `kafka_wire::defect` for the inclusion
+//! criteria.
 
 machine::declare_defects! {
     // Elections
-    /// A leader that is restarted goes on leading in its epoch.
+    /// A restarted leader continues to lead in the same epoch.
     RestartsAsLeader,
     /// Votes are not written to `quorum-state`, so a restarted voter can vote again.
     ForgetsVote,
-    /// A voter that has voted for one candidate also grants its vote to the next. An epoch can have
-    /// two leaders.
+    /// A voter that has voted for one candidate also grants its vote to the next candidate. An
+    /// epoch can have two leaders.
     GrantsSecondVote,
-    /// A follower that has lost its leader leads without an election. An assertion stops it.
+    /// A follower that loses its leader becomes the leader without an election. This causes an
+    /// assertion failure.
     LeadsWithoutVotes,
     /// A voter whose pre-vote times out becomes a candidate.
     StandsWithoutPreVotes,
-    /// A follower grants all pre-votes although it fetches from its leader.
+    /// A follower grants all pre-votes even while it is fetching from its leader.
     GrantsPreVotesWhileFetching,
-    /// A candidate waits for its votes for ever.
+    /// A candidate waits indefinitely for votes.
     NeverRepeatsElection,
-    /// A voter that has lost its pre-vote does not return to its leader.
+    /// A voter that loses its pre-vote does not resume following its leader.
     StaysProspective,
     /// A leader without a majority stays the leader, as before 3.7 (KAFKA-15489).
     SkipsCheckQuorum,
 
     // The metadata log
-    /// A voter fetches the next records before it has flushed the last ones.
+    /// A voter fetches more records before it has flushed the previous ones.
     FetchesWithoutFlushing,
     /// A leader commits records of earlier epochs as soon as a majority has them.
     CommitsOldEpochsByCounting,
-    /// A leader ignores the last epoch of a follower's log.
+    /// When checking for divergence, a leader ignores the last epoch in a follower's log.
     ComparesOnlyOffsets,
-    /// A follower whose log has diverged removes all of it.
+    /// A follower whose log has diverged truncates the entire log.
     TruncatesBelowHighWatermark,
-    /// A broker takes all that it has fetched for committed. It acts on metadata that the next
-    /// leader may discard.
+    /// A broker treats all fetched records as committed. It acts on metadata that the next leader
+    /// may discard.
     ObserversApplyUncommitted,
     /// Retention deletes records that no snapshot contains.
     DeletesLogWithoutSnapshot,
-    /// A node that loads a metadata snapshot drops the configs of its topics.
+    /// A node that loads a metadata snapshot drops the topic configs.
     LoadsSnapshotWithoutConfigs,
-    /// The copy from ZooKeeper leaves out the configs.
+    /// The metadata migration from ZooKeeper omits the configs.
     CopiesWithoutConfigs,
-    /// In dual write, the driver fails at every change, although ZooKeeper works.
+    /// In dual-write mode, the migration driver fails on every change even though ZooKeeper is
+    /// healthy.
     FailsDualWrite,
-    /// Dual write leaves out new topics, so a rollback loses them.
+    /// Dual-write mode skips new topics, so a rollback loses them.
     DualWriteSkipsNewTopics,
-    /// Brokers in ZooKeeper mode get no StopReplica for a deleted topic, and keep its logs.
+    /// ZooKeeper-mode brokers receive no StopReplica request for a deleted topic, and keep its
+    /// logs.
     SendsNoStopReplicaInMigration,
-    /// A new controller finalizes the migration although it has the migration flag.
+    /// A new controller finalises the migration even though its migration flag is set.
     FinalizesAtFailover,
-    /// A new leader becomes the active controller before it has applied the records of earlier
-    /// epochs. It decides on outdated metadata.
+    /// A new leader becomes the active controller before it has applied the records from earlier
+    /// epochs. It makes decisions based on stale metadata.
     ActivatesBeforeReplay,
 
-    // Changes of the voters
-    /// A leader changes the voters while the last change is not committed.
+    // Voter changes
+    /// The leader starts a voter change before the previous one is committed.
     ChangesTwoVotersAtOnce,
-    /// A change of the voters is acknowledged when it is appended. The next leader may undo it.
+    /// A voter change is acknowledged as soon as it is appended. The next leader may undo it.
     AnswersVoterChangeBeforeCommit,
-    /// A restarted replica ignores the changes of the voters after its latest snapshot. It counts
-    /// majorities among outdated voters.
+    /// A restarted replica ignores voter changes after its latest snapshot. It computes majorities
+    /// from a stale voter set.
     RecoversVotersOfSnapshot,
 
     // The controller
-    /// Requests are answered when their records are written, not when they are committed.
+    /// The controller responds to requests when their records are written instead of when they are
+    /// committed.
     AnswersBeforeCommit,
-    /// Every new controller writes the bootstrap records.
+    /// Every new controller writes the bootstrap records again.
     RepeatsBootstrapRecords,
     /// A restarted broker gets the epoch of its previous registration.
     ReusesBrokerEpoch,
     /// A new controller fences the brokers that it has not heard from yet.
     GivesNoFreshSessions,
-    /// Silent brokers are not fenced.
+    /// Brokers that stop sending heartbeats are never fenced.
     NeverFences,
-    /// A broker that is unfenced does not get the partitions that have no leader.
+    /// An unfenced broker is not elected as the leader of leaderless partitions.
     ElectsNobodyOnUnfence,
-    /// A broker that is fenced or shuts down leaves only the ISRs that it leads. It blocks acks=all
-    /// in the others, and their leaders cannot add replicas.
+    /// A broker that is fenced or shuts down is removed only from the ISRs of partitions that it
+    /// leads. It blocks acks=all on its other partitions, whose leaders cannot expand their ISRs.
     KeepsFencedFollowersInIsr,
-    /// AlterPartition is accepted with an old partition epoch. A proposal that its leader has given
-    /// up overwrites a later ISR.
+    /// AlterPartition is accepted with a stale partition epoch. A proposal that the leader has
+    /// abandoned overwrites a later ISR.
     AcceptsStalePartitionEpoch,
-    /// A leader outside the ISR is elected although unclean elections are disabled.
+    /// A replica outside the ISR is elected leader although unclean elections are disabled.
     AlwaysElectsUncleanly,
-    /// Replicas remain eligible when the ISR is large enough to commit without them.
+    /// Replicas stay in the ELR when the ISR is large enough to commit without them.
     KeepsElrWhenIsrRecovers,
-    /// A replica remains eligible after an unclean shutdown.
+    /// A replica stays in the ELR after an unclean shutdown.
     KeepsElrAfterUncleanShutdown,
     /// The last leader is elected after an unclean shutdown, although the ELR still has a replica
     /// with all committed records.
     PrefersLastLeaderToElr,
     /// Partitions that are added to a topic get one replica.
     AddsPartitionsWithOneReplica,
-    /// A new value for a config that the topic already has is acknowledged, but not written.
+    /// A new value for an existing topic config is acknowledged but not written.
     WritesOnlyNewConfigKeys,
 }

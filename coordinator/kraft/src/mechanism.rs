@@ -1,4 +1,5 @@
-//! The KRaft mechanisms of a node: those of its release, unless a scenario chooses others.
+//! The KRaft mechanisms that a node uses: its release's defaults, unless the scenario overrides
+//! them.
 
 use std::ops::{Deref, DerefMut};
 
@@ -7,7 +8,7 @@ pub use kafka_wire::release::kraft_mechanisms::*;
 use machine::SortedSet;
 use serde::{Deserialize, Serialize};
 
-use crate::defect::InjectedDefect;
+use crate::defect::InjectedBug;
 
 /// The KRaft mechanisms of one controller or broker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,7 +17,7 @@ pub struct Mechanisms {
     #[serde(flatten)]
     pub chosen: KRaftMechanisms,
     #[serde(default)]
-    pub injected_defects: SortedSet<InjectedDefect>,
+    pub injected_bugs: SortedSet<InjectedBug>,
 }
 
 impl Default for Mechanisms {
@@ -40,17 +41,21 @@ impl DerefMut for Mechanisms {
 }
 
 impl Mechanisms {
-    /// A release without KRaft never uses them, and gets those of the latest one.
+    /// The mechanisms for a release. A release without KRaft never uses them, and gets the latest
+    /// release's values.
     pub fn of(release: &KafkaRelease) -> Self {
-        let kraft = release.kraft.or(KafkaRelease::LATEST.kraft).expect("the latest has KRaft");
-        Self { chosen: kraft.mechanisms, injected_defects: SortedSet::new() }
+        let kraft = release
+            .kraft
+            .or(KafkaRelease::LATEST.kraft)
+            .expect("the latest release supports KRaft");
+        Self { chosen: kraft.mechanisms, injected_bugs: SortedSet::new() }
     }
 
     pub fn has_defects(&self) -> bool {
-        !self.injected_defects.is_empty()
+        !self.injected_bugs.is_empty()
     }
 
-    pub fn has_defect(&self, defect: InjectedDefect) -> bool {
-        self.injected_defects.contains(&defect)
+    pub fn has_defect(&self, defect: InjectedBug) -> bool {
+        self.injected_bugs.contains(&defect)
     }
 }

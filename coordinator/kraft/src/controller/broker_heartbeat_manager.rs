@@ -1,11 +1,11 @@
-//! The sessions of brokers (`BrokerHeartbeatManager`), which exist only in the memory of the active
-//! controller, and what a heartbeat leads to.
+//! Broker sessions (`BrokerHeartbeatManager`), which exist only in the active controller's memory,
+//! and the state transitions that heartbeats trigger.
 //!
 //! ```text
-//! Fenced ─has read its registration─► Unfenced ─wants to stop, and leads─► ControlledShutdown
-//!    ▲                                   │                                     │ all have read
+//! Fenced ─replayed own registration─► Unfenced ─wants shutdown, has leaders─► ControlledShutdown
+//!    ▲                                   │                                     │ all brokers saw
 //!    └──────── session expires ──────────┤                                     ▼ the new leaders
-//!                                        └─wants to stop, and leads nothing─► ShutdownNow
+//!                                        └─wants shutdown, has no leaders─► ShutdownNow
 //! ```
 
 use kafka_wire::id::{BrokerId, Offset};
@@ -25,9 +25,9 @@ pub enum BrokerControlState {
 
 struct BrokerHeartbeatState {
     expires_at: Instant,
-    /// The last record that the broker has applied.
+    /// The offset of the last metadata record that the broker has applied.
     metadata_offset: Offset,
-    /// The last of the records that have moved its leaders away.
+    /// The offset of the last record that moved leadership away from the broker.
     controlled_shutdown_offset: Option<Offset>,
 }
 
@@ -37,7 +37,7 @@ pub struct BrokerHeartbeatManager {
 }
 
 impl BrokerHeartbeatManager {
-    /// Begins or extends a session.
+    /// Starts or renews a session.
     pub fn touch(&mut self, broker: BrokerId, metadata_offset: Offset, expires_at: Instant) {
         let controlled_shutdown_offset = self.controlled_shutdown_offset(broker);
         let state =

@@ -1,5 +1,6 @@
-//! The brokers of a cluster (`ClusterControlManager`): registration, heartbeats, fencing and
-//! controlled shutdown. In each method, `next_offset` is the offset that its first record gets.
+//! Broker membership (`ClusterControlManager`): registration, heartbeats, fencing and controlled
+//! shutdown. In each method, `next_offset` is the offset of the first record that the method
+//! writes.
 
 use kafka_wire::id::{BrokerEpoch, BrokerId, Offset};
 use kafka_wire::messages as m;
@@ -21,7 +22,8 @@ use crate::metadata::{
 
 const PRODUCER_ID_BLOCK_SIZE: i32 = 1000;
 
-/// The listeners and features of either registration request, which have types of their own.
+/// Extracts the listeners and features from a broker or controller registration request, which use
+/// different types for them.
 macro_rules! endpoints_and_features {
     ($request:expr) => {{
         let endpoints = $request.listeners.iter().map(|listener| ListenerEndpoint {
@@ -46,8 +48,8 @@ pub struct ClusterControlManager {
 }
 
 impl ClusterControlManager {
-    /// A new controller knows of no heartbeats, so every unfenced broker gets a whole session, even
-    /// one that has long been dead.
+    /// A new controller has seen no heartbeats, so every unfenced broker gets a full session, even
+    /// if it died long ago.
     pub fn activate(metadata: &MetadataWriter, now: Instant) -> Self {
         let mut expires_at = now + metadata.config.session_timeout;
         defect!(metadata.config.mechanisms, GivesNoFreshSessions => expires_at = now);
@@ -62,7 +64,8 @@ impl ClusterControlManager {
         self.heartbeats.list_countdowns(countdowns);
     }
 
-    /// A new incarnation begins fenced. One that repeats its request keeps its state.
+    /// Registers a broker. A new incarnation starts fenced; an incarnation that retries its
+    /// registration keeps its state.
     pub fn register_broker(
         &mut self,
         metadata: &mut MetadataWriter,
@@ -71,7 +74,7 @@ impl ClusterControlManager {
         now: Instant,
     ) -> Result<BrokerEpoch, ApiError> {
         let level = metadata.image().features.get(METADATA_VERSION).copied().unwrap_or_default();
-        let supported = request.features.iter().find(|it| *it.name == *METADATA_VERSION);
+        let supported = request.features.iter().find(|feature| *feature.name == *METADATA_VERSION);
         if *request.cluster_id != *metadata.config.cluster_id {
             return Err(error::INCONSISTENT_CLUSTER_ID.into());
         } else if supported.is_some_and(|supported| supported.max_supported_version < level) {
@@ -91,7 +94,7 @@ impl ClusterControlManager {
             }
             previous => {
                 let previous_epoch = previous.map(|previous| previous.broker_epoch);
-                // A broker knows its previous epoch only from the file of a clean shutdown.
+                // A broker knows its previous epoch only from the clean shutdown file.
                 let mut was_clean =
                     previous_epoch == Some(BrokerEpoch(request.previous_broker_epoch));
                 defect!(metadata.config.mechanisms, KeepsElrAfterUncleanShutdown => {
@@ -168,7 +171,8 @@ impl ClusterControlManager {
         invariant!(
             metadata.config.mechanisms,
             is_fenced == metadata.image().brokers[&broker].fenced,
-            "the answer to broker {broker} and its registration disagree on whether it is fenced"
+            "the heartbeat response for broker {broker} and its registration disagree on whether \
+             it is fenced"
         );
         if is_fenced && metadata.config.mechanisms.broker_session_end == BrokerSessionEnd::Fencing {
             self.heartbeats.remove(broker);
@@ -179,7 +183,7 @@ impl ClusterControlManager {
             .with_should_shut_down(next == ShutdownNow))
     }
 
-    /// Forgets a broker that will not return. It stays a replica of its partitions
+    /// Unregisters a permanently removed broker. It remains in the replica lists of its partitions
     /// (`ReplicationControlManager.unregisterBroker`).
     pub fn unregister_broker(
         &mut self,
@@ -198,14 +202,14 @@ impl ClusterControlManager {
     }
 
     pub fn next_expiry(&self) -> Option<Instant> {
-        // Only those requests start the timer (`rescheduleMaybeFenceStaleBrokers`).
+        // Only a registration or a heartbeat starts the timer (`rescheduleMaybeFenceStaleBrokers`).
         if !self.has_heard_of_broker {
             return None;
         }
         self.heartbeats.next_expiry().map(|(at, _)| at)
     }
 
-    /// Fences the broker that has been silent for the longest time, if its session has expired
+    /// Fences the broker with the oldest heartbeat, if its session has expired
     /// (`maybeFenceOneStaleBroker`).
     pub fn fence_stale_broker(
         &mut self,
@@ -224,7 +228,7 @@ impl ClusterControlManager {
     }
 }
 
-/// Whether a broker in this mode may register now (KIP-866).
+/// Checks whether the ZooKeeper migration state allows a broker in this mode to register (KIP-866).
 fn check_migration(
     metadata: &MetadataWriter,
     request: &m::BrokerRegistrationRequest,
@@ -235,7 +239,8 @@ fn check_migration(
         || !is_zk_broker && metadata.is_in_pre_migration()
     {
         Err(error::BROKER_ID_NOT_REGISTERED.into())
-    } else if is_zk_broker && !request.listeners.iter().any(|it| *it.name == **listener) {
+    } else if is_zk_broker && !request.listeners.iter().any(|endpoint| *endpoint.name == **listener)
+    {
         Err(error::INVALID_REGISTRATION.into())
     } else {
         Ok(())
@@ -249,9 +254,9 @@ fn fence(metadata: &mut MetadataWriter, broker: BrokerId, is_expired: bool) {
     let mut partitions = metadata.image().partitions();
     invariant!(
         metadata.config.mechanisms,
-        !partitions.any(|(_, it)| it.isr.contains(&broker)
-            && (it.leader == broker || it.isr.iter().any(|id| *id != broker))),
-        "the fenced broker {broker} still leads a partition, or is one of several in an ISR"
+        !partitions.any(|(_, partition)| partition.isr.contains(&broker)
+            && (partition.leader == broker || partition.isr.iter().any(|id| *id != broker))),
+        "fenced broker {broker} still leads a partition, or is still in an ISR with other members"
     );
 }
 
@@ -267,7 +272,7 @@ fn change_registration(
     metadata.write(MetadataRecord::BrokerRegistrationChange(change));
 }
 
-/// KIP-919. The registration has no effect on the quorum.
+/// Registers a controller (KIP-919). This has no effect on the quorum.
 pub fn register_controller(
     metadata: &mut MetadataWriter,
     request: &m::ControllerRegistrationRequest,
@@ -282,7 +287,7 @@ pub fn register_controller(
     }));
 }
 
-/// Forgets a controller that will not return. That has no effect on the quorum either.
+/// Unregisters a permanently removed controller. This has no effect on the quorum.
 pub fn unregister_controller(
     metadata: &mut MetadataWriter,
     controller_id: BrokerId,
@@ -299,7 +304,7 @@ pub fn unregister_controller(
     Ok(())
 }
 
-/// Gives a broker the next block of ids (`ProducerIdControlManager`, KIP-730).
+/// Allocates the next block of producer ids to a broker (`ProducerIdControlManager`, KIP-730).
 pub fn allocate_producer_ids(
     metadata: &mut MetadataWriter,
     request: &m::AllocateProducerIdsRequest,

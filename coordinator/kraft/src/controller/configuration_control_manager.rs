@@ -1,5 +1,4 @@
-//! The configs of brokers that are set at run time (`ConfigurationControlManager`). Callers
-//! validate the values.
+//! Dynamic broker configs (`ConfigurationControlManager`). Callers validate the values.
 
 use kafka_wire::id::BrokerId;
 use kafka_wire::{ApiError, error};
@@ -8,8 +7,9 @@ use machine::SortedMap;
 use super::metadata_writer::MIN_INSYNC_REPLICAS;
 use crate::metadata::{BROKER_RESOURCE, ClearElrRecord, MetadataImage, MetadataRecord};
 
-/// The records that set all values of a broker, or of all brokers for `None`. Unlike those of a
-/// topic, the keys that the request has `named` are written even if they keep their values.
+/// Returns the records that set all dynamic configs of a broker, or the cluster-wide defaults if
+/// `broker` is `None`. Unlike topic configs, the keys in `named` (those in the request) are written
+/// even if their values are unchanged.
 ///
 /// # Errors
 /// With eligible leader replicas, all brokers must have the same `min.insync.replicas`.

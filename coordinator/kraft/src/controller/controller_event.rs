@@ -1,5 +1,5 @@
-//! The events of a quorum controller. Those that tell of records are emitted when the records are
-//! committed.
+//! Quorum controller events. An event that describes metadata records is emitted when the records
+//! are committed.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,15 +21,15 @@ pub enum ControllerEvent {
         broker: BrokerId,
         epoch: BrokerEpoch,
     },
-    /// A heartbeat of the current registration has arrived, with the last record that the broker
-    /// has applied.
+    /// A heartbeat arrived for the broker's current registration, with the offset of the last
+    /// record that the broker has applied.
     SessionRenewed {
         broker: BrokerId,
         metadata_offset: Offset,
     },
-    /// The controller writes the records that fence a silent broker.
+    /// The controller is writing the records that fence a broker whose session expired.
     SessionExpired(BrokerId),
-    /// If its session has not expired, the broker has asked for it.
+    /// A broker was fenced, either because its session expired or at its own request.
     BrokerFenced {
         broker: BrokerId,
         is_expired: bool,
@@ -41,18 +41,19 @@ pub enum ControllerEvent {
         partition: TopicPartition,
         elr: Arc<[BrokerId]>,
     },
-    /// The controller accepts an ISR that a leader has derived from this partition epoch.
+    /// The controller accepted a leader's ISR change, which was based on this partition epoch.
     IsrAccepted {
         partition: TopicPartition,
         partition_epoch: i32,
     },
-    /// The controller accepts a reassignment. It is contradicted if a list of adding or removing
-    /// replicas is left over from the one that it replaces.
+    /// The controller accepted a reassignment. `is_contradicted` is true if the partition's
+    /// `adding_replicas` or `removing_replicas`, left over from the replaced reassignment, conflict
+    /// with the new target.
     ReassignmentAccepted {
         partition: TopicPartition,
         is_contradicted: bool,
     },
-    /// The response to a request is sent, which has written records up to this offset.
+    /// The controller responded to a request that wrote records up to this offset.
     WriteAnswered {
         api: &'static str,
         offset: Offset,
@@ -75,7 +76,7 @@ impl machine::Event for ControllerEvent {
         }
     }
 
-    fn coverage_mark(&self) -> Option<&'static str> {
+    fn coverage_point(&self) -> Option<&'static str> {
         match self {
             Self::Activated { .. } => Some("controller-elected"),
             Self::Renounced { .. } => Some("controller-resigned"),
@@ -85,7 +86,7 @@ impl machine::Event for ControllerEvent {
 }
 
 impl ControllerEvent {
-    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    /// Describes the event as a phrase that follows the node name. Debug events are not translated.
     pub fn message(&self) -> Message {
         match self {
             Self::Activated { epoch } => {
@@ -103,8 +104,10 @@ impl ControllerEvent {
                     "registers broker {broker} (broker epoch {epoch})"
                 )
             }
-            Self::SessionRenewed { broker, .. } => verbatim!("has a heartbeat of broker {broker}"),
-            Self::SessionExpired(broker) => verbatim!("ends the session of broker {broker}"),
+            Self::SessionRenewed { broker, .. } => {
+                verbatim!("receives a heartbeat from broker {broker}")
+            }
+            Self::SessionExpired(broker) => verbatim!("expires the session of broker {broker}"),
             Self::BrokerFenced { broker, is_expired: true } => {
                 message!(
                     "controller-fences-expired",
@@ -112,7 +115,10 @@ impl ControllerEvent {
                 )
             }
             Self::BrokerFenced { broker, .. } => {
-                message!("controller-fences-on-request", "fences broker {broker} at its request")
+                message!(
+                    "controller-fences-on-request",
+                    "fences broker {broker} at the broker's request"
+                )
             }
             Self::MigrationFinalized => {
                 message!(
@@ -140,11 +146,15 @@ impl ControllerEvent {
                 verbatim!("accepts an ISR for {partition} in partition epoch {partition_epoch}")
             }
             Self::ReassignmentAccepted { partition, is_contradicted } => {
-                let rest = if *is_contradicted { ", and keeps a list of the last one" } else { "" };
+                let rest = if *is_contradicted {
+                    ", but keeps the previous reassignment's pending replica changes"
+                } else {
+                    ""
+                };
                 verbatim!("accepts a reassignment of {partition}{rest}")
             }
             Self::WriteAnswered { api, offset } => {
-                verbatim!("answers {api}, whose records end at offset {offset}")
+                verbatim!("responds to {api}, whose records end at offset {offset}")
             }
         }
     }
@@ -156,7 +166,7 @@ impl fmt::Display for ControllerEvent {
     }
 }
 
-/// Why the controller has changed the state of a partition.
+/// Why the controller changed the state of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum StateChangeReason {
     /// The first leader of a new partition.
@@ -174,7 +184,7 @@ pub enum StateChangeReason {
     ControlledShutdown,
     /// A replica was removed from the ISR because its broker is offline.
     ReplicaOffline,
-    /// The partition gets other replicas.
+    /// The partition was reassigned to other replicas.
     Reassignment,
 }
 
@@ -189,7 +199,7 @@ impl fmt::Display for BrokerIds<'_> {
 }
 
 impl StateChangeReason {
-    /// A few words for the timeline.
+    /// A short description for the timeline.
     pub fn phrase(self) -> Phrase {
         match self {
             Self::Created => phrase!("reason-new-partition", "new partition"),

@@ -1,6 +1,6 @@
-//! Feature levels (KIP-584, KIP-778): those that a version supports, those with which it begins a
-//! new log (`ActivationRecordsGenerator`), and their changes (`FeatureControlManager`). Only the
-//! features of the coordinators can be downgraded, and `kraft.version` cannot be changed.
+//! Feature levels (KIP-584, KIP-778): the levels that a release supports, the initial levels in a
+//! new metadata log (`ActivationRecordsGenerator`), and level changes (`FeatureControlManager`).
+//! Only coordinator features can be downgraded, and `kraft.version` cannot be changed.
 
 use kafka_wire::messages::update_features_request::FeatureUpdateKey;
 use kafka_wire::release::KafkaRelease;
@@ -16,17 +16,18 @@ use crate::metadata::{
 };
 
 pub const METADATA_VERSION: &str = "metadata.version";
-/// Its level is in the control records of the quorum, not in the image.
+/// The level of this feature is stored in the quorum's control records, not in the metadata image.
 pub const KRAFT_VERSION: &str = "kraft.version";
 
-/// 4.0-IV1, whose records of partitions have the ELR.
+/// 4.0-IV1, whose partition records include the ELR.
 const METADATA_VERSION_WITH_ELR: i16 = 23;
 
 /// `FeatureUpdate.UpgradeType`
 const UPGRADE: i8 = 1;
 const UNSAFE_DOWNGRADE: i8 = 3;
 
-/// What brokers and controllers of a version state in their registrations.
+/// The supported features that brokers and controllers of this release advertise when they
+/// register.
 pub fn supported_features(release: &'static KafkaRelease) -> Vec<SupportedFeature> {
     let feature = |name: &str, (min_supported_version, max_supported_version)| SupportedFeature {
         name: name.to_owned(),
@@ -45,7 +46,7 @@ pub fn supported_features(release: &'static KafkaRelease) -> Vec<SupportedFeatur
     features
 }
 
-/// The levels that a new cluster of this release has.
+/// The initial feature levels of a new cluster on this release.
 pub fn default_features(release: &'static KafkaRelease, has_elr: bool) -> Vec<(&'static str, i16)> {
     let kraft = release.kraft();
     let mut levels = vec![(METADATA_VERSION, kraft.metadata_versions.1)];
@@ -54,8 +55,8 @@ pub fn default_features(release: &'static KafkaRelease, has_elr: bool) -> Vec<(&
     levels
 }
 
-/// The ELR is only safe if the controller and all leaders use the same `min.insync.replicas`. It is
-/// that of the controller's file, whatever the brokers have had
+/// The ELR is safe only if the controller and all leaders use the same `min.insync.replicas`. The
+/// value comes from the controller's config file, regardless of what the brokers used before
 /// (`ConfigurationControlManager.maybeGenerateElrSafetyRecords`).
 pub fn write_elr_safety_records(metadata: &mut MetadataWriter) {
     let record = |broker: &str, value| {
@@ -89,8 +90,9 @@ pub(super) fn write_bootstrap_records(metadata: &mut MetadataWriter) {
     metadata.write(MetadataRecord::EndTransaction(EmptyRecord {}));
 }
 
-/// What a controller writes first into an existing log. Without the flag of the migration it ends
-/// that, whatever the brokers and the other controllers are (KAFKA-20960).
+/// Writes the activation records to an existing log. A controller without the migration flag
+/// finalises the ZooKeeper migration, regardless of the state of the brokers and other controllers
+/// (KAFKA-20960).
 pub(super) fn write_activation_records(metadata: &mut MetadataWriter) {
     if metadata.image().has_open_transaction() {
         metadata.write(MetadataRecord::AbortTransaction(EmptyRecord {}));
@@ -103,12 +105,12 @@ pub(super) fn write_activation_records(metadata: &mut MetadataWriter) {
     }
 }
 
-/// The record for an update; `None` if the feature has that level already. `all` are the updates of
-/// its request.
+/// Returns the record for a feature update, or `None` if the feature is already at that level.
+/// `all` contains every update in the request.
 ///
 /// # Errors
-/// A node does not support the level, the direction is not the one that the update names, or the
-/// change is not simulated.
+/// Fails if a node does not support the level, the direction of the change does not match the
+/// upgrade type, or the change is not simulated.
 pub fn feature_level_record(
     metadata: &MetadataWriter,
     update: &FeatureUpdateKey,
@@ -125,8 +127,8 @@ pub fn feature_level_record(
     let current = if name == KRAFT_VERSION { kraft_version } else { finalized };
     let is_upgrade = update.upgrade_type == UPGRADE && !update.allow_downgrade;
     let changeable = metadata.config.release.kraft().coordinator_features;
-    let proposed = all.iter().find(|it| it.feature.as_str() == METADATA_VERSION);
-    let metadata_version = proposed.map(|it| it.max_version_level).or(metadata
+    let proposed = all.iter().find(|update| update.feature.as_str() == METADATA_VERSION);
+    let metadata_version = proposed.map(|update| update.max_version_level).or(metadata
         .image()
         .features
         .get(METADATA_VERSION)
@@ -160,7 +162,8 @@ pub fn feature_level_record(
     }
 }
 
-/// The first node that does not support the level: this controller, a broker or another controller.
+/// Identifies the first node that does not support the level: this controller, a broker or another
+/// controller.
 fn reason_not_supported(metadata: &MetadataWriter, name: &str, level: i16) -> Option<String> {
     let own = supported_features(metadata.config.release);
     let image = metadata.image();

@@ -1,5 +1,5 @@
-//! The metadata as the active controller sees it. A record takes effect here as soon as it is
-//! written, so that the next decision builds on it, long before it is committed.
+//! The active controller's view of the metadata. A record takes effect here as soon as it is
+//! written, well before it is committed, so that the next decision builds on it.
 
 use std::mem::take;
 
@@ -15,7 +15,7 @@ use crate::metadata::{MetadataImage, MetadataRecord, PartitionRegistration, ZkMi
 
 pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
-/// The values in the controller's own `server.properties`. Those of brokers do not count.
+/// The values from the controller's own `server.properties`. The brokers' settings are not used.
 #[derive(Clone, Debug)]
 pub struct QuorumControllerConfig {
     pub node_id: BrokerId,
@@ -24,9 +24,10 @@ pub struct QuorumControllerConfig {
     pub cluster_id: String,
     /// `broker.session.timeout.ms`
     pub session_timeout: Duration,
-    /// `metadata.max.idle.interval.ms`; zero for no NoOp records
+    /// `metadata.max.idle.interval.ms`; zero disables NoOp records.
     pub idle_interval_max: Duration,
-    /// `leader.imbalance.check.interval.seconds`; `None` without `auto.leader.rebalance.enable`
+    /// `leader.imbalance.check.interval.seconds`; `None` if `auto.leader.rebalance.enable` is
+    /// false.
     pub imbalance_check_interval: Option<Duration>,
     /// `unclean.leader.election.interval.ms`
     pub unclean_election_interval: Duration,
@@ -38,22 +39,24 @@ pub struct QuorumControllerConfig {
     pub num_partitions: i32,
     /// `default.replication.factor`
     pub replication_factor: i16,
-    /// Not a key of Kafka: a new process of a broker need not wait for the end of the old session.
+    /// Lets a restarted broker register without waiting for its old session to expire. This is not
+    /// a Kafka config.
     pub replaces_registration: bool,
-    /// The state with which it begins a log: `None` without `zookeeper.metadata.migration.enable`
+    /// The migration state for a new metadata log: `None` unless
+    /// `zookeeper.metadata.migration.enable` is set.
     pub first_migration_state: ZkMigrationState,
-    /// `inter.broker.listener.name`, on which it reaches brokers in ZooKeeper mode
+    /// `inter.broker.listener.name`, which the controller uses to reach ZooKeeper-mode brokers.
     pub inter_broker_listener: String,
 }
 
-/// What is to be reported once its records are committed.
+/// A change to report once its records are committed.
 pub enum MetadataChange {
     Event(ControllerEvent),
     Partition {
         name: TopicPartition,
         was: Box<PartitionRegistration>,
         now: Box<PartitionRegistration>,
-        /// `None` if the leader has asked for the change.
+        /// `None` if the partition leader requested the change.
         reason: Option<StateChangeReason>,
     },
 }
@@ -78,14 +81,15 @@ impl MetadataWriter {
         self.config.first_migration_state != ZkMigrationState::None
     }
 
-    /// Until the copy, only registrations and heartbeats are handled.
+    /// Whether the metadata has yet to be copied from ZooKeeper. Until then, only registrations and
+    /// heartbeats are handled.
     pub fn is_in_pre_migration(&self) -> bool {
         self.image.zk_migration_state == ZkMigrationState::PreMigration
     }
 
     pub fn write(&mut self, record: MetadataRecord) {
         self.records.push(record.encode(self.image.is_elr_enabled()));
-        self.image.replay_at_once(&record);
+        self.image.replay_immediately(&record);
     }
 
     /// Writes a record that creates or changes this partition.
@@ -97,13 +101,16 @@ impl MetadataWriter {
     ) {
         let was = self.image.partition(name).cloned();
         self.write(record);
-        let now = Box::new(self.image.partition(name).expect("it was just written").clone());
+        let now = Box::new(
+            self.image.partition(name).expect("the partition record was just written").clone(),
+        );
         self.assert_valid_change(name, was.as_ref(), &now);
         let was = Box::new(was.unwrap_or_default());
         self.changes.push(MetadataChange::Partition { name: name.clone(), was, now, reason });
     }
 
-    /// After a loss of committed records, a partition may be inconsistent already.
+    /// Asserts that a partition change is valid, allowing for partitions that are already
+    /// inconsistent because committed records were lost.
     fn assert_valid_change(
         &self,
         name: &TopicPartition,
@@ -124,7 +131,10 @@ impl MetadataWriter {
             );
         }
         if let Some(was) = was {
-            assert!(now.partition_epoch > was.partition_epoch, "{name} changes in the same epoch");
+            assert!(
+                now.partition_epoch > was.partition_epoch,
+                "{name} changes without an epoch bump"
+            );
             assert!(
                 now.leader == was.leader || now.leader_epoch > was.leader_epoch,
                 "{name} gets a second leader in epoch {}",
@@ -143,9 +153,9 @@ impl MetadataWriter {
         if !are_distinct(replicas) || !are_distinct(isr) {
             Some("a replica is listed twice")
         } else if !are_replicas(isr) {
-            Some("a member of the ISR is no replica")
+            Some("an ISR member is not a replica")
         } else if !are_replicas(adding) || !are_replicas(removing) {
-            Some("a broker that is being added or removed is no replica")
+            Some("an adding or removing replica is not in the replica list")
         } else if replicas.len() <= adding.len().max(removing.len()) {
             Some("no replica would be left")
         } else if leader.is_some() && !isr.contains(leader) {
@@ -173,7 +183,7 @@ impl MetadataWriter {
     pub fn check_broker_epoch(&self, broker: BrokerId, epoch: BrokerEpoch) -> Result<(), ApiError> {
         match self.image.brokers.get(&broker) {
             Some(registration) if registration.broker_epoch == epoch => Ok(()),
-            // `rehearsal ctl expire-session` speaks for a broker.
+            // `rehearsal ctl expire-session` sends requests on behalf of a broker.
             Some(_) if self.config.replaces_registration && epoch == BrokerEpoch(-1) => Ok(()),
             _ => Err(error::STALE_BROKER_EPOCH.into()),
         }
@@ -182,17 +192,19 @@ impl MetadataWriter {
     pub(super) fn allows_unclean_election(&self, topic: &str) -> bool {
         let dynamic =
             self.image.dynamic_config(topic, self.config.node_id, "unclean.leader.election.enable");
-        dynamic.map_or(self.config.unclean_leader_election, |it| it.eq_ignore_ascii_case("true"))
+        dynamic
+            .map_or(self.config.unclean_leader_election, |value| value.eq_ignore_ascii_case("true"))
     }
 
     pub(super) fn min_insync_replicas(&self, topic: &str) -> usize {
         let dynamic = self.image.dynamic_config(topic, self.config.node_id, MIN_INSYNC_REPLICAS);
-        dynamic.and_then(|it| it.parse().ok()).unwrap_or(self.config.min_insync_replicas) as usize
+        dynamic.and_then(|value| value.parse().ok()).unwrap_or(self.config.min_insync_replicas)
+            as usize
     }
 
-    /// The log directory of a broker. Several for one broker (KIP-858) are not simulated.
+    /// The broker's log directory. Multiple log directories per broker (KIP-858) are not simulated.
     pub(super) fn directory(&self, id: BrokerId) -> Uuid {
-        let registered = self.image.brokers.get(&id).and_then(|it| it.log_dirs.first());
+        let registered = self.image.brokers.get(&id).and_then(|broker| broker.log_dirs.first());
         registered.copied().unwrap_or_default()
     }
 }

@@ -1,9 +1,9 @@
-//! The active controller (KIP-631): it decides about brokers, topics and partitions, and expresses
-//! each decision as records for the metadata log.
+//! The active controller (KIP-631). It manages brokers, topics and partitions, and writes each
+//! decision to the metadata log as records.
 //!
-//! A standby controller has no state besides the image of the committed records. When it becomes
-//! the leader of the log, a [`QuorumController`] starts from a copy of that image. It is dropped,
-//! with everything that is not committed, when the leadership ends.
+//! A standby controller has no state other than the image of the committed records. When it becomes
+//! the Raft leader, a [`QuorumController`] starts from a copy of that image. When it loses
+//! leadership, the `QuorumController` is dropped together with all uncommitted state.
 
 mod broker_heartbeat_manager;
 mod cluster_control_manager;

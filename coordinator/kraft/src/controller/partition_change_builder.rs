@@ -1,8 +1,8 @@
-//! Turns the wanted ISR and replicas of a partition into a record (`PartitionChangeBuilder`). On
-//! the way it completes a reassignment, keeps the ELR, and chooses the leader.
+//! Builds the change record for a partition's target ISR and replicas (`PartitionChangeBuilder`).
+//! It also completes reassignments, maintains the ELR and elects the leader.
 //!
-//! The leader is the first of these whose broker is active, and has the disk that the replica is
-//! assigned to:
+//! The leader is the first of the following replicas whose broker is active and still has the disk
+//! that the replica is assigned to:
 //!
 //! 1. in a preferred election, the first replica, if it is in the ISR;
 //! 2. the current leader, if it is in the ISR;
@@ -18,7 +18,8 @@ use super::metadata_writer::MetadataWriter;
 use crate::mechanism::{DirectoryAssignment, ReassignmentCompletion};
 use crate::metadata::{MetadataRecord, PartitionChangeRecord, PartitionRegistration, RECOVERING};
 
-/// `DirectoryId.MIGRATING`: the replica was copied from ZooKeeper, which knows no disks.
+/// `DirectoryId.MIGRATING`: the replica was migrated from ZooKeeper, which does not track log
+/// directories.
 const MIGRATING: Uuid = Uuid::ZERO;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,12 +29,13 @@ pub enum LeaderElectionType {
     Unclean,
 }
 
-/// A change of a broker. If it leaves, its own record follows those of its partitions.
+/// A broker state change. If the broker is leaving, its own record is written after the partition
+/// records.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum BrokerTransition {
     Joins,
     Leaves(BrokerId),
-    /// It has restarted after an unclean shutdown, so it may have lost committed records.
+    /// The broker restarted after an unclean shutdown, so it may have lost committed records.
     RestartsUncleanly(BrokerId),
 }
 
@@ -41,7 +43,7 @@ pub struct PartitionChangeBuilder<'a> {
     metadata: &'a mut MetadataWriter,
     name: &'a TopicPartition,
     current: PartitionRegistration,
-    /// Callers set its lists of replicas, its ISR and its recovery state.
+    /// The target state. Callers set its replica lists, ISR and leader recovery state.
     pub target: PartitionRegistration,
     pub election: LeaderElectionType,
     pub transition: Option<BrokerTransition>,
@@ -56,9 +58,14 @@ pub fn without(all: &[BrokerId], others: &[BrokerId]) -> Vec<BrokerId> {
 }
 
 impl<'a> PartitionChangeBuilder<'a> {
-    /// The election is unclean if the topic allows that. The partition must exist.
+    /// Creates a builder for an existing partition. The election is unclean if the topic config
+    /// allows it.
     pub fn new(metadata: &'a mut MetadataWriter, name: &'a TopicPartition) -> Self {
-        let current = metadata.image().partition(name).expect("callers look it up").clone();
+        let current = metadata
+            .image()
+            .partition(name)
+            .expect("callers check that the partition exists")
+            .clone();
         let mut is_unclean = metadata.allows_unclean_election(&name.topic);
         defect!(metadata.config.mechanisms, AlwaysElectsUncleanly => is_unclean = true);
         let election =
@@ -104,7 +111,8 @@ impl<'a> PartitionChangeBuilder<'a> {
             }
         }
         if !has_elr {
-            // The last member stays: no other replica is known to have all committed records.
+            // Keep the last ISR member, because no other replica is known to have all committed
+            // records.
             if target.isr.is_empty() {
                 target.isr.clone_from(&current.isr);
             }
@@ -143,7 +151,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// A replica stays on its disk, and a new one is on that of its broker.
+    /// Existing replicas keep their log directory. A new replica gets its broker's log directory.
     fn assign_directories(&mut self) {
         let directory = |id: &BrokerId| match self.directory {
             Some((broker, directory)) if broker == *id => directory,
@@ -152,8 +160,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.target.directories = self.target.replicas.iter().map(directory).collect();
     }
 
-    /// Nothing is committed while the ISR is smaller than `min.insync.replicas`, so the replicas
-    /// that leave it then keep all committed records (KIP-966).
+    /// Nothing is committed while the ISR is smaller than `min.insync.replicas`, so replicas that
+    /// leave the ISR during that time still have all committed records (KIP-966).
     fn populate_elr(&mut self) {
         let Self { metadata, current, target, .. } = self;
         let min_isr = metadata.min_insync_replicas(&self.name.topic).min(current.replicas.len());
@@ -172,7 +180,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// The leader, and why it may lead if it is not in the ISR.
+    /// Returns the elected leader and, if it is not in the ISR, the reason why it is eligible.
     fn elect_leader(&self) -> (BrokerId, Option<StateChangeReason>) {
         let PartitionRegistration { replicas, isr, elr, last_known_elr, leader, .. } = &self.target;
         let is_preferred = self.election == LeaderElectionType::Preferred;
@@ -210,13 +218,12 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// `LeaderAcceptor` looks at the partition as it is before the change.
+    /// Like `LeaderAcceptor`, this checks the partition's state before the change.
     fn has_online_directory(&self, broker: BrokerId) -> bool {
         self.metadata.config.mechanisms.directory_assignment == DirectoryAssignment::Off
-            || self
-                .current
-                .directory(broker)
-                .is_none_or(|it| it == MIGRATING || it == self.metadata.directory(broker))
+            || self.current.directory(broker).is_none_or(|directory| {
+                directory == MIGRATING || directory == self.metadata.directory(broker)
+            })
     }
 
     fn record(&self) -> PartitionChangeRecord {
@@ -235,9 +242,10 @@ impl<'a> PartitionChangeBuilder<'a> {
             last_known_elr: changed(&current.last_known_elr, &target.last_known_elr),
             ..PartitionChangeRecord::default()
         };
-        // A smaller ISR needs no new leader epoch (KAFKA-15021), but a removed replica does.
+        // Shrinking the ISR does not bump the leader epoch (KAFKA-15021), but removing a replica
+        // does.
         let loses_replica = !without(&current.replicas, &target.replicas).is_empty();
-        // Brokers in ZooKeeper mode need it for both.
+        // ZooKeeper-mode brokers also need an epoch bump when the ISR shrinks.
         let shrinks_in_migration =
             self.metadata.is_migration_enabled() && !without(&current.isr, &target.isr).is_empty();
         if target.leader != current.leader || loses_replica || shrinks_in_migration {

@@ -1,5 +1,5 @@
-//! The active controller of one epoch (`QuorumController`): its activation, and the tasks that no
-//! request asks for. After each call, its owner appends [`QuorumController::take_batch`].
+//! The active controller for one epoch (`QuorumController`): activation and background tasks. After
+//! each call, the owner appends [`QuorumController::take_batch`] to the metadata log.
 
 use bytes::Bytes;
 use machine::{Context, Duration, Instant, defect};
@@ -12,7 +12,7 @@ use super::replication_control_manager::{elect_all_leaders, needs_election};
 use crate::mechanism::ControllerTasks;
 use crate::metadata::{EmptyRecord, MetadataImage, MetadataRecord};
 
-/// A shorter interval would leave no time for anything else.
+/// The minimum task interval. A shorter interval would starve all other work.
 const TASK_INTERVAL_MIN: Duration = Duration::from_millis(1);
 
 pub struct QuorumController {
@@ -22,12 +22,12 @@ pub struct QuorumController {
     no_op_at: Option<Instant>,
     preferred_election_at: Option<Instant>,
     unclean_election_at: Option<Instant>,
-    /// Whether partitions may need elections that are not scheduled.
+    /// Whether partitions may need elections that have not been scheduled yet.
     has_partition_changes: bool,
 }
 
 impl QuorumController {
-    /// The image must contain all records of earlier epochs.
+    /// Activates the controller. The image must contain all records from earlier epochs.
     pub fn activate(config: QuorumControllerConfig, image: MetadataImage, now: Instant) -> Self {
         let mut is_new_log = image.features.is_empty();
         let mut metadata = MetadataWriter::new(config, image);
@@ -67,7 +67,7 @@ impl QuorumController {
                 self.fencing_at = Some(now);
             }
         } else if is_due(&mut self.no_op_at) {
-            // Written even if the controller is busy (KIP-835).
+            // The NoOp record is written even if the controller is busy (KIP-835).
             self.metadata.write(MetadataRecord::NoOp(EmptyRecord {}));
         } else if is_due(&mut self.preferred_election_at) {
             elect_all_leaders(&mut self.metadata, false);
@@ -81,8 +81,8 @@ impl QuorumController {
         true
     }
 
-    /// The values of the records that were written since the last call, which must be committed
-    /// together or not at all, and what they change.
+    /// Returns the record values written since the last call, which must be committed atomically,
+    /// and the changes that they make.
     pub fn take_batch(&mut self, now: Instant) -> (Vec<Bytes>, Vec<MetadataChange>) {
         let (records, changes) = self.metadata.take_batch();
         self.has_partition_changes |= !changes.is_empty();
@@ -111,7 +111,8 @@ impl QuorumController {
             return;
         }
         let is_needed = |is_unclean| {
-            is_periodic || image.partitions().any(|(_, one)| needs_election(one, is_unclean))
+            is_periodic
+                || image.partitions().any(|(_, partition)| needs_election(partition, is_unclean))
         };
         if let Some(interval) = config.imbalance_check_interval
             && is_needed(false)

@@ -1,5 +1,5 @@
-//! Changes of existing partitions (`ReplicationControlManager`): because of their brokers, at the
-//! request of their leaders, by elections, and by reassignments.
+//! Changes to existing partitions (`ReplicationControlManager`), caused by broker state changes,
+//! AlterPartition requests, leader elections and reassignments.
 
 use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition, Uuid};
 use kafka_wire::messages::alter_partition_request::PartitionData;
@@ -20,7 +20,9 @@ pub fn partitions_where(
     is_wanted: &dyn Fn(&PartitionRegistration) -> bool,
 ) -> Vec<TopicPartition> {
     let wanted = metadata.image().partitions().filter(|(_, partition)| is_wanted(partition));
-    wanted.map(|(topic, one)| TopicPartition::new(topic.clone(), one.partition_id)).collect()
+    wanted
+        .map(|(topic, partition)| TopicPartition::new(topic.clone(), partition.partition_id))
+        .collect()
 }
 
 fn existing<'a>(
@@ -32,8 +34,8 @@ fn existing<'a>(
     })
 }
 
-/// `generateLeaderAndIsrUpdates`. A broker that joins may lead partitions that have no leader. It
-/// is up to the other leaders to add it to their ISRs.
+/// `generateLeaderAndIsrUpdates`. A broker that joins may become the leader of leaderless
+/// partitions. For other partitions, the current leader is responsible for adding it to the ISR.
 pub(super) fn update_leaders_and_isrs(
     metadata: &mut MetadataWriter,
     transition: BrokerTransition,
@@ -60,7 +62,7 @@ pub(super) fn update_leaders_and_isrs(
     }
 }
 
-/// A leader proposes an ISR (KIP-497). Returns the new state of the partition.
+/// Handles a leader's ISR proposal (KIP-497). Returns the new partition state.
 pub fn alter_partition<'a>(
     metadata: &'a mut MetadataWriter,
     sender: BrokerId,
@@ -69,7 +71,7 @@ pub fn alter_partition<'a>(
 ) -> Result<&'a PartitionRegistration, ApiError> {
     let partition = existing(metadata, name)?;
     let with_epochs = request.new_isr_with_epochs.iter();
-    let ids = request.new_isr.iter().chain(with_epochs.clone().map(|it| &it.broker_id));
+    let ids = request.new_isr.iter().chain(with_epochs.clone().map(|member| &member.broker_id));
     let isr: Vec<_> = ids.copied().collect();
     let is_valid = isr.contains(&sender)
         && partition.replicas.iter().filter(|id| isr.contains(id)).count() == isr.len()
@@ -77,20 +79,23 @@ pub fn alter_partition<'a>(
             RECOVERING => isr.len() == 1 && partition.leader_recovery_state == RECOVERING,
             other => other == RECOVERED,
         };
-    // A member must not be fenced (KIP-841), nor have restarted since its last fetch (KIP-903).
+    // An ISR member must not be fenced (KIP-841) or have restarted since its last fetch (KIP-903).
     let are_eligible = isr.iter().all(|id| metadata.image().is_active(*id))
-        && with_epochs.filter(|it| it.broker_epoch != BrokerEpoch::UNKNOWN.0).all(|it| {
-            let id = it.broker_id;
-            let epoch = BrokerEpoch(it.broker_epoch);
-            metadata.check_broker_epoch(id, epoch).is_ok()
-        });
+        && with_epochs.filter(|member| member.broker_epoch != BrokerEpoch::UNKNOWN.0).all(
+            |member| {
+                let id = member.broker_id;
+                let epoch = BrokerEpoch(member.broker_epoch);
+                metadata.check_broker_epoch(id, epoch).is_ok()
+            },
+        );
     let leader_epoch = partition.leader_epoch.0;
     let mut partition_epoch = partition.partition_epoch;
     defect!(metadata.config.mechanisms, AcceptsStalePartitionEpoch => {
         partition_epoch = partition_epoch.min(request.partition_epoch);
     });
     let refusals = [
-        // The leader knows of changes that this controller does not, so there is a later one.
+        // The leader knows of changes that this controller does not, so a newer controller must
+        // exist.
         (request.leader_epoch > leader_epoch, error::NOT_CONTROLLER),
         (request.partition_epoch > partition_epoch, error::NOT_CONTROLLER),
         (request.leader_epoch < leader_epoch, error::FENCED_LEADER_EPOCH),
@@ -111,7 +116,7 @@ pub fn alter_partition<'a>(
     if partition.leader == sender { Ok(partition) } else { Err(error::NEW_LEADER_ELECTED.into()) }
 }
 
-/// A broker has its replica on this disk (`handleAssignReplicasToDirs`, KIP-858).
+/// Assigns a broker's replica to a log directory (`handleAssignReplicasToDirs`, KIP-858).
 pub fn assign_replica_to_directory(
     metadata: &mut MetadataWriter,
     broker: BrokerId,
@@ -138,7 +143,8 @@ pub fn assign_replica_to_directory(
     Ok(())
 }
 
-/// Whether an unclean election, or else a preferred one, has something to do.
+/// Whether the partition needs an unclean election (if `is_unclean`) or a preferred election
+/// (otherwise).
 pub fn needs_election(partition: &PartitionRegistration, is_unclean: bool) -> bool {
     if is_unclean {
         !partition.leader.is_some()
@@ -147,7 +153,8 @@ pub fn needs_election(partition: &PartitionRegistration, is_unclean: bool) -> bo
     }
 }
 
-/// An election on request (KIP-460). An unclean one does not need the permission of the topic.
+/// Runs a requested leader election (KIP-460). An unclean election does not require the topic
+/// config to allow it.
 pub fn elect_leader(
     metadata: &mut MetadataWriter,
     name: &TopicPartition,
@@ -167,17 +174,17 @@ pub fn elect_leader(
     if builder.write(Some(reason)) { Ok(()) } else { Err(code.into()) }
 }
 
-/// The periodic elections. Unlike with ZooKeeper, no imbalance is tolerated.
+/// Runs the periodic leader elections. Unlike in ZooKeeper mode, no leader imbalance is tolerated.
 pub(super) fn elect_all_leaders(metadata: &mut MetadataWriter, is_unclean: bool) {
     for name in partitions_where(metadata, &|partition| needs_election(partition, is_unclean)) {
         if !is_unclean || metadata.allows_unclean_election(&name.topic) {
-            // A partition without a candidate is tried again the next time.
+            // A partition without a candidate is retried in the next round.
             let _ = elect_leader(metadata, &name, is_unclean);
         }
     }
 }
 
-/// For a client that wants the number of replicas to stay as it is (KIP-860).
+/// Checks a reassignment from a client that disallows replication factor changes (KIP-860).
 pub fn check_replication_factor(
     metadata: &MetadataWriter,
     name: &TopicPartition,
@@ -193,8 +200,9 @@ pub fn check_replication_factor(
     Ok(())
 }
 
-/// Begins a reassignment, or replaces the one in progress (KIP-455). No replica is removed yet.
-/// Returns whether a list of the replaced one is left that contradicts the request.
+/// Starts a reassignment, or replaces the one in progress (KIP-455). No replica is removed yet.
+/// Returns whether the partition's `adding_replicas` or `removing_replicas`, left over from the
+/// replaced reassignment, conflict with the request.
 pub fn reassign_partition(
     metadata: &mut MetadataWriter,
     name: &TopicPartition,
@@ -223,7 +231,7 @@ pub fn reassign_partition(
     Ok(is_contradicted)
 }
 
-/// Removes the replicas that a reassignment has added (`PartitionReassignmentRevert`).
+/// Cancels a reassignment by removing the replicas that it added (`PartitionReassignmentRevert`).
 pub fn cancel_reassignment(
     metadata: &mut MetadataWriter,
     name: &TopicPartition,

@@ -1,16 +1,17 @@
-//! Places the replicas of new partitions (`StripedReplicaPlacer`). Racks take turns, and so do the
-//! brokers within each rack. Fenced brokers get replicas too, but last in their rack, and never the
-//! first one of a partition.
+//! Places the replicas of new partitions (`StripedReplicaPlacer`), round-robin across racks and
+//! across the brokers in each rack. Fenced brokers also get replicas, but they come last in their
+//! rack and never get a partition's first replica.
 
 use kafka_wire::id::BrokerId;
 use machine::{Rng, SortedMap};
 
 use crate::metadata::BrokerRegistration;
 
-/// The unfenced and the fenced brokers of one rack, each in the order of their next turns.
+/// The unfenced and the fenced brokers in one rack, each list in round-robin order.
 type RackBrokers = [Vec<BrokerId>; 2];
 
-/// The replicas of each partition, or why the replication factor is not possible.
+/// Returns the replicas for each partition, or the reason why the replication factor cannot be
+/// satisfied.
 pub fn place(
     brokers: &[&BrokerRegistration],
     partitions: usize,
@@ -38,7 +39,7 @@ pub fn place(
     for partition in 1..=partitions {
         placements.push(place_partition(&mut racks, replication_factor));
         rotate(&mut racks, 1);
-        // Otherwise the same sets of replicas would repeat.
+        // Reshuffle, so that the same replica sets do not repeat.
         if partition % unfenced == 0 && unfenced > 1 {
             rng.shuffle(&mut racks);
             racks.iter_mut().flatten().for_each(|list| rng.shuffle(list));

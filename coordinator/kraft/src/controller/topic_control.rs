@@ -95,7 +95,7 @@ fn validate_new_name(metadata: &MetadataWriter, name: &str) -> Result<(), ApiErr
     }
 }
 
-/// Validates a new number of partitions, and chooses the replicas of the additional ones.
+/// Validates a new partition count, and chooses the replicas for the added partitions.
 pub fn assign_partitions(
     metadata: &MetadataWriter,
     topic: &CreatePartitionsTopic,
@@ -106,7 +106,8 @@ pub fn assign_partitions(
     let wanted = topic.count;
     let additional = usize::try_from(wanted).unwrap_or(0).saturating_sub(count);
     if additional == 0 {
-        let message = format!("Topic already has {count} partition(s); {wanted} is no increase.");
+        let message =
+            format!("Topic already has {count} partition(s); {wanted} would not be an increase.");
         return refuse(error::INVALID_PARTITIONS, &message);
     }
     let mut factor = partitions.first().map_or(1, |first| first.replicas.len());
@@ -114,7 +115,7 @@ pub fn assign_partitions(
     let Some(assignments) = &topic.assignments else {
         return assign_automatically(metadata, additional, factor, rng);
     };
-    let lists: Vec<_> = assignments.iter().map(|one| &one.broker_ids).collect();
+    let lists: Vec<_> = assignments.iter().map(|assignment| &assignment.broker_ids).collect();
     if lists.len() != additional {
         let given = lists.len();
         let message = format!("{additional} partition(s) are added, with {given} assignment(s).");
@@ -185,7 +186,8 @@ fn assign_manually(
     Ok(assignment)
 }
 
-/// Fenced brokers are allowed (`validateManualPartitionAssignment`).
+/// Validates a manual replica assignment, which may include fenced brokers
+/// (`validateManualPartitionAssignment`).
 pub(super) fn validate_replicas(
     metadata: &MetadataWriter,
     replicas: &[BrokerId],
@@ -205,7 +207,7 @@ fn invalid_assignment<T>(what: &str) -> Result<T, ApiError> {
     refuse(error::INVALID_REPLICA_ASSIGNMENT, &message)
 }
 
-/// The assignment is the result of [`assign_topic`].
+/// Creates a topic. The assignment comes from [`assign_topic`].
 pub fn create_topic(
     metadata: &mut MetadataWriter,
     name: &str,
@@ -218,7 +220,7 @@ pub fn create_topic(
     create_partitions(metadata, name, assignment);
 }
 
-/// The assignment is the result of [`assign_partitions`].
+/// Adds partitions to a topic. The assignment comes from [`assign_partitions`].
 pub fn create_partitions(metadata: &mut MetadataWriter, topic: &str, assignment: TopicAssignment) {
     let TopicImage { id: topic_id, ref partitions, .. } = metadata.image().topics[topic];
     for (partition_id, replicas) in (partitions.len() as i32..).zip(assignment) {
@@ -238,7 +240,8 @@ pub fn create_partitions(metadata: &mut MetadataWriter, topic: &str, assignment:
     }
 }
 
-/// Sets all own values of an existing topic. Allowing unclean elections starts none.
+/// Replaces all config overrides of an existing topic. Enabling unclean leader election does not
+/// trigger an election.
 pub fn replace_config(metadata: &mut MetadataWriter, topic: &str, new: &SortedMap<String, String>) {
     let old = metadata.image().topics[topic].config.clone();
     let differs = |name: &str| old.get(name) != new.get(name);
@@ -250,14 +253,15 @@ pub fn replace_config(metadata: &mut MetadataWriter, topic: &str, new: &SortedMa
         });
         metadata.write(MetadataRecord::config(TOPIC_RESOURCE, topic, name, value));
     }
-    // With another minimum, records may be committed without the ELR (KAFKA-16540).
+    // With a different `min.insync.replicas`, records may be committed that the ELR members do not
+    // have (KAFKA-16540).
     if differs(MIN_INSYNC_REPLICAS) && metadata.image().is_elr_enabled() {
         metadata.write(MetadataRecord::ClearElr(ClearElrRecord { topic_name: topic.to_owned() }));
     }
 }
 
-/// Nobody waits for the brokers: each deletes its replicas when it reads the record. Returns the
-/// id of the topic.
+/// Deletes a topic and returns its id. The controller does not wait for the brokers; each broker
+/// deletes its replicas when it reads the record.
 pub fn delete_topic(metadata: &mut MetadataWriter, name: &str) -> Result<Uuid, ApiError> {
     let topic_id = metadata.image().topics.get(name).ok_or(error::UNKNOWN_TOPIC_OR_PARTITION)?.id;
     metadata.write(MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id }));

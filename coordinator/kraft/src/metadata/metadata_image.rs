@@ -1,5 +1,5 @@
-//! The state of a cluster at one offset of the metadata log (`MetadataImage`), and what has changed
-//! since an earlier one (`MetadataDelta`).
+//! The cluster state at one offset of the metadata log (`MetadataImage`), and the changes since an
+//! earlier offset (`MetadataDelta`).
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -23,14 +23,15 @@ pub const ELR_FEATURE: &str = "eligible.leader.replicas.version";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MetadataImage {
-    /// Levels above 0, by name. Empty until the first controller has written the bootstrap records.
+    /// Feature levels above 0, keyed by feature name. Empty until the first controller has written
+    /// the bootstrap records.
     pub features: SortedMap<String, i16>,
     pub brokers: SortedMap<BrokerId, BrokerRegistration>,
     pub controllers: SortedMap<BrokerId, ControllerRegistration>,
     pub topics: SortedMap<Arc<str>, TopicImage>,
     /// Dynamic defaults for all brokers, which override their `server.properties`.
     pub cluster_config: SortedMap<String, String>,
-    /// Dynamic values for single nodes, which override those. None of the maps is empty.
+    /// Per-node dynamic configs, which override `cluster_config`. None of the inner maps is empty.
     pub broker_configs: SortedMap<BrokerId, SortedMap<String, String>>,
     pub next_producer_id: i64,
     pub zk_migration_state: ZkMigrationState,
@@ -42,17 +43,17 @@ pub struct MetadataImage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TopicImage {
     pub id: Uuid,
-    /// By number.
+    /// The partitions, indexed by partition number.
     pub partitions: Vec<PartitionRegistration>,
-    /// The topic's own values.
+    /// The topic-level config overrides.
     pub config: SortedMap<String, String>,
 }
 
-/// What records have changed. All but the deleted topics and unregistered brokers exist in the
-/// image.
+/// The changes made by replayed records. Everything listed exists in the image, except deleted
+/// topics and unregistered brokers.
 #[derive(Clone, Debug, Default)]
 pub struct MetadataDelta {
-    /// A new topic may have the same name.
+    /// Deleted topics. A new topic with the same name may exist in the image.
     pub deleted_topics: Vec<(Arc<str>, TopicImage)>,
     pub partitions: SortedSet<TopicPartition>,
     /// Topics that are new, or whose own or inherited config has changed.
@@ -88,10 +89,12 @@ impl MetadataImage {
         self.topics.get(&name.topic)?.partition(name.partition)
     }
 
-    /// All partitions, each with the name of its topic.
+    /// All partitions, each with its topic name.
     pub fn partitions(&self) -> impl Iterator<Item = (&Arc<str>, &PartitionRegistration)> {
         let topics = self.topics.iter();
-        topics.flat_map(|(name, topic)| topic.partitions.iter().map(move |one| (name, one)))
+        topics.flat_map(|(name, topic)| {
+            topic.partitions.iter().map(move |partition| (name, partition))
+        })
     }
 
     /// See [`BrokerRegistration::is_active`].
@@ -103,21 +106,22 @@ impl MetadataImage {
         self.features.get(ELR_FEATURE).is_some_and(|level| *level > 0)
     }
 
-    /// The value of a topic, or else of a node, or else of the cluster, for a config that has the
-    /// same name in all of them.
+    /// Resolves a dynamic config: the topic's value, then the node's, then the cluster default. The
+    /// config must have the same name at all three levels.
     pub fn dynamic_config(&self, topic: &str, node: BrokerId, name: &str) -> Option<&str> {
         let of_topic = self.topics.get(topic).map(|topic| &topic.config);
         let configs = [of_topic, self.broker_configs.get(&node), Some(&self.cluster_config)];
         configs.into_iter().flatten().find_map(|config| config.get(name)).map(|value| value.trim())
     }
 
-    /// The values that were set for a broker at run time, or for all brokers with `None`.
+    /// A broker's dynamic configs, or the cluster-wide defaults if `broker` is `None`.
     pub fn broker_config(&self, broker: Option<BrokerId>) -> Option<&SortedMap<String, String>> {
         broker.map_or(Some(&self.cluster_config), |id| self.broker_configs.get(&id))
     }
 
-    /// Applies the next record of the log. One that refers to something unknown is skipped, as
-    /// brokers do after logging a fault. That can only happen if committed records were lost.
+    /// Applies the next record from the log. A record that refers to an unknown entity is skipped,
+    /// as real brokers do after logging a fault. This can happen only if committed records were
+    /// lost.
     pub fn replay(&mut self, record: &MetadataRecord, delta: &mut MetadataDelta) {
         match (record, &mut self.transaction) {
             (MetadataRecord::BeginTransaction(_), open) => *open = Some(Vec::new()),
@@ -133,8 +137,9 @@ impl MetadataImage {
         }
     }
 
-    /// The active controller builds on the records of its own transaction.
-    pub fn replay_at_once(&mut self, record: &MetadataRecord) {
+    /// Applies a record immediately, even inside a transaction, because the active controller
+    /// builds on its own transaction's records.
+    pub fn replay_immediately(&mut self, record: &MetadataRecord) {
         self.try_replay(record, &mut MetadataDelta::default());
     }
 
@@ -265,7 +270,7 @@ impl MetadataImage {
         }
     }
 
-    /// The values of records that result in this image.
+    /// The record values that recreate this image.
     pub fn snapshot(&self) -> Vec<Bytes> {
         let mut values = Vec::new();
         let is_elr_enabled = self.is_elr_enabled();
@@ -312,15 +317,17 @@ impl MetadataImage {
         values
     }
 
-    /// Equal images have equal checksums. It covers every field, also one that a snapshot forgets.
-    /// The value depends on the platform, so it is only compared within one run.
+    /// A checksum that is equal for equal images. It covers every field, including any that a
+    /// snapshot wrongly omits. The value is platform-dependent, so it is compared only within one
+    /// run.
     pub fn checksum(&self) -> u32 {
         let mut hasher = BufferedCrc32c::default();
         self.hash(&mut hasher);
         hasher.finish() as u32
     }
 
-    /// Replaces this image by the result of these record values. All of it counts as changed.
+    /// Replaces this image with the result of replaying these record values. Everything is marked
+    /// as changed.
     pub fn load_snapshot(
         &mut self,
         values: &[Bytes],
@@ -340,7 +347,8 @@ impl MetadataImage {
     }
 }
 
-/// Computes the checksum at the end, because each call costs more than the few bytes of a field.
+/// Buffers its input and computes the checksum once at the end, because the per-call overhead
+/// outweighs the cost of a field's few bytes.
 #[derive(Default)]
 struct BufferedCrc32c(Vec<u8>);
 

@@ -1,5 +1,5 @@
-//! The content of the metadata log (KIP-631): its records, and the image of the cluster that
-//! results from them. Controllers, brokers and checks all replay the log with this code.
+//! The contents of the metadata log (KIP-631): its records, and the cluster image built from them.
+//! Controllers, brokers and invariants all replay the log with this code.
 
 mod metadata_image;
 mod records;

@@ -1,26 +1,27 @@
-//! The records of the metadata log, in the bytes of Kafka 3.9 to 4.4 (`MetadataRecordSerde`).
-//! Records for ACLs, quotas, SCRAM and delegation tokens are not simulated.
+//! Metadata log records, in the binary format of Kafka 3.9 to 4.4 (`MetadataRecordSerde`). Records
+//! for ACLs, quotas, SCRAM and delegation tokens are not simulated.
 
 use bytes::Bytes;
 use kafka_wire::codec::{Codec, Encoding, Reader};
 use kafka_wire::id::{BrokerEpoch, BrokerId, LeaderEpoch, Uuid};
 use kafka_wire::{Malformed, message_structs};
 
-/// The `leader` of a [`PartitionChangeRecord`] that begins no new leader epoch.
+/// The `leader` value for a [`PartitionChangeRecord`] that does not bump the leader epoch.
 pub const NO_LEADER_CHANGE: BrokerId = BrokerId(-2);
 
-/// `LeaderRecoveryState` (KIP-704): an uncleanly elected leader is recovering until it tells the
-/// controller otherwise.
+/// `LeaderRecoveryState` (KIP-704): an uncleanly elected leader is recovering until it reports to
+/// the controller that it has recovered.
 pub const RECOVERING: i8 = 1;
 pub const RECOVERED: i8 = 0;
 
-/// How far the metadata has moved from ZooKeeper into the log (KIP-866).
+/// The state of the ZooKeeper-to-KRaft migration (KIP-866).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, serde::Serialize)]
 pub enum ZkMigrationState {
-    /// This quorum can never take it over.
+    /// This quorum can never take over metadata from ZooKeeper.
     #[default]
     None = 0,
-    /// It was copied, and is written to both.
+    /// The metadata has been copied, and changes are written to both the log and ZooKeeper
+    /// (dual-write mode).
     Migration = 1,
     PreMigration = 2,
     PostMigration = 3,
@@ -42,12 +43,12 @@ message_structs! {
         max_supported_version: i16,
     }
 
-    /// A `RegisterBrokerRecord`. In an image, later changes are included.
+    /// A `RegisterBrokerRecord`. In a metadata image, it also reflects later changes.
     #[derive(Hash)]
     struct BrokerRegistration {
         broker_id: BrokerId,
         is_migrating_zk_broker: bool [2..],
-        /// Chosen anew by each process.
+        /// Generated anew each time the broker process starts.
         incarnation_id: Uuid,
         /// The offset of the first registration of this incarnation.
         broker_epoch: BrokerEpoch,
@@ -80,12 +81,12 @@ message_structs! {
         topic_id: Uuid,
     }
 
-    /// A `PartitionRecord`. In an image, later changes are included.
+    /// A `PartitionRecord`. In a metadata image, it also reflects later changes.
     #[derive(Hash)]
     struct PartitionRegistration {
         partition_id: i32,
         topic_id: Uuid,
-        /// The first one is the preferred leader.
+        /// The first replica is the preferred leader.
         replicas: Vec<BrokerId>,
         isr: Vec<BrokerId>,
         removing_replicas: Vec<BrokerId>,
@@ -97,13 +98,14 @@ message_structs! {
         partition_epoch: i32,
         /// The log directory of each replica (KIP-858).
         directories: Vec<Uuid> [1..],
-        /// Eligible leader replicas (KIP-966): outside the ISR, but with all committed records.
+        /// Eligible leader replicas (KIP-966): replicas outside the ISR that have all committed
+        /// records.
         elr: Vec<BrokerId> [2..] as tag 1,
-        /// Despite its name: the last leader of a partition whose ISR is empty.
+        /// Despite its name, this holds the last leader of a partition whose ISR is empty.
         last_known_elr: Vec<BrokerId> [2..] as tag 2,
     }
 
-    /// Fields with their default value change nothing.
+    /// A partition change. Fields that have their default value are left unchanged.
     #[derive(Hash)]
     struct PartitionChangeRecord {
         partition_id: i32,
@@ -143,7 +145,7 @@ message_structs! {
     struct ProducerIdsRecord {
         broker_id: BrokerId,
         broker_epoch: BrokerEpoch,
-        /// The first id after the block that this broker gets.
+        /// The first producer id after the block allocated to this broker.
         next_producer_id: i64,
     }
 
@@ -174,7 +176,7 @@ message_structs! {
 
     #[derive(Hash)]
     struct ClearElrRecord {
-        /// Empty for all topics.
+        /// The topic name; empty means all topics.
         topic_name: String,
     }
 
@@ -190,7 +192,7 @@ macro_rules! metadata_records {
         pub enum MetadataRecord { $($name($record),)* }
 
         impl MetadataRecord {
-            /// Reads the value of a record of the metadata log.
+            /// Decodes the value of a metadata log record.
             pub fn decode(value: &Bytes) -> Result<Self, Malformed> {
                 let [FRAME_VERSION, key, version @ 0..=4, ..] = value[..] else {
                     return Err(Malformed::new("not a metadata record of a known version"));
@@ -208,7 +210,8 @@ macro_rules! metadata_records {
                 Err(Malformed::new(format!("cannot read a metadata record of type {key}")))
             }
 
-            /// In the version that a cluster with or without eligible leader replicas writes.
+            /// Encodes the record. The record version depends on whether eligible leader replicas
+            /// are enabled.
             pub fn encode(&self, is_elr_enabled: bool) -> Bytes {
                 let version = self.version(is_elr_enabled);
                 let key = match self { $(Self::$name(_) => $key,)* };
@@ -280,13 +283,14 @@ impl PartitionRegistration {
         !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
     }
 
-    /// The disk to which the replica of a broker is assigned.
+    /// The log directory to which the broker's replica is assigned.
     pub fn directory(&self, broker: BrokerId) -> Option<Uuid> {
         let index = self.replicas.iter().position(|id| *id == broker)?;
         self.directories.get(index).copied()
     }
 
-    /// Applies a change. A new leader epoch begins if it names a leader, even the same one.
+    /// Applies a change. If the change specifies a leader, even the current one, the leader epoch
+    /// is bumped.
     pub fn merge(&mut self, change: &PartitionChangeRecord) {
         for (list, new) in [
             (&mut self.replicas, &change.replicas),

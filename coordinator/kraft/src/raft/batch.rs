@@ -1,4 +1,4 @@
-//! Batches of the metadata log, and positions in it.
+//! Metadata log batches and positions.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use kafka_wire::id::{LeaderEpoch, Offset};
 use kafka_wire::record_batch::{self, BatchBuilder, Record, RecordBatchHeader};
 use serde::Serialize;
 
-/// The end of a log or of a snapshot. Of two logs, the greater one is more up to date.
+/// The end position of a log or snapshot. The log with the greater value is more up to date.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct OffsetAndEpoch {
     /// The epoch of the last record.
@@ -28,9 +28,9 @@ pub struct Batch {
     pub base_offset: Offset,
     pub last_offset: Offset,
     pub epoch: LeaderEpoch,
-    /// ms since 1970
+    /// Milliseconds since the Unix epoch.
     pub timestamp: i64,
-    /// The values of the records; none for a control batch.
+    /// The record values; empty for a control batch.
     #[serde(skip)]
     pub records: Vec<Bytes>,
 }
@@ -49,11 +49,11 @@ pub struct EncodedBatch {
 }
 
 impl EncodedBatch {
-    /// Gives a newly built batch its place in a log.
+    /// Assigns a base offset and epoch to a newly built batch.
     pub fn at(built: Bytes, base_offset: Offset, epoch: LeaderEpoch) -> Self {
         let mut bytes = BytesMut::from(built);
         record_batch::set_offset_and_epoch(&mut bytes, base_offset, epoch);
-        let header = RecordBatchHeader::read(&bytes).expect("it was built here");
+        let header = RecordBatchHeader::read(&bytes).expect("the batch was built locally");
         Self { header, bytes: bytes.freeze() }
     }
 
@@ -86,7 +86,7 @@ impl EncodedBatch {
     }
 }
 
-/// A batch of records with these values, of which there must be at least one.
+/// Builds a batch with these record values. `values` must not be empty.
 pub fn data_batch(values: &[Bytes], timestamp: i64) -> Bytes {
     let mut batch = BatchBuilder::with_capacity(128);
     for value in values {

@@ -1,4 +1,4 @@
-//! The settings of a replica of the metadata log.
+//! The configuration of a metadata log replica.
 
 use kafka_wire::id::{BrokerId, Uuid};
 use kafka_wire::release::KafkaRelease;
@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::mechanism::Mechanisms;
 
-/// Addresses are `host:port`.
+/// The Raft configuration for one node. Addresses are `host:port`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RaftConfig {
     /// `node.id`
     pub node_id: BrokerId,
-    /// Whether it is a voter or can become one.
+    /// Whether the node is a voter or can become one.
     pub is_controller: bool,
     pub release: &'static KafkaRelease,
     pub mechanisms: Mechanisms,
@@ -20,16 +20,17 @@ pub struct RaftConfig {
     pub metadata_log_dir: String,
     /// The first of `controller.listener.names`
     pub listener_name: String,
-    /// Where a controller says that others reach this listener.
+    /// The address that a controller advertises for this listener.
     pub advertised_address: Option<String>,
     pub quorum: QuorumConfig,
     pub format: StorageFormat,
-    /// The id of the disk, if this is a broker in ZooKeeper mode. That one formats nothing, and
-    /// deletes its metadata log at each start (`KafkaRaftManager.maybeDeleteMetadataLogDir`).
+    /// The log directory id, if this is a ZooKeeper-mode broker. Such a broker does not format its
+    /// storage, and deletes its metadata log on every start
+    /// (`KafkaRaftManager.maybeDeleteMetadataLogDir`).
     pub zk_broker_directory: Option<Uuid>,
 }
 
-/// `QuorumConfig` and `MetadataLogConfig`. Each field names its key.
+/// `QuorumConfig` and `MetadataLogConfig`. Each field documents its config key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumConfig {
     /// `controller.quorum.voters`
@@ -63,7 +64,7 @@ pub struct QuorumConfig {
 }
 
 impl QuorumConfig {
-    /// A leader resigns if no majority has fetched for this long.
+    /// A leader resigns if it receives no fetches from a majority within this timeout.
     pub fn check_quorum_timeout(&self) -> Duration {
         self.fetch_timeout.saturating_mul(3).divided_by(2)
     }
@@ -91,17 +92,19 @@ impl Default for QuorumConfig {
     }
 }
 
-/// What is done to the disk before the server starts: the arguments of `kafka-storage format
-/// --ignore-formatted`, which the start scripts of images run every time.
+/// How the disk is prepared before the server starts: the arguments to `kafka-storage format
+/// --ignore-formatted`, which container entrypoint scripts run on every start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorageFormat {
     /// `--cluster-id`
     pub cluster_id: String,
     pub initial_controllers: InitialControllers,
-    /// Appends a voter set with only this controller to its log, in a new epoch. Apache Kafka has
-    /// no tool for this. It is how other tools recover a quorum whose majority is gone for good.
+    /// Whether to append a voter set containing only this controller to its log, in a new epoch.
+    /// Apache Kafka has no tool for this, but other tools use it to recover a quorum that has
+    /// permanently lost its majority.
     pub force_standalone: bool,
-    /// Formats as a broker on ZooKeeper does, for a run that begins in the middle of a migration.
+    /// Whether to format the disk like a ZooKeeper-mode broker, for a run that starts in the middle
+    /// of a migration.
     #[serde(default)]
     pub is_from_zookeeper: bool,
 }
@@ -109,7 +112,7 @@ pub struct StorageFormat {
 impl Default for StorageFormat {
     fn default() -> Self {
         Self {
-            // The default of the image apache/kafka.
+            // The default in the apache/kafka image.
             cluster_id: "5L6g3nShT-eMCtK--X86sw".into(),
             initial_controllers: InitialControllers::None,
             force_standalone: false,
@@ -118,7 +121,7 @@ impl Default for StorageFormat {
     }
 }
 
-/// The first voters of a dynamic quorum (KIP-853).
+/// The initial voters of a dynamic quorum (KIP-853).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum InitialControllers {
     /// `--no-initial-controllers`, or a static quorum

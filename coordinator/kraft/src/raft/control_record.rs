@@ -1,4 +1,5 @@
-//! The records that Raft itself writes into logs and snapshots. Each begins with its version.
+//! The control records that the Raft layer writes to logs and snapshots. Each starts with a version
+//! number.
 
 use bytes::Bytes;
 use kafka_wire::codec::{Codec, Encoding, Reader};
@@ -90,7 +91,7 @@ impl ControlRecord {
         Self::new(SNAPSHOT_FOOTER, &SnapshotFooterRecord::default())
     }
 
-    /// `kraft.version` 1: from here on, the voters are in the log.
+    /// The record that sets `kraft.version` to 1, after which the voter set is stored in the log.
     pub fn kraft_version() -> Self {
         Self::new(KRAFT_VERSION, &KRaftVersionRecord::default())
     }

@@ -1,5 +1,5 @@
-//! What a replica of the metadata log reports to checks and timelines ([`RaftEvent`]), and to the
-//! server in which it runs ([`RaftOutput`]).
+//! The events that a metadata log replica emits for invariants and timelines ([`RaftEvent`]), and
+//! its outputs to the host server ([`RaftOutput`]).
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,32 +22,34 @@ pub struct LeaderAndEpoch {
     pub epoch: LeaderEpoch,
 }
 
-/// Responses, and the calls of `RaftClient.Listener`.
+/// Responses and `RaftClient.Listener` callbacks.
 #[derive(Debug)]
 pub enum RaftOutput {
-    /// The storage is formatted and was read.
+    /// The storage is formatted and has been loaded.
     Initialized,
-    /// The frame has its length prefix. Without a frame, the connection is to be closed.
+    /// A response frame, including its length prefix. If there is no frame, the server must close
+    /// the connection.
     Response {
         request: u64,
         frame: Option<Bytes>,
     },
     Commit(Batch),
-    /// These records replace the state of the listener.
+    /// These records replace the listener's state.
     LoadSnapshot {
         id: OffsetAndEpoch,
         records: Vec<Bytes>,
     },
-    /// A new leader learns of its election only after all commits of earlier epochs.
+    /// The leader or epoch changed. A new leader is notified of its election only after all commits
+    /// from earlier epochs.
     LeaderChange(LeaderAndEpoch),
-    /// The listener is to create a snapshot of what was committed so far.
+    /// The listener should create a snapshot of the state committed so far.
     SnapshotDue(OffsetAndEpoch),
     ShutdownComplete,
     /// The process must exit.
     FatalFault(String),
 }
 
-/// The states of a replica. `quorum_state.rs` has their transitions.
+/// The states of a replica. The transitions are in `quorum_state.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum RaftRole {
     Unattached,
@@ -58,12 +60,12 @@ pub enum RaftRole {
     Resigned,
 }
 
-/// Each is emitted when the disk has done what comes before it.
+/// Raft events. Each is emitted only after the preceding disk operations have completed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum RaftEvent {
-    /// The files were read after a start.
+    /// The replica recovered its state from disk at startup.
     Recovered(Box<RecoveredReplica>),
-    /// The state or the vote has changed.
+    /// The replica's state or vote changed.
     Transitioned {
         role: RaftRole,
         election: Box<ElectionState>,
@@ -77,10 +79,10 @@ pub enum RaftEvent {
         candidate: BrokerId,
         epoch: LeaderEpoch,
     },
-    /// The leader is about to resign because no majority fetches.
+    /// The leader is about to resign because a majority of voters has stopped fetching.
     CheckQuorumFailed,
-    /// The wall clock was set back, so the timer expires only after this time; `None` when it runs
-    /// again.
+    /// The wall clock moved backwards, so the timer will not expire for this long. `None` means
+    /// that the timer has resumed.
     TimerStalled(Option<Duration>),
     AppendedAsLeader {
         batch: Box<Batch>,
@@ -90,29 +92,29 @@ pub enum RaftEvent {
         end: OffsetAndEpoch,
         crc: u32,
     },
-    /// The whole log is on the disk.
+    /// The whole log has been flushed to disk.
     Flushed,
     Truncated {
         end: OffsetAndEpoch,
     },
     HighWatermarkMoved(Offset),
-    /// The replica uses other voters. `appended_at`: the offset at which it, the leader, wrote
-    /// them.
+    /// The replica's voter set changed. On the leader that wrote the change, `appended_at` is its
+    /// offset.
     VotersChanged {
         voters: Box<[ReplicaKey]>,
         appended_at: Option<Offset>,
     },
-    /// The leader tells the operator that a voter was added or removed.
+    /// The leader acknowledged a request to add or remove a voter.
     VoterChangeAcknowledged,
-    /// An operator makes this controller the only voter.
+    /// An operator forced this controller to be the only voter.
     ForcedStandalone,
     SnapshotCreated(OffsetAndEpoch),
-    /// The leader's snapshot has replaced the log.
+    /// The replica replaced its log with the leader's snapshot.
     SnapshotFetched(OffsetAndEpoch),
-    /// The listener begins again with this snapshot.
+    /// The listener reset its state to this snapshot.
     SnapshotLoaded(OffsetAndEpoch),
-    /// The listener builds on the image that it has made of the records below `end`: it writes a
-    /// snapshot, activates its controller, or starts its broker.
+    /// The listener used the image built from the records below `end` to write a snapshot, activate
+    /// its controller or start its broker.
     ImageUsed {
         end: Offset,
         checksum: u32,
@@ -146,7 +148,7 @@ impl Event for RaftEvent {
         }
     }
 
-    fn coverage_mark(&self) -> Option<&'static str> {
+    fn coverage_point(&self) -> Option<&'static str> {
         Some(match self {
             Self::VoteGranted { .. } => "vote-granted",
             Self::SnapshotCreated(_) => "metadata-snapshot-taken",
@@ -159,10 +161,10 @@ impl Event for RaftEvent {
 }
 
 impl RaftEvent {
-    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    /// Describes the event as a phrase that follows the node name. Debug events are not translated.
     pub fn message(&self) -> Message {
         match self {
-            Self::Recovered(replica) => verbatim!("has the metadata up to {}", replica.log_end),
+            Self::Recovered(replica) => verbatim!("recovers metadata up to {}", replica.log_end),
             Self::Transitioned { role, election, .. } => {
                 let epoch = election.epoch;
                 match (role, election.leader, election.voted) {
@@ -198,7 +200,7 @@ impl RaftEvent {
             }
             Self::CheckQuorumFailed => message!(
                 "raft-check-quorum-failed",
-                "receives no fetches from a majority of the voters"
+                "no longer receives fetches from a majority of the voters"
             ),
             Self::TimerStalled(Some(time)) => {
                 message!(
@@ -212,8 +214,8 @@ impl RaftEvent {
             Self::AppendedAsLeader { batch, .. } => {
                 verbatim!("appends metadata up to {}", batch.end())
             }
-            Self::AppendedAsFollower { end, .. } => verbatim!("copies metadata up to {end}"),
-            Self::Flushed => verbatim!("has flushed its metadata log"),
+            Self::AppendedAsFollower { end, .. } => verbatim!("replicates metadata up to {end}"),
+            Self::Flushed => verbatim!("flushes its metadata log"),
             Self::Truncated { end: OffsetAndEpoch { offset, epoch } } => message!(
                 "raft-truncated",
                 "truncates its metadata log to offset {offset} (epoch {epoch})"
@@ -223,13 +225,13 @@ impl RaftEvent {
                 let ids: Vec<_> = voters.iter().map(|voter| voter.id.0).collect();
                 let ids = format!("{ids:?}");
                 match appended_at {
-                    Some(_) => message!("raft-voters-changed", "changes the voters to {ids}"),
-                    None => verbatim!("knows the voters {ids}"),
+                    Some(_) => message!("raft-voters-changed", "changes the voter set to {ids}"),
+                    None => verbatim!("learns that the voters are {ids}"),
                 }
             }
-            Self::VoterChangeAcknowledged => verbatim!("acknowledges the change of the voters"),
+            Self::VoterChangeAcknowledged => verbatim!("acknowledges the voter change"),
             Self::ForcedStandalone => {
-                message!("raft-forced-standalone", "is forced to be the only voter")
+                message!("raft-forced-standalone", "is forcibly reconfigured as the only voter")
             }
             Self::SnapshotCreated(id) => verbatim!("writes a metadata snapshot at {id}"),
             Self::SnapshotFetched(OffsetAndEpoch { offset, epoch }) => message!(

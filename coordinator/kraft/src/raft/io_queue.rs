@@ -1,8 +1,8 @@
-//! The effects of Kafka's Raft thread, in their order.
+//! An ordered queue for the side effects of Kafka's Raft thread.
 //!
-//! That thread blocks while it writes and syncs. Here it changes its memory at once and queues the
-//! rest: a response that is queued after a sync leaves after that sync. It handles no message and
-//! no timer until the queue is empty. Any error of the disk is fatal.
+//! The real thread blocks while it writes and syncs. Here, it updates in-memory state immediately
+//! and queues everything else, so a response queued after a sync is sent after that sync completes.
+//! The thread handles no messages or timers until the queue is empty. Any disk error is fatal.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ pub struct IoQueue {
     queue: VecDeque<QueuedIo>,
     waits_for: Option<Ticket>,
     has_ended: bool,
-    /// Outputs that have passed the queue.
+    /// Outputs that have left the queue and are ready for the server.
     pub outputs: VecDeque<RaftOutput>,
 }
 
@@ -55,12 +55,13 @@ impl IoQueue {
         self.queue.push_back(QueuedIo::Output(output));
     }
 
-    /// Ends the thread: nothing that is queued later will happen.
+    /// Terminates the thread. Anything queued afterwards is never executed.
     pub fn fail(&mut self, reason: String) {
         self.output(RaftOutput::FatalFault(reason));
     }
 
-    /// Blocks the thread until a call may be repeated, or ends it.
+    /// Handles a disk error by blocking the thread until the call can be retried, or by terminating
+    /// it.
     pub fn handle_error(&mut self, error: DiskError) {
         if let DiskError::WouldBlock(ticket) = error {
             self.waits_for = Some(ticket);
@@ -74,7 +75,7 @@ impl IoQueue {
         self.queue.is_empty()
     }
 
-    /// Handles an input of the disk. Returns whether the thread may have waited for it.
+    /// Handles a disk input. Returns whether the thread may have been waiting for it.
     pub fn handle(&mut self, input: &Input, ticket: Ticket, cx: &mut RaftContext<'_>) -> bool {
         match (self.waits_for, self.queue.front_mut()) {
             (Some(awaited), _) if awaited == ticket => {
@@ -91,7 +92,8 @@ impl IoQueue {
         true
     }
 
-    /// Continues as far as the disk permits. Returns whether the thread can go on.
+    /// Executes queued operations as far as the disk allows. Returns whether the thread can
+    /// continue.
     pub fn advance(&mut self, cx: &mut RaftContext<'_>) -> bool {
         while self.waits_for.is_none() && !self.has_ended {
             match self.queue.pop_front() {

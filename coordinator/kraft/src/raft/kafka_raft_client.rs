@@ -1,8 +1,8 @@
 //! One replica of the metadata log, voter or observer (`KafkaRaftClient`).
 //!
-//! Like Kafka's Raft thread, [`KafkaRaftClient::poll`] does what the current state demands, handles
-//! one message, and begins again. The handlers follow in the order of the protocol: elections,
-//! replication, snapshots, changes of the voters.
+//! Like Kafka's Raft thread, [`KafkaRaftClient::poll`] loops: it performs the actions for the
+//! current state, then handles one message. The handlers below are in protocol order: elections,
+//! replication, snapshots, voter changes.
 
 use std::cmp::Ordering;
 use std::collections::VecDeque;
@@ -32,7 +32,7 @@ use super::storage::{self, StoredMetadata};
 use super::voter_set::{ReplicaKey, VoterNode, VoterSet};
 use crate::mechanism::CommitPropagation;
 
-/// How long a voter that shuts down waits for another leader (`KafkaRaftClientDriver`).
+/// How long a voter that is shutting down waits for a new leader (`KafkaRaftClientDriver`).
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often retention is applied (`RaftMetadataLogCleanerManager`).
@@ -44,11 +44,11 @@ struct ParkedFetch {
     replica: ReplicaKey,
     partition: RaftFetchPartition,
     deadline: Instant,
-    /// What is sent at the deadline: the response as it was when the fetch arrived.
+    /// The response to send at the deadline, as it was built when the fetch arrived.
     empty_response: RaftFetchResponse,
 }
 
-/// `Err` has the error code after which a request is repeated with a backoff.
+/// `Err` holds an error code that causes the request to be retried after a backoff.
 type ResponseResult = Result<(), i16>;
 
 pub struct KafkaRaftClient {
@@ -63,12 +63,13 @@ pub struct KafkaRaftClient {
     parked_fetches: Vec<ParkedFetch>,
     voter_change: Option<VoterChange>,
     clean_at: Instant,
-    /// When the shutdown begins or has begun.
+    /// When the shutdown starts or started.
     shutdown_at: Instant,
     wake_at: Instant,
 }
 
-/// What the server calls. After each call with a context, it takes all outputs.
+/// The API that the server calls. After each call that takes a context, the server must drain all
+/// outputs.
 impl KafkaRaftClient {
     pub fn new(config: RaftConfig) -> Self {
         let config = Arc::new(config);
@@ -89,7 +90,7 @@ impl KafkaRaftClient {
         }
     }
 
-    /// Ignores inputs that belong to other components.
+    /// Handles an input, ignoring those that belong to other components.
     pub fn handle(&mut self, input: &Input, cx: &mut RaftContext<'_>) {
         let is_relevant = match input {
             Input::Booted => true,
@@ -107,14 +108,15 @@ impl KafkaRaftClient {
         }
     }
 
-    /// Takes a frame without its length prefix. [`RaftOutput::Response`] follows.
+    /// Handles a request frame without its length prefix. The result arrives later as
+    /// [`RaftOutput::Response`].
     pub fn handle_request(&mut self, request: u64, frame: Bytes, cx: &mut RaftContext<'_>) {
         self.inbound_requests.push_back((request, frame));
         self.poll(cx);
     }
 
     /// Appends records atomically after `controller.quorum.append.linger.ms`. Returns the offset of
-    /// the last one, or `None` if this replica does not lead in this epoch.
+    /// the last record, or `None` if this replica is not the leader in this epoch.
     pub fn append(
         &mut self,
         epoch: LeaderEpoch,
@@ -130,7 +132,7 @@ impl KafkaRaftClient {
         Some(Offset(self.next_append_offset().0 - 1))
     }
 
-    /// The answer to [`RaftOutput::SnapshotDue`].
+    /// Creates a snapshot in response to [`RaftOutput::SnapshotDue`].
     pub fn create_snapshot(
         &mut self,
         id: OffsetAndEpoch,
@@ -141,7 +143,7 @@ impl KafkaRaftClient {
         self.poll(cx);
     }
 
-    /// Gives up the leadership of this epoch.
+    /// Resigns as the leader of this epoch.
     pub fn resign(&mut self, epoch: LeaderEpoch, cx: &mut RaftContext<'_>) {
         if self.quorum.epoch() == epoch
             && let EpochState::Leader(leader) = &mut self.quorum.state
@@ -151,10 +153,10 @@ impl KafkaRaftClient {
         }
     }
 
-    /// [`RaftOutput::ShutdownComplete`] follows when another leader is known, or after five
-    /// seconds.
+    /// Starts a graceful shutdown. [`RaftOutput::ShutdownComplete`] follows once another leader is
+    /// known, or after five seconds.
     pub fn shutdown(&mut self, cx: &mut RaftContext<'_>) {
-        // The controller's threads end before the leader resigns (`ControllerServer.shutdown`).
+        // The controller's threads stop before the leader resigns (`ControllerServer.shutdown`).
         let delay = match self.quorum.role() {
             RaftRole::Leader if self.log.voters().nodes().len() > 1 => {
                 cx.work_time(WorkTime::SERVICE)
@@ -180,7 +182,8 @@ impl KafkaRaftClient {
         (self.wake_at != Instant::NEVER).then_some(self.wake_at)
     }
 
-    /// Lists the timer of a voter. That of an observer, or of the only voter, begins no election.
+    /// Lists a voter's timer. The timer of an observer or a sole voter is omitted, because it never
+    /// triggers an election.
     pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
         if self.is_initialized && self.quorum.is_voter(&self.log) && self.voter_ids().len() > 1 {
             self.quorum.list_countdowns(countdowns);
@@ -199,12 +202,12 @@ impl KafkaRaftClient {
         self.quorum.local().directory_id
     }
 
-    /// A leader that has resigned is still the leader of its epoch.
+    /// The current leader and epoch. A leader that has resigned is still the leader of its epoch.
     pub fn leader_and_epoch(&self) -> LeaderAndEpoch {
         LeaderAndEpoch { leader: self.quorum.leader_id(), epoch: self.quorum.epoch() }
     }
 
-    /// Where brokers send their requests: the address that the leader has in the voter set
+    /// The leader's address in the voter set, to which brokers send their controller requests
     /// (`RaftControllerNodeProvider`).
     pub fn leader_address(&self) -> Option<&str> {
         let leader = self.quorum.leader_id()?;
@@ -216,7 +219,7 @@ impl KafkaRaftClient {
         self.quorum.high_watermark()
     }
 
-    /// The offset that the next record of [`Self::append`] gets.
+    /// The offset that [`Self::append`] will assign to the next record.
     pub fn next_append_offset(&self) -> Offset {
         let end = self.log.end().offset;
         match &self.quorum.state {
@@ -239,7 +242,8 @@ impl KafkaRaftClient {
 impl KafkaRaftClient {
     fn poll(&mut self, cx: &mut RaftContext<'_>) {
         let now = cx.now();
-        // Other threads time requests out, also while this one waits for the disk.
+        // In Kafka, other threads expire requests, even while the Raft thread is blocked on the
+        // disk.
         self.request_manager.expire_requests(cx);
         for fetch in self.parked_fetches.extract_if(.., |fetch| fetch.deadline <= now) {
             self.io.outputs.push_back(response(fetch.request, &fetch.empty_response));
@@ -267,7 +271,8 @@ impl KafkaRaftClient {
             }
         }
         let earliest = self.wake_at.min(self.request_manager.wake_at(now));
-        self.wake_at = self.parked_fetches.iter().fold(earliest, |at, it| at.min(it.deadline));
+        self.wake_at =
+            self.parked_fetches.iter().fold(earliest, |at, fetch| at.min(fetch.deadline));
     }
 
     fn next_timer(&self, cx: &RaftContext<'_>) -> Instant {
@@ -287,7 +292,7 @@ impl KafkaRaftClient {
         timers.into_iter().filter(|at| *at > cx.now()).min().unwrap_or(Instant::NEVER)
     }
 
-    /// Is called again after formatting, and when the disk was not ready.
+    /// Loads the stored state. Called again after formatting, or if the disk was not ready.
     fn initialize(&mut self, cx: &mut RaftContext<'_>) -> Result<(), String> {
         match StoredMetadata::read(&self.config, cx.disk()) {
             Ok(Some(stored)) => self.recover(stored, cx)?,
@@ -347,7 +352,8 @@ impl KafkaRaftClient {
         }
     }
 
-    /// Sends requests only if it has queued no write that they would overtake.
+    /// Performs the actions for the current state. Requests are sent only if they would not
+    /// overtake a queued write.
     fn poll_current_state(&mut self, cx: &mut RaftContext<'_>) {
         let now = cx.now();
         let local = self.quorum.local();
@@ -365,7 +371,7 @@ impl KafkaRaftClient {
             self.quorum.report_stalled_timer(&mut self.io, cx);
         }
         if self.quorum.epoch() == LeaderEpoch(i32::MAX) {
-            return self.io.fail("the quorum has used up its epochs".to_owned());
+            return self.io.fail("the quorum has exhausted its epochs".to_owned());
         }
         if let Some(transition) = self.quorum.due_transition(&self.log, is_shutting_down, cx) {
             return self.transition(transition, cx);
@@ -396,7 +402,7 @@ impl KafkaRaftClient {
         }
         let has_lost_majority = self.quorum.remaining_time(cx) == Duration::ZERO;
         let EpochState::Leader(leader) = &mut self.quorum.state else {
-            unreachable!("only a leader gets here")
+            unreachable!("this replica is the leader")
         };
         if has_lost_majority || leader.is_resign_requested || self.shutdown_at <= now {
             if has_lost_majority {
@@ -417,7 +423,8 @@ impl KafkaRaftClient {
             let id = self.config.node_id;
             let voters = self.log.voters();
             first_records.push(ControlRecord::leader_change(id, voters, &votes.granted));
-            // Nobody fetches the bootstrap snapshot, so the first leader copies it into the log.
+            // Replicas never fetch the bootstrap snapshot, so the first leader copies it into the
+            // log.
             if self.log.voters_offset() == Some(Offset::UNKNOWN) {
                 first_records.push(ControlRecord::kraft_version());
                 first_records.push(ControlRecord::voters(voters, &self.config.listener_name));
@@ -433,7 +440,8 @@ impl KafkaRaftClient {
         }
     }
 
-    /// Learns the epoch and the leader in a message, whose epoch must not be older.
+    /// Updates the state from the epoch and leader in a message. That epoch must not be older than
+    /// the local one.
     fn maybe_transition(
         &mut self,
         current: LeaderIdAndEpoch,
@@ -446,7 +454,7 @@ impl KafkaRaftClient {
         let is_local = leader == self.config.node_id;
         if leader.is_some() && known != Some(leader) && (known.is_some() || is_local) {
             return self.io.fail(format!(
-                "others know controller {leader} as the leader of epoch {epoch}, which is \
+                "other nodes report controller {leader} as the leader of epoch {epoch}, which is \
                  inconsistent with the quorum-state of this node"
             ));
         }
@@ -464,7 +472,7 @@ impl KafkaRaftClient {
         }
     }
 
-    /// `None` if the request is malformed.
+    /// Returns `None` if the request is malformed.
     fn dispatch_request(&mut self, id: u64, frame: Bytes, cx: &mut RaftContext<'_>) -> Option<()> {
         let (header, mut body) = read_request(frame)?;
         let request = InboundRequest { id, header };
@@ -506,27 +514,32 @@ impl KafkaRaftClient {
         let InboundResponse { source, api, body } = response;
         let before = self.leader_and_epoch();
         let result = match api {
-            QuorumApi::Vote => read(body).and_then(|it| self.handle_vote_response(&source, it, cx)),
-            QuorumApi::Fetch => read(body).and_then(|it| self.handle_fetch_response(it, cx)),
+            QuorumApi::Vote => {
+                read(body).and_then(|response| self.handle_vote_response(&source, response, cx))
+            }
+            QuorumApi::Fetch => {
+                read(body).and_then(|response| self.handle_fetch_response(response, cx))
+            }
             QuorumApi::FetchSnapshot => {
-                read(body).and_then(|it| self.handle_fetch_snapshot_response(it, cx))
+                read(body).and_then(|response| self.handle_fetch_snapshot_response(response, cx))
             }
             QuorumApi::ApiVersions => {
                 return self.confirm_new_voter(&source, read(body) == Ok(error::NONE), cx);
             }
-            _ => read(body).and_then(|it| self.handle_quorum_epoch_response(&source, it, cx)),
+            _ => read(body)
+                .and_then(|response| self.handle_quorum_epoch_response(&source, response, cx)),
         };
         if result == Err(error::INCONSISTENT_CLUSTER_ID) {
             self.request_manager.report_other_cluster(&source, cx);
         }
-        // Kafka asks a node that is not the leader again at once. That busy loop would only cost
-        // time here, so every error that tells nothing new is followed by the backoff.
+        // Kafka retries a request to a non-leader immediately. That busy loop would only slow the
+        // simulation down, so back off after every error that carries no new information.
         if result.is_err() && self.leader_and_epoch() == before {
             self.request_manager.back_off(&source, cx.now());
         }
     }
 
-    /// `Ok` if the response has no error and belongs to the current epoch.
+    /// Returns `Ok` if the response has no error and belongs to the current epoch.
     fn handle_common_response(
         &mut self,
         error_code: i16,
@@ -573,10 +586,10 @@ impl KafkaRaftClient {
     fn send_vote_requests(&mut self, cx: &mut RaftContext<'_>) {
         let (EpochState::Prospective(votes) | EpochState::Candidate(votes)) = &self.quorum.state
         else {
-            unreachable!("only candidates ask for votes")
+            unreachable!("only candidates request votes")
         };
         for VoterNode { key, address } in self.ready_voters(cx.now()) {
-            if votes.needs_answer_of(key.id, self.log.voters()) {
+            if votes.needs_response_from(key.id, self.log.voters()) {
                 let partition = MetadataPartition(Some(VotePartition {
                     replica_epoch: self.quorum.epoch(),
                     replica_id: self.config.node_id,
@@ -598,7 +611,8 @@ impl KafkaRaftClient {
             let error_code = error::INCONSISTENT_CLUSTER_ID;
             return Some(VoteResponse { error_code, ..Default::default() });
         }
-        // Kafka's sender learns this from ApiVersions, without sending the request.
+        // In Kafka, the sender learns from ApiVersions that pre-vote is unsupported, and never
+        // sends the request.
         if body.partition.0.as_ref()?.pre_vote && !self.quorum.has_pre_vote() {
             let error_code = error::UNSUPPORTED_VERSION;
             return Some(VoteResponse { error_code, ..Default::default() });
@@ -615,7 +629,7 @@ impl KafkaRaftClient {
         })
     }
 
-    /// Whether the vote is granted.
+    /// Handles a vote request and returns whether the vote is granted.
     fn vote(
         &mut self,
         voter_id: BrokerId,
@@ -624,7 +638,7 @@ impl KafkaRaftClient {
     ) -> Result<bool, i16> {
         let VotePartition { replica_epoch: epoch, replica_id: id, pre_vote, .. } = request;
         let end = OffsetAndEpoch { epoch: request.last_offset_epoch, offset: request.last_offset };
-        // A candidate has begun a new epoch, a prospective candidate has not.
+        // A candidate has already bumped its epoch; a prospective candidate has not.
         let is_legal_epoch = if pre_vote { end.epoch <= epoch } else { end.epoch < epoch };
         if end.offset.0 < 0 || end.epoch.0 < 0 || !is_legal_epoch {
             return Err(error::INVALID_REQUEST);
@@ -660,7 +674,7 @@ impl KafkaRaftClient {
         if sender.0 < 0 { Err(error::INVALID_REQUEST) } else { Ok(()) }
     }
 
-    /// Fails if a request was meant for another node, or for the previous disk of this one.
+    /// Fails if a request was meant for another node, or for this node's previous directory id.
     fn validate_voter_key(&self, id: BrokerId, directory_id: Uuid) -> Result<(), i16> {
         let is_local =
             !id.is_some() || ReplicaKey { id, directory_id }.matches(self.quorum.local());
@@ -688,8 +702,8 @@ impl KafkaRaftClient {
             &mut self.quorum.state
             && let Some(voter) = voters.find(|voter| voter.address == *source)
         {
-            let answers = if vote_granted { &mut votes.granted } else { &mut votes.rejected };
-            answers.push(voter.key.id);
+            let responders = if vote_granted { &mut votes.granted } else { &mut votes.rejected };
+            responders.push(voter.key.id);
         }
         Ok(())
     }
@@ -746,8 +760,8 @@ impl KafkaRaftClient {
         }
     }
 
-    /// The first of the preferred candidates stands at once, and each further one waits twice as
-    /// long as the one before it.
+    /// Handles EndQuorumEpoch. The first preferred successor starts an election immediately, and
+    /// each later successor waits twice as long as the previous one.
     fn handle_end_quorum_epoch(
         &mut self,
         body: EndQuorumEpochRequest,
@@ -758,8 +772,9 @@ impl KafkaRaftClient {
         let leader = LeaderIdAndEpoch { leader_id, leader_epoch };
         let result = self.accept_leader(&body.cluster_id, leader, &body.leader_endpoints, cx);
         if result.is_ok() && self.quorum.role() == RaftRole::Follower {
-            let is_other =
-                |it: &&PreferredCandidate| self.validate_voter_key(it.id, it.directory_id).is_err();
+            let is_other = |candidate: &&PreferredCandidate| {
+                self.validate_voter_key(candidate.id, candidate.directory_id).is_err()
+            };
             let longest = self.config.quorum.election_backoff_max;
             let backoff = match preferred.iter().take_while(is_other).count() {
                 0 => Duration::ZERO,
@@ -818,14 +833,15 @@ impl KafkaRaftClient {
 
 /// Replication: Fetch and FetchSnapshot.
 impl KafkaRaftClient {
-    /// Appends the lingering records, and then these. Followers get them while the leader flushes
-    /// (`flushLeaderLog`), and an only voter even commits them before.
+    /// Appends the lingering records, followed by `control_records`. Followers can fetch them while
+    /// the leader is still flushing (`flushLeaderLog`), and a sole voter even commits them before
+    /// the flush.
     fn append_as_leader(&mut self, control_records: &[ControlRecord], cx: &mut RaftContext<'_>) {
         let epoch = self.quorum.epoch();
         let local = self.quorum.local();
         let now_ms = wall_ms(cx);
         let EpochState::Leader(leader) = &mut self.quorum.state else {
-            unreachable!("only a leader gets here")
+            unreachable!("this replica is the leader")
         };
         let control = (!control_records.is_empty()).then(|| control_batch(control_records, now_ms));
         for batch in [leader.drain(), control].into_iter().flatten() {
@@ -837,11 +853,12 @@ impl KafkaRaftClient {
         self.log.flush(&mut self.io);
     }
 
-    /// Records of earlier epochs are committed only together with one of this epoch. Until then a
-    /// candidate that lacks them could win, even if a majority has them (Raft, figure 8).
+    /// Records from earlier epochs are committed only together with a record from the current
+    /// epoch. Until then, a candidate without them could win an election, even if a majority has
+    /// them (Raft paper, figure 8).
     fn update_leader_high_watermark(&mut self, cx: &mut RaftContext<'_>) {
         let EpochState::Leader(leader) = &self.quorum.state else {
-            unreachable!("only a leader gets here")
+            unreachable!("this replica is the leader")
         };
         let offset = self.log.voters().majority_offset(&|voter| leader.log_end_offset(voter));
         let end = self.log.end().offset;
@@ -871,7 +888,8 @@ impl KafkaRaftClient {
         known.unwrap_or_default().max(self.listener.next_offset())
     }
 
-    /// Fetches from the leader. While that is unknown or fails, it asks the others who leads.
+    /// Fetches from the leader. If the leader is unknown or fetches fail, sends the fetch to other
+    /// nodes to discover the leader.
     fn send_fetch(&mut self, cx: &mut RaftContext<'_>) {
         if self.request_manager.expects_any_response() {
             return;
@@ -880,7 +898,8 @@ impl KafkaRaftClient {
         let current_leader_epoch = self.quorum.epoch();
         let replica_directory_id = self.directory_id();
         let manager = &mut self.request_manager;
-        let leader = self.quorum.leader_address().filter(|it| manager.is_ready(it, cx.now()));
+        let leader =
+            self.quorum.leader_address().filter(|address| manager.is_ready(address, cx.now()));
         if let (Some(leader), EpochState::Follower(follower)) = (leader, &self.quorum.state)
             && let Some((snapshot_id, fetched)) = &follower.fetching_snapshot
         {
@@ -1031,12 +1050,13 @@ impl KafkaRaftClient {
         if result.diverging_epoch.epoch.0 >= 0 {
             self.truncate(result.diverging_epoch);
         } else if result.snapshot_id.epoch > result.current_leader.leader_epoch {
-            // No leader has records of a later epoch than its own.
+            // A leader never has records from an epoch later than its own.
             return Err(error::UNKNOWN_SERVER_ERROR);
         } else if result.snapshot_id.epoch.0 >= 0 {
             follower.fetching_snapshot = Some((result.snapshot_id.into(), Vec::new()));
         } else {
-            // The next fetch tells the leader that a voter has the records on its disk.
+            // A voter must flush first, because its next fetch tells the leader that the records
+            // are durable.
             let mut must_flush = self.config.is_controller && !result.records.is_empty();
             defect!(self.config.mechanisms, FetchesWithoutFlushing => must_flush = false);
             self.log.append_as_follower(result.records, self.quorum.epoch(), &mut self.io);
@@ -1055,8 +1075,8 @@ impl KafkaRaftClient {
         Ok(())
     }
 
-    /// What the server has applied cannot be undone, so it exits if the leader lacks that
-    /// (KAFKA-12460).
+    /// Truncates the log to the point of divergence. Applied records cannot be undone, so the
+    /// server exits if the leader does not have them (KAFKA-12460).
     fn truncate(&mut self, leader: DivergingEpoch) {
         let offset = leader.end_offset.min(self.log.end_offset_for_epoch(leader.epoch).offset);
         let committed = self.committed_offset();
@@ -1091,7 +1111,12 @@ impl KafkaRaftClient {
             ..Default::default()
         };
         let id = OffsetAndEpoch::from(request.snapshot_id);
-        match self.log.snapshots().iter().find(|it| it.id == id && id.offset > Offset::ZERO) {
+        match self
+            .log
+            .snapshots()
+            .iter()
+            .find(|snapshot| snapshot.id == id && id.offset > Offset::ZERO)
+        {
             _ if result.error_code != error::NONE => {}
             None => result.error_code = error::SNAPSHOT_NOT_FOUND,
             Some(snapshot) if !(0..snapshot.bytes.len() as i64).contains(&request.position) => {
@@ -1112,7 +1137,7 @@ impl KafkaRaftClient {
         })
     }
 
-    /// After any error, the follower asks with a fetch which snapshot it needs now.
+    /// After any error, the follower sends a regular fetch to find out which snapshot it now needs.
     fn handle_fetch_snapshot_response(
         &mut self,
         response: FetchSnapshotResponse,
@@ -1131,7 +1156,7 @@ impl KafkaRaftClient {
         if (fetched.len() as i64) < result.size {
             follower.fetching_snapshot = Some((id, fetched));
         } else if id <= self.log.end() || id.offset < self.committed_offset() {
-            self.io.fail(format!("the leader's snapshot at {id} is older than the metadata here"));
+            self.io.fail(format!("the leader's snapshot at {id} is older than the local metadata"));
         } else {
             let snapshot = RaftSnapshot::read(id, fetched.into()).ok_or(error::CORRUPT_MESSAGE)?;
             self.log.install_snapshot(snapshot, &mut self.io);
@@ -1142,7 +1167,7 @@ impl KafkaRaftClient {
     }
 }
 
-/// Requests of admin tools: DescribeQuorum, AddRaftVoter and RemoveRaftVoter (KIP-853).
+/// Admin requests: DescribeQuorum, AddRaftVoter and RemoveRaftVoter (KIP-853).
 impl KafkaRaftClient {
     fn describe_quorum(&mut self, now_ms: i64) -> DescribeQuorumResponse {
         let mut info = QuorumInfo {
@@ -1168,8 +1193,8 @@ impl KafkaRaftClient {
         DescribeQuorumResponse { partition, nodes, ..Default::default() }
     }
 
-    /// One change at a time, and only after a commit in this epoch: then any majority of the old
-    /// voters overlaps with any of the new ones.
+    /// Allows only one voter change at a time, and only after a commit in the current epoch. This
+    /// ensures that every majority of the old voter set overlaps every majority of the new one.
     fn validate_voter_change(
         &self,
         cluster_id: &Option<String>,
@@ -1209,7 +1234,7 @@ impl KafkaRaftClient {
             return refuse(error::DUPLICATE_VOTER, "One of the voters already has this id.");
         }
         if !self.request_manager.is_ready(&voter.address, cx.now()) {
-            return refuse(error::REQUEST_TIMED_OUT, "The new voter does not answer.");
+            return refuse(error::REQUEST_TIMED_OUT, "The new voter did not respond.");
         }
         let versions = RaftApiVersionsRequest::default();
         self.request_manager.send(&voter.address, QuorumApi::ApiVersions, &versions, cx);
@@ -1218,18 +1243,18 @@ impl KafkaRaftClient {
         Ok(())
     }
 
-    fn confirm_new_voter(&mut self, source: &str, has_answered: bool, cx: &mut RaftContext<'_>) {
+    fn confirm_new_voter(&mut self, source: &str, has_responded: bool, cx: &mut RaftContext<'_>) {
         if let (Some(change), EpochState::Leader(leader)) =
             (&mut self.voter_change, &self.quorum.state)
-            && let Some(voter) = change.unconfirmed_voter.take_if(|it| *it.address == *source)
+            && let Some(voter) = change.unconfirmed_voter.take_if(|voter| *voter.address == *source)
         {
-            if has_answered && leader.is_caught_up(voter.key, wall_ms(cx)) {
+            if has_responded && leader.is_caught_up(voter.key, wall_ms(cx)) {
                 return self.append_voters([self.log.voters().nodes(), &[voter]].concat(), cx);
             }
-            let problem = if has_answered {
+            let problem = if has_responded {
                 "The new voter has not caught up with the leader."
             } else {
-                "The new voter does not answer."
+                "The new voter did not respond."
             };
             self.complete_voter_change(error::REQUEST_TIMED_OUT, Some(problem.into()));
         }
@@ -1255,12 +1280,12 @@ impl KafkaRaftClient {
         Ok(())
     }
 
-    /// The new voters count at once, also for the commit of this record.
+    /// Appends a new voter set. It takes effect immediately, including for committing this record.
     fn append_voters(&mut self, voters: Vec<VoterNode>, cx: &mut RaftContext<'_>) {
         invariant!(
             self.config.mechanisms,
             self.log.voters_offset() < self.quorum.high_watermark(),
-            "the voters change before their last change is committed"
+            "a voter change starts before the previous one is committed"
         );
         assert!(
             voters.len().abs_diff(self.log.voters().nodes().len()) <= 1,
@@ -1273,7 +1298,8 @@ impl KafkaRaftClient {
         });
     }
 
-    /// A leader that has removed itself leads until that is committed.
+    /// A leader that has removed itself from the voter set remains the leader until that change is
+    /// committed.
     fn handle_committed_voters(&mut self) {
         if self.voter_change.as_ref().is_some_and(|change| change.unconfirmed_voter.is_none()) {
             self.complete_voter_change(error::NONE, None);

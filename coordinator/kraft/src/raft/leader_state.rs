@@ -1,5 +1,5 @@
-//! What only the leader knows: how far the replicas are, the records that linger
-//! (`BatchAccumulator`), and the change of voters in progress.
+//! Leader-only state: replica progress, lingering records (`BatchAccumulator`) and the voter change
+//! in progress.
 
 use bytes::Bytes;
 use kafka_wire::id::{BrokerId, Offset};
@@ -28,7 +28,8 @@ struct ReplicaProgress {
 pub struct VoterChange {
     pub request: InboundRequest,
     pub deadline: Instant,
-    /// The new voter while it is asked for its versions. After that, the new set is in the log.
+    /// The new voter, while the leader waits for its ApiVersions response. `None` once the new
+    /// voter set is in the log.
     pub unconfirmed_voter: Option<VoterNode>,
 }
 
@@ -37,12 +38,12 @@ pub struct LeaderState {
     local: ReplicaKey,
     epoch_start_offset: Offset,
     replicas: Vec<ReplicaProgress>,
-    /// The voters that have fetched since a majority last had.
+    /// The voters that have fetched since the check-quorum timer was last reset by a majority.
     fetched_voters: Vec<BrokerId>,
     lingering: Vec<Bytes>,
     /// When the lingering records are appended, and the timestamp of their batch.
     linger: Option<(Instant, i64)>,
-    /// When BeginQuorumEpoch is sent again.
+    /// When to resend BeginQuorumEpoch.
     pub begin_epoch_at: Instant,
     pub is_resign_requested: bool,
 }
@@ -71,13 +72,13 @@ impl LeaderState {
         self.linger.map_or(Instant::NEVER, |(until, _)| until)
     }
 
-    /// The lingering records as one batch.
+    /// Drains the lingering records into one batch.
     pub fn drain(&mut self) -> Option<Bytes> {
         let (_, timestamp) = self.linger.take()?;
         Some(data_batch(&std::mem::take(&mut self.lingering), timestamp))
     }
 
-    /// A replica, which may be the leader, has the log up to `end`.
+    /// Records that a replica, possibly the leader itself, has the log up to `end`.
     pub fn update_replica(
         &mut self,
         key: ReplicaKey,
@@ -87,7 +88,8 @@ impl LeaderState {
     ) {
         let known = self.replicas.iter().position(|replica| replica.key == key);
         if known.is_none() {
-            // In front, so that a static voter is found with its latest disk.
+            // Insert at the front, so that a lookup for a static voter finds its latest directory
+            // id.
             let state = QuorumReplica::default();
             let replica = ReplicaProgress { key, state, leader_end_at_last_fetch: leader_end };
             self.replicas.insert(0, replica);
@@ -104,7 +106,7 @@ impl LeaderState {
         replica.leader_end_at_last_fetch = leader_end;
     }
 
-    /// Counts a fetch for check-quorum. Returns whether it completes a majority.
+    /// Counts a fetch for check-quorum. Returns whether a majority has now fetched.
     pub fn count_fetch(&mut self, replica: ReplicaKey, voters: &VoterSet) -> bool {
         if voters.contains(replica) && !self.fetched_voters.contains(&replica.id) {
             self.fetched_voters.push(replica.id);
@@ -142,7 +144,7 @@ impl LeaderState {
         state.last_caught_up_timestamp >= 0 && now_ms - state.last_fetch_timestamp < CAUGHT_UP_MS
     }
 
-    /// The other voters, those with the longest logs first.
+    /// The other voters, ordered by descending log end offset.
     pub fn preferred_successors(&self, voters: &VoterSet) -> Vec<ReplicaKey> {
         let mut others: Vec<_> = voters.nodes().iter().map(|voter| voter.key).collect();
         others.retain(|key| key.id != self.local.id);

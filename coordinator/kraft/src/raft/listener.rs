@@ -1,5 +1,5 @@
-//! How far the server has been told of commits and leaders (`ListenerContext`), and when it is to
-//! write a snapshot (`SnapshotGenerator`).
+//! Tracks which commits and leader changes the server has been notified of (`ListenerContext`), and
+//! when it should write a snapshot (`SnapshotGenerator`).
 
 use kafka_wire::id::Offset;
 use machine::{Duration, Instant, invariant};
@@ -22,7 +22,7 @@ impl ListenerContext {
         self.next_offset
     }
 
-    /// Hands over everything below the high watermark.
+    /// Delivers everything below the high watermark to the listener.
     pub fn update_progress(
         &mut self,
         high_watermark: Offset,

@@ -1,4 +1,4 @@
-//! The messages between replicas of the metadata log, in the versions of Kafka 3.9 to 4.1.
+//! The messages exchanged between metadata log replicas, in the versions used by Kafka 3.9 to 4.1.
 
 use bytes::Bytes;
 use kafka_wire::codec::Reader;
@@ -25,7 +25,7 @@ const SERVED_APIS: [(QuorumApi, i16, i16); 8] = [
     (QuorumApi::RemoveRaftVoter, 0, 0),
 ];
 
-/// The version in which requests are sent.
+/// The version used to send requests for this API.
 pub fn latest_version(api: QuorumApi, mechanisms: &Mechanisms) -> i16 {
     match api {
         QuorumApi::Fetch if mechanisms.commit_propagation == CommitPropagation::WithNextData => 17,
@@ -35,7 +35,7 @@ pub fn latest_version(api: QuorumApi, mechanisms: &Mechanisms) -> i16 {
     }
 }
 
-/// Keys with their lowest and highest versions, for ApiVersions.
+/// The API keys with their lowest and highest versions, for the ApiVersions response.
 pub fn api_versions(release: &'static KafkaRelease) -> [(i16, i16, i16); 8] {
     let mechanisms = Mechanisms::of(release);
     SERVED_APIS.map(|(api, lowest, _)| (api as i16, lowest, latest_version(api, &mechanisms)))
@@ -51,7 +51,7 @@ pub fn is_raft_request(frame: &[u8]) -> bool {
     served_api(frame).is_some()
 }
 
-/// `None` if the header is invalid, or the API or its version is not served.
+/// Returns `None` if the header is invalid, or if the API or its version is not supported.
 pub fn read_request(frame: Bytes) -> Option<(QuorumRequestHeader, Reader)> {
     let (api, lowest, highest) = served_api(&frame)?;
     let (header, body) = QuorumRequestHeader::read(api, frame)?;
@@ -261,10 +261,10 @@ impl From<SnapshotId> for OffsetAndEpoch {
     }
 }
 
-/// A request that has not been answered yet.
+/// A request that is awaiting a response.
 #[derive(Clone, Copy)]
 pub struct InboundRequest {
-    /// Its number in the server.
+    /// The request id assigned by the server.
     pub id: u64,
     pub header: QuorumRequestHeader,
 }

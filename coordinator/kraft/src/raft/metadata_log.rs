@@ -1,8 +1,8 @@
 //! The segments and snapshots of `__cluster_metadata-0` (`KafkaMetadataLog`), and the voter sets in
 //! them (`VoterSetHistory`).
 //!
-//! The log is small, so it is read from the disk only at a start. It begins at offset 0 or at the
-//! end of a snapshot.
+//! The log is small, so it is read from disk only at startup. It starts at offset 0 or at the end
+//! of a snapshot.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use super::snapshot::RaftSnapshot;
 use super::storage::{StoredMetadata, partition_dir};
 use super::voter_set::{VoterNode, VoterSet};
 
-/// A file with at least one batch.
+/// A segment file, which contains at least one batch.
 struct MetadataSegment {
     path: Arc<str>,
     base_offset: Offset,
@@ -43,11 +43,11 @@ pub struct MetadataLog {
     segments: Vec<MetadataSegment>,
     /// The batches of all segments.
     batches: Vec<EncodedBatch>,
-    /// Oldest first.
+    /// The snapshots, oldest first.
     snapshots: Vec<RaftSnapshot>,
     start: OffsetAndEpoch,
     static_voters: VoterSet,
-    /// By the offsets of their records. The voters of a snapshot have its last offset.
+    /// Voter sets, ordered by record offset. A snapshot's voter set has the snapshot's last offset.
     voter_history: Vec<(Offset, VoterSet)>,
 }
 
@@ -67,7 +67,7 @@ impl MetadataLog {
         }
     }
 
-    /// Keeps the batches up to the first invalid or missing one.
+    /// Recovers the log, keeping the batches up to the first invalid or missing one.
     pub fn recover(&mut self, stored: StoredMetadata, io: &mut IoQueue) -> Result<(), String> {
         for (id, bytes) in stored.snapshots {
             let snapshot = RaftSnapshot::read(id, bytes);
@@ -95,8 +95,9 @@ impl MetadataLog {
             self.segments.push(MetadataSegment { path, base_offset, size, first_timestamp });
         }
         if first_offset > Offset::ZERO {
-            let oldest = self.snapshots.iter().position(|one| one.id.offset >= first_offset);
-            let missing = format!("no snapshot has the metadata below offset {first_offset}");
+            let oldest =
+                self.snapshots.iter().position(|snapshot| snapshot.id.offset >= first_offset);
+            let missing = format!("no snapshot covers the metadata below offset {first_offset}");
             self.delete_before_snapshot(oldest.ok_or(missing)?, io);
         }
         if self.latest_snapshot().is_some_and(|latest| latest.id > self.end()) {
@@ -138,7 +139,7 @@ impl MetadataLog {
         &self.batches[self.batches.partition_point(|batch| batch.header.last_offset() < offset)..]
     }
 
-    /// Whole batches, committed or not, until they have at least `max_bytes`.
+    /// Reads whole batches, committed or not, until their total size reaches `max_bytes`.
     pub fn read(&self, offset: Offset, max_bytes: usize) -> Bytes {
         let batches = self.batches_from(offset);
         if let [only] = batches {
@@ -154,13 +155,15 @@ impl MetadataLog {
         bytes.into()
     }
 
-    /// The end of this epoch, or of the last one before it.
+    /// The end offset of this epoch or, if the log does not contain it, of the latest earlier
+    /// epoch.
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> OffsetAndEpoch {
         let count = self.batches.partition_point(|batch| batch.end().epoch <= epoch);
         self.batches[..count].last().map_or(self.start, EncodedBatch::end)
     }
 
-    /// `ReplicatedLog.validateOffsetAndEpoch`. An empty follower gets a snapshot if there is one.
+    /// `ReplicatedLog.validateOffsetAndEpoch`. A follower with an empty log gets a snapshot if
+    /// there is one.
     pub fn validate(&self, follower: OffsetAndEpoch) -> ValidOffsetAndEpoch {
         let is_before_start = follower.epoch < self.start.epoch
             || (follower.offset <= self.start.offset && follower != self.start);
@@ -184,7 +187,8 @@ impl MetadataLog {
         self.append(batch, RaftEvent::AppendedAsLeader { batch: decoded, crc }, io);
     }
 
-    /// Ignores everything from the first invalid batch on, which is then fetched again.
+    /// Appends fetched records. The first invalid batch and everything after it are ignored and
+    /// fetched again.
     pub fn append_as_follower(&mut self, mut records: Bytes, epoch: LeaderEpoch, io: &mut IoQueue) {
         while let Some(batch) = self.next_batch(&mut records)
             && batch.end().epoch <= epoch
@@ -258,17 +262,19 @@ impl MetadataLog {
         }
     }
 
-    /// The last voters in the log, committed or not. Without any, those of the config.
+    /// The latest voter set in the log, committed or not. If the log has none, the configured
+    /// voters.
     pub fn voters(&self) -> &VoterSet {
         self.voter_history.last().map_or(&self.static_voters, |(_, voters)| voters)
     }
 
-    /// The offset of the last voters: -1 for the bootstrap snapshot, `None` in a static quorum.
+    /// The offset of the latest voter set: -1 for the bootstrap snapshot, `None` in a static
+    /// quorum.
     pub fn voters_offset(&self) -> Option<Offset> {
         self.voter_history.last().map(|(offset, _)| *offset)
     }
 
-    /// The last voters in the log below this offset.
+    /// The latest voter set in the log below this offset.
     fn voters_before(&self, end: Offset) -> Option<&VoterSet> {
         self.voter_history.iter().rfind(|(offset, _)| *offset < end).map(|(_, voters)| voters)
     }
@@ -282,12 +288,12 @@ impl MetadataLog {
         &self.snapshots
     }
 
-    /// Never the bootstrap snapshot.
+    /// The latest snapshot, excluding the bootstrap snapshot.
     pub fn latest_snapshot(&self) -> Option<&RaftSnapshot> {
         self.snapshots.last().filter(|latest| latest.id.offset > Offset::ZERO)
     }
 
-    /// Does nothing if there is a later snapshot by now.
+    /// Creates a snapshot, unless a later one already exists.
     pub fn create_snapshot(&mut self, id: OffsetAndEpoch, records: Vec<Bytes>, io: &mut IoQueue) {
         if self.snapshots.last().is_none_or(|latest| latest.id < id)
             && let Some(last) = self.batches_from(Offset(id.offset.0 - 1)).first()
@@ -300,7 +306,7 @@ impl MetadataLog {
         }
     }
 
-    /// Replaces the log by a snapshot of the leader.
+    /// Replaces the log with a snapshot from the leader.
     pub fn install_snapshot(&mut self, snapshot: RaftSnapshot, io: &mut IoQueue) {
         self.add_snapshot(snapshot, io);
         self.truncate_to_latest_snapshot(io);
@@ -319,7 +325,7 @@ impl MetadataLog {
         self.delete_before_snapshot(self.snapshots.len() - 1, io);
     }
 
-    /// Moves the log start to the snapshot with this index.
+    /// Advances the log start offset to the snapshot at this index.
     fn delete_before_snapshot(&mut self, index: usize, io: &mut IoQueue) {
         self.start = self.snapshots[index].id;
         while let Some(next) = self.segments.get(1)
@@ -333,12 +339,13 @@ impl MetadataLog {
         }
     }
 
-    /// Deletes the oldest snapshots, and the log up to the next one, while retention demands it.
+    /// Enforces retention by repeatedly deleting the oldest snapshot and the log up to the next
+    /// snapshot.
     pub fn clean(&mut self, now_ms: i64, io: &mut IoQueue) {
         while let [oldest, _, ..] = &self.snapshots[..] {
             let config = &self.config.quorum;
             let size = self.segments.iter().map(|segment| segment.size).sum::<u64>()
-                + self.snapshots.iter().map(|one| one.bytes.len() as u64).sum::<u64>();
+                + self.snapshots.iter().map(|snapshot| snapshot.bytes.len() as u64).sum::<u64>();
             let age_ms = now_ms.saturating_sub(oldest.timestamp);
             if config.retention_bytes.is_none_or(|limit| size <= limit)
                 && config.retention_time.is_none_or(|limit| age_ms <= limit.as_millis() as i64)

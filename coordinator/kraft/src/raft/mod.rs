@@ -1,8 +1,9 @@
-//! The Raft of `__cluster_metadata` (KIP-595), in which followers pull the log from their leader.
-//! Controllers are its voters, brokers its observers. Begin with [`KafkaRaftClient`].
+//! The Raft implementation for `__cluster_metadata` (KIP-595), in which followers pull the log from
+//! the leader. Controllers are voters and brokers are observers. Start reading at
+//! [`KafkaRaftClient`].
 //!
-//! Not simulated: the negotiation of versions between replicas, UpdateRaftVoter, the upgrade of a
-//! static quorum to a dynamic one, and the index and checkpoint files beside the log.
+//! Not simulated: version negotiation between replicas, UpdateRaftVoter, upgrading a static quorum
+//! to a dynamic one, and the log's index and checkpoint files.
 
 mod batch;
 mod config;

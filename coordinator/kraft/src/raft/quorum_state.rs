@@ -8,13 +8,13 @@
 //!                                                                     Unattached, epoch + 1
 //! ```
 //!
-//! Without pre-vote (3.9) every timeout leads to Candidate, that of a candidate after a backoff. A
-//! higher epoch leads from any state to Follower, or to Unattached if its leader is unknown.
-//! Observers know only these two states. Not simulated: the backoff that candidates still had in
-//! 4.0.
+//! Without pre-vote (3.9), every timeout causes a transition to Candidate; a candidate that times
+//! out backs off first. In any state, a higher epoch causes a transition to Follower, or to
+//! Unattached if its leader is unknown. Observers use only those two states. The candidate backoff
+//! that still existed in 4.0 is not simulated.
 //!
 //! As in Kafka, the timer runs on the wall clock: it expires when the clock jumps forward, and
-//! stands still after a jump backward.
+//! stalls after a backward jump.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ use super::storage::partition_dir;
 use super::voter_set::{ReplicaKey, VoterSet};
 use crate::mechanism::PreVote;
 
-/// The unit of the backoff of candidates.
+/// The base unit of the candidate election backoff.
 const ELECTION_BACKOFF_BASE_MS: u64 = 100;
 
 pub enum EpochState {
@@ -41,7 +41,7 @@ pub enum EpochState {
     Candidate(EpochElection),
     Leader(LeaderState),
     Follower(FollowerState),
-    /// `acknowledged`: the addresses that have answered EndQuorumEpoch.
+    /// `acknowledged` holds the addresses that have responded to EndQuorumEpoch.
     Resigned {
         preferred_successors: Vec<ReplicaKey>,
         acknowledged: Vec<Arc<str>>,
@@ -55,15 +55,16 @@ pub struct FollowerState {
     pub fetching_snapshot: Option<(OffsetAndEpoch, Vec<u8>)>,
 }
 
-/// The answers to a request for votes or pre-votes.
+/// The responses to a round of vote or pre-vote requests.
 #[derive(Default)]
 pub struct EpochElection {
     pub granted: Vec<BrokerId>,
     pub rejected: Vec<BrokerId>,
-    /// The number of elections in a row, with this one.
+    /// The number of consecutive elections, including this one.
     retries: u32,
     is_backing_off: bool,
-    /// A voter has an older release, so the election begins at once (KIP-996).
+    /// Whether any voter runs a release without pre-vote, in which case the election starts
+    /// immediately (KIP-996).
     pub has_voter_without_pre_vote: bool,
 }
 
@@ -80,13 +81,13 @@ impl EpochElection {
         !voters.has_majority(|id| !self.rejected.contains(&id))
     }
 
-    pub fn needs_answer_of(&self, id: BrokerId, voters: &VoterSet) -> bool {
-        let has_answered = self.granted.contains(&id) || self.rejected.contains(&id);
-        !has_answered && !self.is_backing_off && !self.is_lost(voters)
+    pub fn needs_response_from(&self, id: BrokerId, voters: &VoterSet) -> bool {
+        let has_responded = self.granted.contains(&id) || self.rejected.contains(&id);
+        !has_responded && !self.is_backing_off && !self.is_lost(voters)
     }
 }
 
-/// A change of the state.
+/// A state transition.
 pub enum RaftTransition {
     Unattached(LeaderEpoch),
     /// An unattached or prospective replica grants its vote.
@@ -94,7 +95,7 @@ pub enum RaftTransition {
     Prospective,
     Candidate,
     Leader,
-    /// With the leader and its address.
+    /// The replica becomes a follower, given the epoch, the leader and its address.
     Follower(LeaderEpoch, BrokerId, Arc<str>),
     Resigned,
 }
@@ -104,7 +105,7 @@ pub struct QuorumState {
     local: ReplicaKey,
     election: ElectionState,
     leader_address: Option<Arc<str>>,
-    /// The end of the election, fetch or check-quorum timeout on the wall clock.
+    /// The wall-clock deadline of the election, fetch or check-quorum timeout.
     deadline: Instant,
     is_timer_stalled: bool,
     high_watermark: Option<Offset>,
@@ -129,8 +130,9 @@ impl QuorumState {
         }
     }
 
-    /// Continues in the stored epoch. A leader does not lead again: it may have lost records that
-    /// followers have, and would write others with the same offsets and epoch.
+    /// Resumes in the stored epoch. A former leader does not resume leadership: it may have lost
+    /// records that followers have, and would then write different records with the same offsets
+    /// and epoch.
     pub fn initialize(
         &mut self,
         directory_id: Uuid,
@@ -183,7 +185,7 @@ impl QuorumState {
         self.high_watermark
     }
 
-    /// Returns whether it has moved.
+    /// Advances the high watermark, and returns whether it changed.
     pub fn advance_high_watermark(&mut self, offset: Offset, io: &mut IoQueue) -> bool {
         let is_higher = offset > self.high_watermark.unwrap_or(Offset::ZERO);
         if is_higher {
@@ -232,7 +234,8 @@ impl QuorumState {
         countdowns.add_on_wall_clock(timeout, WallTime::from_micros(self.deadline.as_micros()));
     }
 
-    /// Reports when more time remains than any timeout has, and when that is over.
+    /// Emits an event when the timer has more time left than any configured timeout, and again when
+    /// the stall ends.
     pub fn report_stalled_timer(&mut self, io: &mut IoQueue, cx: &RaftContext<'_>) {
         let config = &self.config.quorum;
         let remaining = self.remaining_time(cx);
@@ -247,7 +250,7 @@ impl QuorumState {
         self.deadline = wall_clock(cx) + timeout;
     }
 
-    /// Restarts the timer after a fetch. Kafka's `Timer` never sees the time go back.
+    /// Restarts the timer after a fetch. Kafka's `Timer` never sees time move backwards.
     pub fn extend_timer(&mut self, timeout: Duration, cx: &RaftContext<'_>) {
         self.deadline = self.deadline.max(wall_clock(cx) + timeout);
     }
@@ -258,8 +261,8 @@ impl QuorumState {
         self.start_timer(Duration::from_millis(timeout_ms), cx);
     }
 
-    /// The transition that the timer or the answers to an election demand now. A replica that is
-    /// shutting down begins no election.
+    /// The transition that the timer or the election results now require. A replica that is
+    /// shutting down does not start an election.
     pub fn due_transition(
         &mut self,
         log: &MetadataLog,
@@ -348,7 +351,8 @@ impl QuorumState {
         self.election.voted.is_some()
     }
 
-    /// Changes the state, and writes `quorum-state` before anybody can learn of it.
+    /// Changes the state, and writes `quorum-state` before the change becomes visible to other
+    /// nodes.
     pub fn transition(
         &mut self,
         to: RaftTransition,
@@ -358,8 +362,8 @@ impl QuorumState {
     ) {
         self.assert_legal(&to, log);
         let is_durable = !matches!(to, RaftTransition::Prospective | RaftTransition::Resigned);
-        // A candidate that cannot win must not keep the others from standing, so its higher epoch
-        // does not restart their timers.
+        // A candidate that cannot win must not prevent other voters from starting an election, so
+        // its higher epoch does not reset their timers.
         let keeps_timer = matches!(to, RaftTransition::Unattached(_))
             && match &self.state {
                 EpochState::Unattached | EpochState::Candidate(_) => true,
@@ -414,13 +418,14 @@ impl QuorumState {
             self.store(log, io);
         }
         self.report(log, io);
-        // The previous leader may have shown a higher high watermark than this one knows.
+        // The previous leader may have exposed a higher high watermark than this replica knows.
         if self.role() == RaftRole::Leader {
             self.high_watermark = None;
         }
     }
 
-    /// What the `transitionTo` methods of Kafka throw an `IllegalStateException` for.
+    /// Asserts the conditions for which Kafka's `transitionTo` methods throw an
+    /// `IllegalStateException`.
     fn assert_legal(&self, to: &RaftTransition, log: &MetadataLog) {
         let role = self.role();
         let voters = log.voters();
@@ -439,17 +444,19 @@ impl QuorumState {
                 assert!(leader.is_none(), "a vote in epoch {epoch}, which already has a leader");
             }
             RaftTransition::Prospective => {
-                assert!(self.is_voter(log), "an observer cannot ask for pre-votes");
+                assert!(self.is_voter(log), "an observer cannot request pre-votes");
                 assert!(
                     matches!(role, RaftRole::Unattached | RaftRole::Follower | RaftRole::Candidate),
-                    "{role:?} cannot ask for pre-votes"
+                    "{role:?} cannot request pre-votes"
                 );
             }
             RaftTransition::Candidate => {
                 assert!(self.is_voter(log), "an observer cannot become a candidate");
                 assert!(role != RaftRole::Leader, "a leader cannot become a candidate");
-                let has_pre_votes =
-                    matches!(&self.state, EpochState::Prospective(it) if it.may_stand(voters));
+                let has_pre_votes = matches!(
+                    &self.state,
+                    EpochState::Prospective(election) if election.may_stand(voters)
+                );
                 invariant!(
                     self.config.mechanisms,
                     has_pre_votes || !self.has_pre_vote() || voters.is_only_voter(self.local),
@@ -462,7 +469,7 @@ impl QuorumState {
             ),
             RaftTransition::Follower(next, id, _) => {
                 assert!(*id != self.local.id, "a replica cannot follow itself");
-                assert!(*next >= epoch, "the epoch goes back from {epoch} to {next}");
+                assert!(*next >= epoch, "the epoch decreases from {epoch} to {next}");
                 assert!(
                     *next > epoch || leader.is_none_or(|known| known == *id),
                     "a second leader in epoch {epoch}"

@@ -1,4 +1,4 @@
-//! The file `quorum-state`: what a replica must remember of elections (`FileQuorumStateStore`).
+//! The `quorum-state` file, which persists a replica's election state (`FileQuorumStateStore`).
 
 use kafka_wire::id::{BrokerId, LeaderEpoch, Uuid};
 use serde::Serialize;
@@ -11,7 +11,7 @@ pub const QUORUM_STATE_FILE: &str = "quorum-state";
 pub struct ElectionState {
     pub epoch: LeaderEpoch,
     pub leader: Option<BrokerId>,
-    /// The candidate that has this replica's vote in this epoch.
+    /// The candidate that this replica voted for in this epoch.
     pub voted: Option<ReplicaKey>,
 }
 

@@ -16,7 +16,7 @@ use super::config::RaftConfig;
 use super::event::{RaftContext, RaftEvent};
 use super::messages::latest_version;
 
-/// Fixed in `KafkaRaftManager`.
+/// Hard-coded in `KafkaRaftManager`.
 const RECONNECT_BACKOFF_MS: u64 = 50;
 const RECONNECT_BACKOFF_MAX_MS: u64 = 500;
 
@@ -25,14 +25,14 @@ const RESPONSE_BYTES_MAX: usize = 100 << 20;
 pub struct InboundResponse {
     pub source: Arc<str>,
     pub api: QuorumApi,
-    /// `None` if the request has timed out or lost its connection.
+    /// `None` if the request timed out or its connection was lost.
     pub body: Option<Reader>,
 }
 
 struct PeerConnection {
     address: Arc<str>,
     socket: Option<RaftSocket>,
-    /// The request whose response still matters.
+    /// The request whose response is still expected.
     expected: Option<QuorumRequestHeader>,
     retry_at: Instant,
     reconnect_at: Instant,
@@ -42,10 +42,10 @@ struct PeerConnection {
 
 struct RaftSocket {
     conn: Conn,
-    /// Requests that wait for the connection; `None` once it is open.
+    /// Requests queued until the connection is established; `None` once it is open.
     unsent: Option<Vec<Bytes>>,
     frames: FrameDecoder,
-    /// Requests without a response, and their deadlines.
+    /// In-flight requests and their deadlines.
     in_flight: VecDeque<(QuorumRequestHeader, Instant)>,
 }
 
@@ -76,7 +76,7 @@ impl RequestManager {
         if bootstrap.is_empty() {
             bootstrap.extend(config.quorum.voters.iter().map(|(_, address)| address));
         }
-        // A node learns nothing from itself.
+        // Exclude this node's own address from the bootstrap servers.
         bootstrap.retain(|address| config.advertised_address.as_ref() != Some(address));
         Self {
             client_id: format!("raft-client-{}", config.node_id),
@@ -89,7 +89,9 @@ impl RequestManager {
     }
 
     fn index_of(&self, conn: Conn) -> Option<usize> {
-        self.destinations.iter().position(|to| to.socket.as_ref().is_some_and(|it| it.conn == conn))
+        self.destinations
+            .iter()
+            .position(|to| to.socket.as_ref().is_some_and(|socket| socket.conn == conn))
     }
 
     fn destination(&mut self, address: &Arc<str>) -> &mut PeerConnection {
@@ -165,7 +167,7 @@ impl RequestManager {
         }
     }
 
-    /// Handles an input of a connection. Returns whether it is one of these.
+    /// Handles a connection input. Returns whether the connection belongs to this request manager.
     pub fn handle(&mut self, input: &Input, conn: Conn, cx: &mut RaftContext<'_>) -> bool {
         let Some(index) = self.index_of(conn) else { return false };
         if self.handle_socket_input(index, input, cx).is_none() {
@@ -177,7 +179,7 @@ impl RequestManager {
         true
     }
 
-    /// `None` if the connection has ended or must end.
+    /// Returns `None` if the connection was closed or must be closed.
     fn handle_socket_input(
         &mut self,
         index: usize,
@@ -243,14 +245,14 @@ impl RequestManager {
         self.destination(address).retry_at = now + self.config.quorum.retry_backoff;
     }
 
-    /// Reports it once for each address.
+    /// Reports a cluster id mismatch, once per address.
     pub fn report_other_cluster(&mut self, address: &Arc<str>, cx: &mut RaftContext<'_>) {
         if !std::mem::replace(&mut self.destination(address).is_other_cluster, true) {
             cx.emit(RaftEvent::InconsistentClusterId(address.clone()));
         }
     }
 
-    /// After a change of state, the responses to earlier requests are ignored.
+    /// Called after a state transition, so that responses to earlier requests are ignored.
     pub fn reset_all(&mut self) {
         self.responses.clear();
         for destination in &mut self.destinations {
@@ -259,7 +261,7 @@ impl RequestManager {
         }
     }
 
-    /// The next deadline of a request or end of a backoff.
+    /// The earliest request deadline or backoff expiry.
     pub fn wake_at(&self, now: Instant) -> Instant {
         self.destinations.iter().fold(Instant::NEVER, |earliest, to| {
             let backoff_end = if to.ready_at() > now { to.ready_at() } else { Instant::NEVER };

@@ -7,10 +7,11 @@ use super::batch::{EncodedBatch, OffsetAndEpoch, data_batch};
 use super::control_record::{self, ControlRecord, control_batch};
 use super::voter_set::VoterSet;
 
-/// The snapshot with offset 0 is the bootstrap snapshot, which only has the first voters.
+/// A metadata snapshot. The one at offset 0 is the bootstrap snapshot, which contains only the
+/// initial voters.
 pub struct RaftSnapshot {
     pub id: OffsetAndEpoch,
-    /// The time of the last batch that it contains, ms since 1970.
+    /// The timestamp of the last batch that the snapshot contains, in ms since the Unix epoch.
     pub timestamp: i64,
     /// `None` in a static quorum.
     pub voters: Option<VoterSet>,
@@ -47,7 +48,7 @@ impl RaftSnapshot {
         Self { id, timestamp, voters, records, bytes: file.into() }
     }
 
-    /// `None` if the file is damaged or incomplete.
+    /// Returns `None` if the file is corrupt or incomplete.
     pub fn read(id: OffsetAndEpoch, bytes: Bytes) -> Option<Self> {
         let mut rest = bytes.clone();
         let mut batch = EncodedBatch::split_from(&mut rest)?;

@@ -1,4 +1,4 @@
-//! Reads the metadata log directory at a start, and formats it if it is empty (`kafka-storage
+//! Reads the metadata log directory at startup, and formats it if it is empty (`kafka-storage
 //! format`, `MetaPropertiesEnsemble`).
 
 use std::sync::Arc;
@@ -34,7 +34,7 @@ fn meta_properties_path(config: &RaftConfig) -> String {
 }
 
 impl StoredMetadata {
-    /// `None` if the directory is not formatted.
+    /// Returns `None` if the directory is not formatted.
     pub fn read(config: &RaftConfig, disk: &mut dyn Disk) -> Result<Option<Self>, DiskError> {
         let dir = partition_dir(config);
         if config.zk_broker_directory.is_some() {
@@ -62,7 +62,7 @@ impl StoredMetadata {
         Ok(Some(stored))
     }
 
-    /// Fails if the directory was formatted for another node or cluster.
+    /// Returns the directory id. Fails if the directory was formatted for another node or cluster.
     pub fn directory_id(&self, config: &RaftConfig) -> Result<Uuid, String> {
         if let Some(id) = config.zk_broker_directory {
             return Ok(id);
@@ -79,11 +79,11 @@ impl StoredMetadata {
         for (key, expected) in [(id_key, &node_id), ("cluster.id", &config.format.cluster_id)] {
             let found = property(key)?;
             if found != expected {
-                return Err(format!("{path} has the {key} {found}, not {expected}"));
+                return Err(format!("{path} has {key} {found}, expected {expected}"));
             }
         }
         if is_from_zookeeper && property("directory.id").is_err() {
-            // Kafka adds a random one to the file.
+            // Kafka would add a random directory id to the file.
             return Ok(Uuid(u128::MAX / 3 + u128::from(config.node_id.0.unsigned_abs())));
         }
         Uuid::parse(property("directory.id")?).ok_or(format!("{path} has an invalid directory.id"))
@@ -95,7 +95,7 @@ fn read_file(path: &str, disk: &mut dyn Disk) -> Result<Bytes, DiskError> {
     disk.read(path, 0, length as usize)
 }
 
-/// `meta.properties` comes last, so that formatting begins again if it is interrupted.
+/// Formats the directory. `meta.properties` is written last, so an interrupted format starts over.
 pub fn format(config: &RaftConfig, io: &mut IoQueue, cx: &mut RaftContext<'_>) {
     let node_id = config.node_id;
     let dir = partition_dir(config);

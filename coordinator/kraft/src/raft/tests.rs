@@ -1,5 +1,5 @@
-//! Messages and files are compared with those of real clusters of Kafka 3.9.0 and 4.1.0. The
-//! behaviour of the quorum is tested by scenarios.
+//! Compares messages and files with those recorded from real Kafka 3.9.0 and 4.1.0 clusters.
+//! Scenarios test the behaviour of the quorum.
 
 use bytes::Bytes;
 use kafka_protocol::messages as m;
@@ -56,14 +56,15 @@ fn recode(frames: &[Bytes; 2]) -> Option<[Bytes; 2]> {
 }
 
 #[test]
-fn recorded_frames_are_written_as_they_were_read() {
+fn recorded_frames_round_trip() {
     let all = recorded_frames();
     assert_eq!(all.len(), 20);
     for frames in &all {
         assert_eq!(recode(frames).as_ref(), Some(frames));
     }
     let (_, mut body) = read_request(all[15][0].clone()).expect("a request");
-    let vote = VoteRequest::read(&mut body).and_then(|it| it.partition.0).expect("a vote");
+    let vote =
+        VoteRequest::read(&mut body).and_then(|request| request.partition.0).expect("a vote");
     assert_eq!(
         (vote.replica_id, vote.last_offset, vote.pre_vote),
         (BrokerId(13), Offset(37), true)
@@ -72,7 +73,7 @@ fn recorded_frames_are_written_as_they_were_read() {
 }
 
 #[test]
-fn no_announced_length_is_trusted() {
+fn length_fields_are_not_trusted() {
     for frames in recorded_frames() {
         for (side, frame) in frames.iter().enumerate() {
             for at in 0..frame.len() {
@@ -89,13 +90,14 @@ fn no_announced_length_is_trusted() {
 
 /// No recording has these messages, so the generated code of `kafka_protocol` is the reference.
 #[test]
-fn the_other_messages_follow_their_schemas() {
+fn unrecorded_messages_follow_their_schemas() {
     fn decoded<T: Decodable + Encodable>(message: &impl Codec, version: i16) -> T {
         let mut ours = Vec::new();
         let mut theirs = Vec::new();
         message.write(&mut ours, Encoding::flexible(version));
-        let decoded = T::decode(&mut Bytes::from(ours.clone()), version).expect("it is valid");
-        decoded.encode(&mut theirs, version).expect("it was decoded");
+        let decoded =
+            T::decode(&mut Bytes::from(ours.clone()), version).expect("the recorded data is valid");
+        decoded.encode(&mut theirs, version).expect("the message was decoded");
         assert_eq!(ours, theirs);
         decoded
     }
@@ -152,7 +154,7 @@ fn quorum_state_is_written_as_recorded() {
         (recorded!("quorum-state-3.9.0.json"), Some(&recorded_voters())),
         (recorded!("quorum-state-4.1.0.json"), None),
     ] {
-        let election = ElectionState::from_json(&file).expect("it is valid");
+        let election = ElectionState::from_json(&file).expect("the recorded data is valid");
         assert_eq!((election.leader, election.voted), (Some(BrokerId(11)), None));
         assert_eq!(election.to_json(static_voters), file);
     }
@@ -163,7 +165,7 @@ fn only_a_complete_snapshot_is_read() {
     let id = OffsetAndEpoch { epoch: LeaderEpoch(2), offset: Offset(40) };
     let written = RaftSnapshot::new(id, 5, Some(recorded_voters()), "CONTROLLER", vec!["a".into()]);
     assert_eq!(written.path(""), "/00000000000000000040-0000000002.checkpoint");
-    let read = RaftSnapshot::read(id, written.bytes.clone()).expect("it is complete");
+    let read = RaftSnapshot::read(id, written.bytes.clone()).expect("the snapshot is complete");
     assert!((read.timestamp, read.voters, read.records) == (5, written.voters, written.records));
     for length in 0..written.bytes.len() {
         assert!(RaftSnapshot::read(id, written.bytes.slice(..length)).is_none());

@@ -1,11 +1,11 @@
-//! Who votes, and what a majority of them is.
+//! The voter set and its majority calculations.
 
 use std::sync::Arc;
 
 use kafka_wire::id::{BrokerId, Offset, Uuid};
 use serde::Serialize;
 
-/// Identifies a replica. With a new disk, a node is another replica (KIP-853).
+/// Identifies a replica. A node with a new disk counts as a different replica (KIP-853).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ReplicaKey {
     pub id: BrokerId,
@@ -14,7 +14,7 @@ pub struct ReplicaKey {
 }
 
 impl ReplicaKey {
-    /// Whether this key, which may lack a directory id, means that replica.
+    /// Whether this key, which may lack a directory id, refers to `replica`.
     pub fn matches(self, replica: Self) -> bool {
         self.id == replica.id && [Uuid::ZERO, replica.directory_id].contains(&self.directory_id)
     }
@@ -33,7 +33,7 @@ impl VoterNode {
     }
 }
 
-/// Ordered by id, and cheap to clone.
+/// The voters, ordered by id. Cheap to clone.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct VoterSet(Arc<[VoterNode]>);
 

@@ -1,3 +1,3 @@
-//! The tests of KRaft without a broker.
+//! KRaft tests that run without a broker.
 
 mod recorded_metadata;

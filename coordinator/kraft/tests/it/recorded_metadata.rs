@@ -1,5 +1,5 @@
-//! The metadata logs of real clusters: we read their records, and our controller writes the same
-//! bytes when it gets the requests that led to them.
+//! Tests against metadata logs recorded from real clusters. The records must decode, and our
+//! controller must write the same bytes when it receives the requests that produced them.
 
 use bytes::Bytes;
 use kafka_wire::id::{BrokerId, Offset, TopicPartition};
@@ -55,7 +55,7 @@ fn default_config(release: &'static KafkaRelease) -> QuorumControllerConfig {
 }
 
 #[test]
-fn records_are_written_as_they_were_read_and_no_part_of_one_is_valid() {
+fn records_round_trip_and_truncated_records_are_invalid() {
     for (release, log) in LOGS {
         let values = record_values(log);
         for (value, record) in values.iter().zip(decode_all(&values)) {
@@ -81,7 +81,7 @@ fn the_log_and_its_snapshot_give_the_state_at_the_end_of_the_recording() {
 }
 
 #[test]
-fn the_controller_decides_as_the_real_one_did() {
+fn the_controller_writes_the_same_records_as_real_kafka() {
     for (release, log) in LOGS {
         let values = record_values(log);
         let records = decode_all(&values);
@@ -98,11 +98,11 @@ fn the_controller_decides_as_the_real_one_did() {
     }
 }
 
-/// Repeats the request that has caused the first of these records.
+/// Replays the request that produced the first of these records.
 fn send_cause_of(records: &[MetadataRecord], controller: &mut QuorumController) {
     let QuorumController { metadata, cluster_control, .. } = controller;
     let after_partitions =
-        records.iter().find(|it| !matches!(it, MetadataRecord::PartitionChange(_)));
+        records.iter().find(|record| !matches!(record, MetadataRecord::PartitionChange(_)));
     match (&records[0], after_partitions) {
         (MetadataRecord::BeginTransaction(_), _) => {}
         (_, Some(MetadataRecord::BrokerRegistrationChange(change))) => {
@@ -118,7 +118,8 @@ fn send_cause_of(records: &[MetadataRecord], controller: &mut QuorumController) 
         }
         (MetadataRecord::PartitionChange(change), _) => {
             let name = TopicPartition::new("orders", change.partition_id);
-            let partition = metadata.image().partition(&name).expect("it was created").clone();
+            let partition =
+                metadata.image().partition(&name).expect("the topic was created").clone();
             let proposal = m::alter_partition_request::PartitionData::default()
                 .with_leader_epoch(partition.leader_epoch.0)
                 .with_partition_epoch(partition.partition_epoch)
