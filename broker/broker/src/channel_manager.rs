@@ -2,8 +2,8 @@
 //! broker responds or is gone (`ControllerChannelManager`, `RequestSendThread`). A broker receives
 //! its requests in order and without gaps, but may receive one twice.
 //!
-//! Transaction markers take the same way (`InterBrokerSendThread`), but are not retried here: their
-//! partitions may have other leaders by then.
+//! Transaction markers use the same channels (`InterBrokerSendThread`) but are not retried here,
+//! because partition leadership may have moved in the meantime.
 
 use std::collections::VecDeque;
 use std::mem::take;
@@ -17,7 +17,7 @@ use machine::{Conn, Duration, FrameDecoder, Input, Instant, SortedMap};
 use crate::config::KafkaConfig;
 use crate::event::{BrokerContext, BrokerEvent};
 
-/// The pause before reconnecting after a failure.
+/// The backoff before reconnecting after a failure.
 const BACKOFF: Duration = Duration::from_millis(100);
 
 const MAX_RESPONSE_BYTES: usize = 100 * 1024 * 1024;
@@ -28,14 +28,14 @@ pub type ControlResponse = (BrokerId, Request, Response);
 /// The connections of one controller or transaction coordinator to all brokers.
 #[derive(Debug)]
 pub struct ChannelManager {
-    /// `None` for all but the controller of a cluster on ZooKeeper.
+    /// The controller epoch. Only set for a controller in ZooKeeper mode.
     epoch: Option<ControllerEpoch>,
     client_id: String,
     versions: ApiVersionRanges,
     /// `controller.socket.timeout.ms` or `request.timeout.ms`
     timeout: Duration,
-    /// Whether a request is repeated after its connection was lost: by a controller.
-    repeats_requests: bool,
+    /// Whether a request is resent after a disconnect. Only controllers do this.
+    retries_requests: bool,
     channels: SortedMap<BrokerId, BrokerChannel>,
     conns: SortedMap<Conn, BrokerId>,
 }
@@ -96,19 +96,19 @@ impl ChannelManager {
             client_id: config.id.to_string(),
             versions: ApiVersionRanges::for_release(config.inter_node_release),
             timeout: config.controller_socket_timeout,
-            repeats_requests: true,
+            retries_requests: true,
             channels: SortedMap::new(),
             conns: SortedMap::new(),
         }
     }
 
-    /// `purpose` is a part of the client id.
+    /// `purpose` becomes part of the client id.
     pub fn for_transactions(config: &KafkaConfig, purpose: &str) -> Self {
         Self {
             epoch: None,
             client_id: format!("broker-{}-{purpose}", config.id),
             timeout: config.request_timeout,
-            repeats_requests: false,
+            retries_requests: false,
             ..Self::for_controller(config, ControllerEpoch::default())
         }
     }
@@ -161,7 +161,7 @@ impl ChannelManager {
         self.send_next(to, cx);
     }
 
-    /// Handles inputs of the channels' connections, and timeouts.
+    /// Handles connection events and timeouts for all channels.
     pub fn handle(
         &mut self,
         input: &Input,
@@ -209,10 +209,10 @@ impl ChannelManager {
         }
     }
 
-    /// The connection is closed: reconnects after a pause if there is a request to send.
+    /// Handles a closed connection: reconnects after a backoff if there is a request to send.
     fn back_off(&mut self, broker: BrokerId, cx: &mut BrokerContext<'_>) {
         let Some(channel) = self.channels.get_mut(&broker) else { return };
-        if !self.repeats_requests {
+        if !self.retries_requests {
             channel.queue.pop_front();
         }
         channel.state = if channel.queue.is_empty() {
@@ -222,7 +222,7 @@ impl ChannelManager {
         };
     }
 
-    /// Connects, or sends the first request of the queue, if the channel is ready for it.
+    /// Connects or sends the next queued request, depending on the channel's state.
     fn send_next(&mut self, broker: BrokerId, cx: &mut BrokerContext<'_>) {
         let Some(channel) = self.channels.get_mut(&broker) else { return };
         let Some(request) = channel.queue.front() else { return };
@@ -252,8 +252,8 @@ impl ChannelManager {
         }
     }
 
-    /// Handles the response to the request in flight and sends the next one. Anything unexpected
-    /// closes the connection.
+    /// Handles the response to the in-flight request and sends the next request. An unexpected
+    /// response closes the connection.
     fn read_response(
         &mut self,
         broker: BrokerId,
@@ -279,7 +279,8 @@ impl ChannelManager {
         });
         match response {
             Some(response) => {
-                let request = queue.pop_front().expect("the response belongs to the first one");
+                let request =
+                    queue.pop_front().expect("the in-flight request is first in the queue");
                 responses.push((broker, request, response));
                 self.send_next(broker, cx);
             }
@@ -307,7 +308,7 @@ mod tests {
     use super::*;
     use crate::mechanism::Mechanisms;
 
-    /// Sends one request to broker 2.
+    /// A test process that sends one request to broker 2.
     struct Probe {
         channels: ChannelManager,
         responses: Vec<ControlResponse>,
@@ -337,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_repeated_after_an_invalid_response() {
+    fn a_request_is_retried_after_an_invalid_response() {
         let properties = [("broker.id", "1"), ("zookeeper.connect", "zk:2181")];
         let properties = properties.map(|(key, value)| (key.to_owned(), value.to_owned()));
         let (config, _) =
@@ -351,12 +352,12 @@ mod tests {
         // An invalid frame, a wrong correlation id, and a missing body.
         let invalid = [&[0xff_u8; 16][..], &[0, 0, 0, 4, 0, 0, 0, 9], &[0, 0, 0, 4, 0, 0, 0, 2]];
         for bytes in invalid {
-            let conn = last(&harness).expect("it connects");
+            let conn = last(&harness).expect("the channel should connect");
             harness.connected(conn).receive(conn, bytes.to_vec()).advance(BACKOFF);
             assert_ne!(last(&harness), Some(conn));
             assert!(harness.machine().responses.is_empty());
         }
-        let conn = last(&harness).expect("it connects");
+        let conn = last(&harness).expect("the channel should connect");
         harness.connected(conn);
         let response = m::UpdateMetadataResponse::default().into();
         let version =

@@ -1,10 +1,10 @@
-//! The controller of a KRaft process (`ControllerServer`). It serves its own listeners, hands
-//! the requests of the quorum to the Raft client, and runs a [`QuorumController`] while this node
-//! leads the metadata log.
+//! The controller of a KRaft process (`ControllerServer`). It serves the controller listeners,
+//! passes quorum requests to the Raft client, and runs a [`QuorumController`] while this node leads
+//! the metadata log.
 //!
-//! A response waits until all records are committed that were written before it, its own or not,
-//! because it may tell of them. If the leadership ends first, it becomes NOT_CONTROLLER, although
-//! the next leader may still commit the records.
+//! A response is deferred until all previously written records are committed, including those of
+//! other requests, because the response may reflect them. If leadership is lost first, the response
+//! becomes NOT_CONTROLLER, although the next leader may still commit the records.
 
 mod alter_configs;
 mod controller_apis;
@@ -37,17 +37,17 @@ use controller_registration_manager::ControllerRegistrationManager;
 pub struct ControllerServer {
     config: KafkaConfig,
     socket_server: SocketServer,
-    /// `None` before the start and after the shutdown.
+    /// `None` before startup and after shutdown.
     registration: Option<ControllerRegistrationManager>,
     leadership: Option<ControllerLeadership>,
-    /// Requests for the Raft client that have come in an Envelope.
+    /// Raft requests that arrived in an Envelope.
     forwarded_to_raft: Vec<RequestId>,
 }
 
 struct ControllerLeadership {
     epoch: LeaderEpoch,
     controller: QuorumController,
-    /// In the order of their offsets (`DeferredEventQueue`).
+    /// Uncommitted batches in offset order (`DeferredEventQueue`).
     uncommitted: VecDeque<UncommittedBatch>,
 }
 
@@ -60,9 +60,10 @@ struct UncommittedBatch {
 struct ControllerRequest {
     id: RequestId,
     body: Box<Request>,
-    /// The version and the correlation id of a client's request that a broker forwards (KIP-590).
+    /// For a forwarded request (KIP-590), the version and correlation id of the client's original
+    /// request.
     forwarded: Option<(i16, i32)>,
-    /// The offset of the last record that it has written.
+    /// The offset of the last record written for this request.
     last_offset: Option<Offset>,
 }
 
@@ -78,7 +79,7 @@ impl ControllerServer {
     }
 
     /// # Errors
-    /// An endpoint could not be bound, and why.
+    /// Returns the endpoint and the error if a listener cannot be bound.
     pub fn start(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), (Endpoint, ListenError)> {
         self.socket_server.bind(cx)?;
         self.socket_server.start_processing_requests(cx);
@@ -98,7 +99,7 @@ impl ControllerServer {
         self.socket_server.set_features(features);
     }
 
-    /// Whether the input is about one of its connections.
+    /// Whether the input belongs to one of the controller's connections.
     pub fn owns(&self, input: &Input) -> bool {
         match input {
             Input::Opened { peer: Peer::Accepted { listener, .. }, .. } => {
@@ -109,7 +110,10 @@ impl ControllerServer {
             | Input::Drained { conn }
             | Input::Closed { conn, .. } => {
                 self.socket_server.owns(*conn)
-                    || self.registration.as_ref().is_some_and(|it| it.owns(*conn))
+                    || self
+                        .registration
+                        .as_ref()
+                        .is_some_and(|registration| registration.owns(*conn))
             }
             _ => false,
         }
@@ -149,7 +153,7 @@ impl ControllerServer {
         }
     }
 
-    /// The image already contains what the output has committed.
+    /// The image already includes any records that `output` reports as committed.
     pub fn on_raft_output(
         &mut self,
         output: &RaftOutput,
@@ -175,7 +179,7 @@ impl ControllerServer {
         self.process_requests(image, raft, cx);
     }
 
-    /// Appends records of the copy from ZooKeeper (`MigrationRecordConsumer`). Returns the last
+    /// Appends records migrated from ZooKeeper (`MigrationRecordConsumer`). Returns the last
     /// offset, or `None` if this controller is not active.
     pub fn append_copied(
         &mut self,
@@ -232,12 +236,12 @@ impl ControllerServer {
         };
         cx.emit(BrokerEvent::Controller(ControllerEvent::Renounced { epoch }));
         for (request, _) in uncommitted.into_iter().flat_map(|batch| batch.responses) {
-            self.refuse(&request, cx);
+            self.reject(&request, cx);
         }
     }
 
-    /// Appends what the controller has written, and returns its last offset. The Raft client may
-    /// have resigned without telling anybody yet: then the controller renounces.
+    /// Appends the records that the controller generated and returns the last offset. If the Raft
+    /// client has resigned but not yet reported it, the controller renounces leadership.
     fn append_batch(
         &mut self,
         raft: &mut KafkaRaftClient,
@@ -260,8 +264,10 @@ impl ControllerServer {
     }
 
     fn complete_up_to(&mut self, epoch: LeaderEpoch, offset: Offset, cx: &mut BrokerContext<'_>) {
-        while let Some(leadership) = self.leadership.as_mut().filter(|it| it.epoch == epoch)
-            && let Some(batch) = leadership.uncommitted.pop_front_if(|it| it.last_offset <= offset)
+        while let Some(leadership) =
+            self.leadership.as_mut().filter(|leadership| leadership.epoch == epoch)
+            && let Some(batch) =
+                leadership.uncommitted.pop_front_if(|batch| batch.last_offset <= offset)
         {
             for change in batch.changes {
                 report(change, ControllerEpoch(epoch.0), cx);
@@ -340,7 +346,7 @@ impl ControllerServer {
         raft: &mut KafkaRaftClient,
         cx: &mut BrokerContext<'_>,
     ) {
-        let Some(leadership) = &mut self.leadership else { return self.refuse(&request, cx) };
+        let Some(leadership) = &mut self.leadership else { return self.reject(&request, cx) };
         let runs_in_pre_migration = matches!(
             *request.body,
             Request::BrokerRegistration(_)
@@ -349,7 +355,7 @@ impl ControllerServer {
                 | Request::UnregisterBroker(_)
         );
         if leadership.controller.metadata.is_in_pre_migration() && !runs_in_pre_migration {
-            return self.refuse(&request, cx);
+            return self.reject(&request, cx);
         }
         let config = &self.config;
         let controller = Some(&mut leadership.controller);
@@ -364,7 +370,7 @@ impl ControllerServer {
         };
         request.last_offset = self.append_batch(raft, cx);
         match self.leadership.as_mut().map(|leadership| leadership.uncommitted.back_mut()) {
-            None => self.refuse(&request, cx),
+            None => self.reject(&request, cx),
             Some(Some(batch)) => {
                 defect!(self.config.kraft_mechanisms, kraft::AnswersBeforeCommit => {
                     return self.respond(&request, &response, cx);
@@ -394,8 +400,8 @@ impl ControllerServer {
         }
     }
 
-    /// Answers with NOT_CONTROLLER.
-    fn refuse(&mut self, request: &ControllerRequest, cx: &mut BrokerContext<'_>) {
+    /// Responds with NOT_CONTROLLER.
+    fn reject(&mut self, request: &ControllerRequest, cx: &mut BrokerContext<'_>) {
         if request.forwarded.is_some() {
             return self.send_envelope(request.id, Err(error::NOT_CONTROLLER), cx);
         }
@@ -439,7 +445,7 @@ impl ControllerServer {
     }
 }
 
-/// Changes of partitions are told with the same events as on ZooKeeper.
+/// Reports partition changes with the same events as in ZooKeeper mode.
 fn report(change: MetadataChange, controller_epoch: ControllerEpoch, cx: &mut BrokerContext<'_>) {
     let (name, was, now, reason) = match change {
         MetadataChange::Event(event) => return cx.emit(BrokerEvent::Controller(event)),

@@ -1,5 +1,4 @@
-//! The events of a broker, emitted where they happen. Checks evaluate them, the timeline prints
-//! them, live mode logs them.
+//! Broker events. Invariants evaluate them, the timeline prints them, and live mode logs them.
 
 use std::fmt;
 use std::sync::Arc;
@@ -27,24 +26,25 @@ pub type PartitionLeaders = Arc<[(TopicPartition, BrokerId, Arc<[BrokerId]>)]>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum BrokerEvent {
-    /// An event of the ZooKeeper client.
+    /// A ZooKeeper client event.
     Session(ClientCnxnEvent),
-    /// An event of the replica of the metadata log.
+    /// An event from this node's metadata log replica.
     Raft(kraft::raft::RaftEvent),
 
     // -- startup and shutdown
     /// The logs were loaded. Emitted once per start, before any request is served.
     LogsLoaded {
-        /// Whether the marker of a clean shutdown was found.
+        /// Whether the clean shutdown file was found.
         clean_shutdown: bool,
         replicas: Arc<[RecoveredLog]>,
     },
     StartupFailed(String),
-    /// The znode below `/brokers/ids` was created, or a KRaft controller has registered the broker.
+    /// The broker created its znode under `/brokers/ids`, or a KRaft controller registered it.
     Registered {
         epoch: BrokerEpoch,
     },
-    /// `attempt` counts the failures in a row. Without an answer, `error` is REQUEST_TIMED_OUT.
+    /// `attempt` counts consecutive failures. If there was no response, `error` is
+    /// REQUEST_TIMED_OUT.
     RegistrationFailed {
         error: i16,
         attempt: u32,
@@ -53,7 +53,7 @@ pub enum BrokerEvent {
         error: i16,
         attempt: u32,
     },
-    /// The broker answers requests from now on.
+    /// The broker started serving requests.
     Serving,
     /// The broker was asked to stop. In a controlled shutdown, the controller first moves
     /// leadership to other brokers.
@@ -65,8 +65,7 @@ pub enum BrokerEvent {
     ControlledShutdownDone {
         remaining: u32,
     },
-    /// A disk call has failed. This takes the log directory offline, and as it is the only one,
-    /// also the broker.
+    /// A disk operation failed. This takes the only log directory offline, and with it the broker.
     LogDirFailed(DiskError),
     /// All request handlers (`num.io.threads`) are waiting for ZooKeeper, a disk or an ISR update,
     /// so no requests are processed.
@@ -74,7 +73,7 @@ pub enum BrokerEvent {
         handlers: u32,
     },
     HandlersAvailable,
-    /// The broker has closed the connection of an external client.
+    /// The broker closed an external client's connection.
     ClientDisconnected {
         host: Arc<str>,
         reason: String,
@@ -86,7 +85,7 @@ pub enum BrokerEvent {
     },
 
     // -- the controller
-    /// An event of a KRaft controller.
+    /// A KRaft controller event.
     Controller(ControllerEvent),
     Migration(MigrationEvent),
     ControllerElected {
@@ -96,15 +95,15 @@ pub enum BrokerEvent {
         epoch: ControllerEpoch,
         reason: Phrase,
     },
-    /// The controller has detected changes of the registered brokers. Bounced brokers have
-    /// restarted since its last check.
+    /// The controller detected a change in the registered brokers. Bounced brokers have restarted
+    /// since the previous check.
     BrokersChanged {
         new: Arc<[BrokerId]>,
         dead: Arc<[BrokerId]>,
         bounced: Arc<[BrokerId]>,
     },
-    /// The controller has written the state of a partition to ZooKeeper, or has committed it in the
-    /// metadata log. `leader` is `NONE` if there is no leader.
+    /// The controller wrote a partition's state to ZooKeeper or committed it to the metadata log.
+    /// `leader` is `NONE` if there is no leader.
     LeaderAndIsrWritten {
         partition: TopicPartition,
         controller_epoch: ControllerEpoch,
@@ -113,8 +112,8 @@ pub enum BrokerEvent {
         isr: Arc<[BrokerId]>,
         reason: StateChangeReason,
     },
-    /// The controller begins to move a partition. After a cancellation, `target` are the original
-    /// replicas.
+    /// The controller started a partition reassignment. After a cancellation, `target` holds the
+    /// original replicas.
     ReassignmentStarted {
         partition: TopicPartition,
         target: Arc<[BrokerId]>,
@@ -123,25 +122,25 @@ pub enum BrokerEvent {
     ReassignmentCompleted {
         partition: TopicPartition,
     },
-    /// The state znode of a new partition exists already, so the controller leaves it alone.
+    /// The state znode of a new partition already exists, so the controller skips the partition.
     NewPartitionAbandoned {
         partition: TopicPartition,
     },
-    /// The controller refuses the ISR that a leader has proposed, because the state znode has
-    /// another version than it knows.
+    /// The controller rejected a leader's ISR proposal, because the state znode's version differs
+    /// from the controller's cached version.
     IsrWriteConflicted {
         partition: TopicPartition,
         isr: Arc<[BrokerId]>,
     },
-    /// A broker will add partitions by writing the assignment that it has read, and the new ones,
-    /// whatever version the znode has by then.
+    /// A broker is about to add partitions by writing the assignment it read plus the new
+    /// partitions, without checking the znode version.
     AddsPartitionsUnconditionally {
         topic: Arc<str>,
         read: Arc<[Vec<BrokerId>]>,
         total: u32,
     },
-    /// A broker has read the configs of a topic from its ZooKeeper server. To change one,
-    /// it or a tool writes all of them back.
+    /// A broker read a topic's configs from its ZooKeeper server. To change one config, the broker
+    /// or a tool writes all of them back.
     ConfigRead {
         topic: Arc<str>,
         read: Arc<machine::SortedMap<String, String>>,
@@ -153,17 +152,17 @@ pub enum BrokerEvent {
         controller_epoch: ControllerEpoch,
         api: &'static str,
     },
-    /// `broker_epoch` is the registration for which the request was meant, `UNKNOWN` if it does not
-    /// specify one.
+    /// `broker_epoch` is the broker epoch that the request was addressed to, or `UNKNOWN` if the
+    /// request does not specify one.
     ControlRequestApplied {
         controller: BrokerId,
         controller_epoch: ControllerEpoch,
         broker_epoch: BrokerEpoch,
         api: &'static str,
     },
-    /// The leaders and ISRs that the broker tells clients from now on.
+    /// The broker now returns these leaders and ISRs to clients.
     MetadataUpdated(PartitionLeaders),
-    /// The broker no longer tells clients of this topic.
+    /// The broker no longer returns this topic in metadata responses.
     TopicUnlisted(Arc<str>),
     ControlRequestRejected {
         controller: BrokerId,
@@ -181,7 +180,7 @@ pub enum BrokerEvent {
         isr: Arc<[BrokerId]>,
         /// The version of the state znode, as known to this leader.
         partition_epoch: i32,
-        /// The start offset of its epoch.
+        /// The start offset of the new leader epoch.
         log_end: Offset,
         high_watermark: Offset,
     },
@@ -210,13 +209,13 @@ pub enum BrokerEvent {
         crc: u32,
         as_leader: bool,
     },
-    /// `offset` is that of the first uncommitted record.
+    /// `offset` is the offset of the first uncommitted record.
     HighWatermarkUpdated {
         partition: TopicPartition,
         offset: Offset,
         as_leader: bool,
     },
-    /// The log end offset changed from `from` to `to`; `high_watermark` is the one before the
+    /// The log end offset changed from `from` to `to`. `high_watermark` is the value before the
     /// truncation.
     Truncated {
         partition: TopicPartition,
@@ -226,25 +225,28 @@ pub enum BrokerEvent {
         /// Where the last epoch of the leader epoch cache now starts.
         last_epoch_start: Option<Offset>,
     },
-    /// Caused by retention, or by a follower that restarts its log at another offset.
+    /// The log start offset changed, because of retention or because a follower restarted its log
+    /// at another offset.
     LogStartOffsetUpdated {
         partition: TopicPartition,
         offset: Offset,
     },
-    /// `partition_epoch` is the expected one: with ZooKeeper, the state znode's version.
+    /// `partition_epoch` is the expected partition epoch, which in ZooKeeper mode is the state
+    /// znode's version.
     IsrUpdateRequested {
         partition: TopicPartition,
         isr: Arc<[BrokerId]>,
         partition_epoch: i32,
     },
-    /// The leader uses the new ISR from now on.
+    /// The leader started using the new ISR.
     IsrUpdated {
         partition: TopicPartition,
         epoch: LeaderEpoch,
         isr: Arc<[BrokerId]>,
         partition_epoch: i32,
     },
-    /// The state znode has a different version than the leader expects: the ISR does not change.
+    /// The ISR was not changed, because the state znode's version is not the one that the leader
+    /// expected.
     IsrUpdateRejected {
         partition: TopicPartition,
         partition_epoch: i32,
@@ -262,43 +264,43 @@ pub enum BrokerEvent {
         partition: TopicPartition,
         error: &'static str,
     },
-    /// A leader keeps its high watermark at `offset` for a follower that may soon join the ISR.
+    /// A leader holds its high watermark at `offset` for a follower that may soon join the ISR.
     FollowerOutsideIsrAwaited {
         partition: TopicPartition,
         follower: BrokerId,
         offset: Offset,
     },
-    /// A leader does not notice that a follower fetches in an earlier leader epoch (KAFKA-9338).
+    /// A leader accepted a follower's fetch with a stale leader epoch (KAFKA-9338).
     OutdatedFetchAccepted {
         partition: TopicPartition,
         follower: BrokerId,
     },
-    /// A follower's truncation is not complete, but has removed neither records nor an epoch
-    /// (KAFKA-10706).
+    /// A follower's truncation step removed neither records nor an epoch, although the truncation
+    /// is not complete (KAFKA-10706).
     EmptyEpochKept {
         partition: TopicPartition,
     },
-    /// A slice of the bytes with which the partition has begun was read after an unclean stop.
+    /// Part of the partition's pre-existing data was recovered after an unclean shutdown.
     OldBytesRecovered {
         partition: TopicPartition,
         remaining: u64,
     },
-    /// A follower has received some of these bytes.
+    /// A follower replicated part of the partition's pre-existing data.
     OldBytesCopied {
         partition: TopicPartition,
         remaining: u64,
     },
-    /// A replication throttle of this broker holds back a follower, which may be itself.
+    /// This broker's replication throttle is delaying a follower, which may be this broker itself.
     ReplicationThrottled {
         partition: TopicPartition,
         follower: BrokerId,
     },
-    /// A leader sends a consumer to this follower (KIP-392).
+    /// A leader redirected a consumer to this follower (KIP-392).
     ReadReplicaSelected {
         partition: TopicPartition,
         follower: BrokerId,
     },
-    /// The response that acknowledges records to a producer is being sent.
+    /// The broker is sending a produce response that acknowledges these records.
     ProduceAcknowledged {
         partition: TopicPartition,
         epoch: LeaderEpoch,
@@ -317,7 +319,7 @@ pub enum BrokerEvent {
         alive: u32,
         required: i32,
     },
-    /// The coordinator has read a partition of the offsets topic.
+    /// The coordinator finished loading an offsets topic partition.
     GroupsLoaded {
         partition: TopicPartition,
         groups: Arc<[LoadedGroup]>,
@@ -329,25 +331,27 @@ pub enum BrokerEvent {
     },
 
     // -- idempotent producers
-    /// A replica rebuilds its producers from the snapshot at this offset, or without any.
+    /// A replica rebuilds its producer state from the snapshot at this offset, or without a
+    /// snapshot.
     ProducerStateLoaded {
         partition: TopicPartition,
         snapshot: Option<Offset>,
         log_start: Offset,
     },
-    /// A replica forgets the producers that have no record from this offset on (KAFKA-7190).
+    /// A replica dropped the state of producers that have no records at or after this offset
+    /// (KAFKA-7190).
     ProducersForgotten {
         partition: TopicPartition,
         log_start: Offset,
     },
-    /// A leader accepts a batch of a producer that it does not know, although it is not the first.
+    /// A leader accepted a batch with a non-zero sequence number from an unknown producer.
     UnknownProducerAccepted {
         partition: TopicPartition,
         crc: u32,
     },
 
     // -- transactions
-    /// The broker takes this id for a new producer.
+    /// The broker allocated this id for a new producer.
     ProducerIdGenerated(i64),
     /// `__transaction_state` cannot be created, so there are no transaction coordinators.
     TooFewBrokersForTransactionTopic {
@@ -362,22 +366,24 @@ pub enum BrokerEvent {
         partitions: Arc<[TopicPartition]>,
         timeout_ms: i32,
         coordinator_epoch: LeaderEpoch,
-        /// Instead, a new coordinator has found it there, committed or not.
+        /// True if a new coordinator loaded the state from the log, in which case it may be
+        /// uncommitted.
         is_loaded: bool,
     },
-    /// The coordinator begins to delete an id after `transactional.id.expiration.ms`.
+    /// The coordinator started deleting a transactional id after `transactional.id.expiration.ms`.
     TransactionalIdExpired {
         transactional_id: Arc<str>,
     },
-    /// The coordinator begins to abort a transaction without being asked by its producer.
+    /// The coordinator started aborting a transaction without a request from its producer.
     ProducerFenced {
         transactional_id: Arc<str>,
         /// The producer epoch of the markers.
         epoch: i16,
-        /// Otherwise a producer has sent InitProducerId.
+        /// True if the transaction timed out, false if a producer sent InitProducerId.
         has_timed_out: bool,
     },
-    /// The batch of the last [`Self::Appended`] of a leader belongs to a transaction, or ends it.
+    /// The batch in the leader's last [`Self::Appended`] event is transactional or is a transaction
+    /// marker.
     TransactionalAppend {
         partition: TopicPartition,
         base: Offset,
@@ -387,22 +393,23 @@ pub enum BrokerEvent {
     },
 
     // -- files
-    /// A log was opened with this config, or uses it from now on.
+    /// A log was opened with this config, or its config was changed to this one.
     LogConfigured {
         partition: TopicPartition,
         #[serde(skip)]
         config: Arc<TopicConfig>,
     },
-    /// The cleaner has compacted segments that end at this offset.
+    /// The cleaner compacted segments up to this offset.
     LogCleaned {
         partition: TopicPartition,
         end: Offset,
         bytes_before: u64,
         bytes_after: u64,
-        /// The base offset, the old checksum and the new one of each batch that has lost records.
+        /// The base offset, old checksum and new checksum of each batch from which records were
+        /// removed.
         rewritten: Arc<[(Offset, u32, u32)]>,
     },
-    /// A leader accepts a DeleteRecords request.
+    /// A leader accepted a DeleteRecords request.
     RecordsDeleted {
         partition: TopicPartition,
         before: Offset,
@@ -421,7 +428,7 @@ pub enum BrokerEvent {
     },
 }
 
-/// Why a broker rejects a request of a controller.
+/// Why a broker rejected a controller request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum ControlRejection {
     StaleControllerEpoch,
@@ -440,42 +447,45 @@ impl fmt::Display for ControlRejection {
     }
 }
 
-/// What happens to one consumer group on its coordinator.
+/// A coordinator event for one consumer group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum GroupEvent {
     /// `request` identifies the JoinGroup request within this process.
     JoinReceived { request: u64, session_timeout_ms: i32 },
-    /// A heartbeat of this member is answered without an error.
+    /// The coordinator accepted a heartbeat from this member.
     HeartbeatAccepted(Arc<str>),
-    /// So is that of any member, because the group is not loaded yet.
+    /// The coordinator accepted a heartbeat without validating the member, because the group is
+    /// still loading.
     HeartbeatAcceptedWhileLoading,
-    /// `generation` is the last one.
+    /// `generation` is the generation before the rebalance.
     RebalanceStarted { generation: i32, reason: Phrase },
-    /// A rebalance has ended with these members. They do not have their assignments yet.
+    /// The join phase of a rebalance completed. The members do not have their assignments yet.
     GenerationStarted { generation: i32, members: u32 },
     /// The assignments are stored, and are sent to the members.
     Stable { generation: i32 },
     /// The coordinator has not heard from this member for `session.timeout.ms`.
     MemberExpired(Arc<str>),
-    /// A member has joined a consumer group (KIP-848), whose sessions have this timeout.
+    /// A member joined a KIP-848 consumer group with this session timeout.
     MemberJoined { member: Arc<str>, session_timeout_ms: i32 },
-    /// A member of a consumer group has left, or is removed. Its partitions are free.
+    /// A member left or was removed from a KIP-848 consumer group, which releases its partitions.
     MemberRemoved(Arc<str>),
-    /// A consumer group needs a new assignment. Its members go on reading.
+    /// A KIP-848 consumer group needs a new assignment. Its members continue to consume.
     EpochBumped { epoch: i32, members: u32, reason: Phrase },
-    /// All members of a consumer group have been told their partitions for this epoch.
+    /// All members of a KIP-848 consumer group have been sent their partitions for this epoch.
     Reconciled { epoch: i32 },
-    /// The offsets will be appended. `generation` is that of the request, -1 if it has none.
+    /// The coordinator accepted these offsets for appending. `generation` is the generation in the
+    /// request, or -1 if it has none.
     CommitAccepted { generation: i32, offsets: Arc<[(TopicPartition, Offset)]> },
     /// The offset is stored, and its transaction, if any, is committed.
     OffsetCommitted(TopicPartition, Offset),
-    /// The response to OffsetCommit has no error for this offset.
+    /// The OffsetCommit response acknowledges this offset without an error.
     CommitAcknowledged(TopicPartition, Offset),
-    /// The response to OffsetFetch has this offset, `UNKNOWN` for none.
+    /// The OffsetFetch response returns this offset, or `UNKNOWN` if none is committed.
     OffsetFetched(TopicPartition, Offset),
-    /// If they have not expired, they were deleted by request or with their topic.
+    /// Committed offsets were removed. Unless `have_expired` is set, they were deleted by a request
+    /// or together with their topic.
     OffsetsRemoved { partitions: Arc<[TopicPartition]>, have_expired: bool },
-    /// The group is forgotten. A new one of this name begins with generation 1.
+    /// The group was removed. A new group with the same name starts at generation 1.
     Removed,
 }
 
@@ -486,7 +496,7 @@ impl GroupEvent {
                 verbatim!("receives request {request} to join group {group}")
             }
             Self::HeartbeatAccepted(member) => {
-                verbatim!("accepts a heartbeat of {member} in group {group}")
+                verbatim!("accepts a heartbeat from {member} in group {group}")
             }
             Self::HeartbeatAcceptedWhileLoading => {
                 verbatim!("accepts a heartbeat for group {group}, which it is still loading")
@@ -500,11 +510,11 @@ impl GroupEvent {
             Self::GenerationStarted { generation, members } => {
                 message!(
                     "group-generation",
-                    "starts generation {generation} of group {group} with {members} members"
+                    "starts generation {generation} of group {group} (members: {members})"
                 )
             }
             Self::Stable { generation } => {
-                verbatim!("has stored generation {generation} of group {group}")
+                verbatim!("stores generation {generation} of group {group}")
             }
             Self::MemberExpired(member) => {
                 message!(
@@ -517,7 +527,7 @@ impl GroupEvent {
             Self::EpochBumped { epoch, members, reason } => {
                 message!(
                     "group-epoch",
-                    "starts epoch {epoch} of group {group} with {members} members: {@reason}"
+                    "starts epoch {epoch} of group {group} (members: {members}) because {@reason}"
                 )
             }
             Self::Reconciled { epoch } => {
@@ -530,25 +540,25 @@ impl GroupEvent {
                 verbatim!("accepts a commit from generation {generation} of group {group}")
             }
             Self::OffsetCommitted(partition, offset) => {
-                verbatim!("has stored {partition}:{offset} for group {group}")
+                verbatim!("stores committed offset {partition}:{offset} for group {group}")
             }
             Self::CommitAcknowledged(partition, offset) => {
                 verbatim!("acknowledges {partition}:{offset} to group {group}")
             }
             Self::OffsetFetched(partition, offset) => {
-                verbatim!("tells group {group} that it has committed {partition}:{offset}")
+                verbatim!("returns committed offset {partition}:{offset} to group {group}")
             }
             Self::OffsetsRemoved { partitions, have_expired: true } => {
                 message!(
                     "group-offsets-expired",
-                    "removes {count} expired offsets of group {group}",
+                    "removes expired offsets from group {group} ({count} in total)",
                     count = partitions.len()
                 )
             }
             Self::OffsetsRemoved { partitions, .. } => {
                 message!(
                     "group-offsets-removed",
-                    "removes {count} offsets of group {group}",
+                    "removes offsets from group {group} ({count} in total)",
                     count = partitions.len()
                 )
             }
@@ -557,7 +567,7 @@ impl GroupEvent {
     }
 }
 
-/// A group as a new coordinator has found it in the offsets topic.
+/// A group as loaded from the offsets topic by a new coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LoadedGroup {
     pub id: Arc<str>,
@@ -570,21 +580,21 @@ pub struct LoadedGroup {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RecoveredLog {
     pub partition: TopicPartition,
-    /// `ZERO` before Kafka 2.8, or if its file is lost.
+    /// `ZERO` before Kafka 2.8, or if `partition.metadata` was lost.
     pub topic_id: Uuid,
     pub start: Offset,
     pub end: Offset,
-    /// The checkpointed value, limited to the offsets of the log.
+    /// The checkpointed value, clamped to the log's offset range.
     pub high_watermark: Offset,
-    /// The checkpointed value. After an unclean shutdown, everything from there on was read and
-    /// validated.
+    /// The checkpointed value. After an unclean shutdown, all records from this offset onwards were
+    /// read and validated.
     pub recovery_point: Offset,
     /// The leader epoch cache: epochs and their start offsets.
     pub epochs: Arc<[(LeaderEpoch, Offset)]>,
 }
 
-/// The replicas that a partition gains and loses in a reassignment (KIP-455). Until it is complete,
-/// the partition has both.
+/// The replicas that a reassignment adds and removes (KIP-455). Until the reassignment completes,
+/// both sets are in the partition's replica list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Reassignment {
     pub adding: Vec<BrokerId>,
@@ -594,7 +604,7 @@ pub struct Reassignment {
 /// The state of the latest transaction of a transactional id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum TransactionState {
-    /// There has been none in this epoch.
+    /// No transaction has started in this epoch.
     Empty,
     Ongoing,
     /// The result is decided, and the markers are being written.
@@ -617,7 +627,7 @@ impl machine::Event for BrokerEvent {
         match self {
             Self::Session(event) => event.level(),
             Self::Raft(event) => event.level(),
-            // The first leader of a new partition is routine.
+            // Electing the first leader of a new partition is routine.
             Self::LeaderAndIsrWritten { reason: StateChangeReason::Created, .. } => Level::Info,
             Self::StartupFailed(_)
             | Self::LogDirFailed(_)
@@ -684,13 +694,13 @@ impl machine::Event for BrokerEvent {
         }
     }
 
-    fn coverage_mark(&self) -> Option<&'static str> {
+    fn coverage_point(&self) -> Option<&'static str> {
         Some(match self {
-            Self::Session(event) => return event.coverage_mark(),
-            Self::Raft(event) => return event.coverage_mark(),
+            Self::Session(event) => return event.coverage_point(),
+            Self::Raft(event) => return event.coverage_point(),
             Self::ControllerElected { .. } => "controller-elected",
-            Self::Controller(event) => return event.coverage_mark(),
-            Self::Migration(event) => return event.coverage_mark(),
+            Self::Controller(event) => return event.coverage_point(),
+            Self::Migration(event) => return event.coverage_point(),
             Self::ControllerResigned { .. } => "controller-resigned",
             Self::LeaderAndIsrWritten { reason, .. } => match reason {
                 StateChangeReason::Unclean | StateChangeReason::LastKnownLeader => {
@@ -741,7 +751,8 @@ impl machine::Event for BrokerEvent {
 }
 
 impl BrokerEvent {
-    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    /// Describes the event as a verb phrase that follows the node name. Debug events are not
+    /// translated.
     pub fn message(&self) -> Message {
         match self {
             Self::Session(event) => event.message(),
@@ -749,14 +760,14 @@ impl BrokerEvent {
             Self::LogsLoaded { clean_shutdown: true, replicas } => {
                 message!(
                     "logs-loaded-clean",
-                    "loads {count} logs after a clean shutdown",
+                    "loads its logs after a clean shutdown (log count: {count})",
                     count = replicas.len()
                 )
             }
             Self::LogsLoaded { replicas, .. } => {
                 message!(
                     "logs-loaded-unclean",
-                    "loads {count} logs after an unclean shutdown",
+                    "loads its logs after an unclean shutdown (log count: {count})",
                     count = replicas.len()
                 )
             }
@@ -778,7 +789,7 @@ impl BrokerEvent {
                     error = kafka_wire::error::name(*error)
                 )
             }
-            Self::Serving => message!("broker-serving", "serves requests"),
+            Self::Serving => message!("broker-serving", "starts serving requests"),
             Self::ShuttingDown { controlled: true } => {
                 message!("broker-controlled-shutdown", "starts a controlled shutdown")
             }
@@ -786,12 +797,12 @@ impl BrokerEvent {
             Self::ControlledShutdownDone { remaining } => {
                 message!(
                     "broker-leadership-moved",
-                    "has handed over its leadership ({remaining} partitions remain)"
+                    "has handed over its leadership (partitions remaining: {remaining})"
                 )
             }
             Self::LogDirFailed(error) => message!(
                 "broker-log-dir-failed",
-                "loses its log directory: {error}",
+                "takes its log directory offline after a disk error ({error})",
                 error = format!("{error:?}")
             ),
             Self::HandlersExhausted { handlers } => {
@@ -883,16 +894,18 @@ impl BrokerEvent {
                 )
             }
             Self::AddsPartitionsUnconditionally { topic, read, total } => {
-                verbatim!("will replace the {} partitions of {topic} by {total}", read.len())
+                verbatim!("will replace the {} partitions of {topic} with {total}", read.len())
             }
             Self::ConfigRead { topic, read } => {
                 verbatim!("reads {} configs of {topic}", read.len())
             }
             Self::FollowerOutsideIsrAwaited { partition, follower, offset } => {
-                verbatim!("commits {partition} only up to {offset}, where broker {follower} is")
+                verbatim!(
+                    "holds the high watermark of {partition} at {offset} for broker {follower}"
+                )
             }
             Self::OutdatedFetchAccepted { partition, follower } => {
-                verbatim!("lets broker {follower} fetch {partition} in an earlier epoch")
+                verbatim!("lets broker {follower} fetch {partition} with a stale leader epoch")
             }
             Self::OldBytesRecovered { partition, remaining: 0 } => {
                 message!(
@@ -908,10 +921,10 @@ impl BrokerEvent {
             }
             Self::OldBytesRecovered { partition, remaining }
             | Self::OldBytesCopied { partition, remaining } => {
-                verbatim!("has {remaining} old bytes of {partition} to go")
+                verbatim!("has {remaining} bytes of existing data left for {partition}")
             }
             Self::ReadReplicaSelected { partition, follower } => {
-                verbatim!("sends a consumer of {partition} to broker {follower}")
+                verbatim!("redirects a consumer of {partition} to broker {follower}")
             }
             Self::ReplicationThrottled { partition, follower } => {
                 verbatim!("throttles the replication of {partition} to broker {follower}")
@@ -920,13 +933,15 @@ impl BrokerEvent {
                 verbatim!("keeps an epoch without records in {partition}")
             }
             Self::ProducerStateLoaded { partition, snapshot: Some(offset), .. } => {
-                verbatim!("loads the producers of {partition} from the snapshot at {offset}")
+                verbatim!("loads the producer state of {partition} from the snapshot at {offset}")
             }
             Self::ProducerStateLoaded { partition, snapshot: None, log_start } => {
-                verbatim!("loads the producers of {partition} from the records since {log_start}")
+                verbatim!("rebuilds the producer state of {partition} from offset {log_start}")
             }
             Self::ProducersForgotten { partition, log_start } => {
-                verbatim!("forgets the producers of {partition} without records since {log_start}")
+                verbatim!(
+                    "drops the producers of {partition} with no records from offset {log_start}"
+                )
             }
             Self::UnknownProducerAccepted { partition, .. } => {
                 verbatim!("lets an unknown producer continue its sequence in {partition}")
@@ -937,10 +952,13 @@ impl BrokerEvent {
             }
             Self::TopicUnlisted(topic) => verbatim!("removes {topic} from its metadata"),
             Self::LogConfigured { partition, .. } => verbatim!("applies the config of {partition}"),
-            Self::MetadataUpdated(all) => verbatim!("has new metadata of {} partitions", all.len()),
+            Self::MetadataUpdated(all) => {
+                verbatim!("updates its metadata for {} partitions", all.len())
+            }
             Self::ControlRequestRejected { controller, controller_epoch, reason, api } => {
                 verbatim!(
-                    "rejects {api} from controller {controller} (epoch {controller_epoch}): {reason}"
+                    "rejects {api} from controller {controller} (epoch {controller_epoch}): \
+                     {reason}"
                 )
             }
             Self::BecameLeader { partition, epoch, log_end, isr, .. } => {
@@ -1003,26 +1021,26 @@ impl BrokerEvent {
             }
             Self::TooFewBrokersForOffsetsTopic { alive, required } => message!(
                 "offsets-topic-not-created",
-                "cannot create __consumer_offsets: {alive} brokers are alive, and \
-                     offsets.topic.replication.factor is {required}"
+                "cannot create __consumer_offsets: offsets.topic.replication.factor is \
+                 {required}, but the number of live brokers is {alive}"
             ),
             Self::GroupsLoaded { partition, groups } => {
                 message!(
                     "groups-loaded",
-                    "loads {count} groups from {partition}",
+                    "loads consumer groups from {partition} ({count} in total)",
                     count = groups.len()
                 )
             }
             Self::Group(group, event) => event.message(group),
-            Self::JoinAnswered { request } => verbatim!("answers the JoinGroup request {request}"),
-            Self::ProducerIdGenerated(id) => verbatim!("hands out the producer id {id}"),
+            Self::JoinAnswered { request } => verbatim!("responds to JoinGroup request {request}"),
+            Self::ProducerIdGenerated(id) => verbatim!("allocates producer id {id}"),
             Self::TooFewBrokersForTransactionTopic { alive, required } => message!(
                 "transaction-topic-not-created",
-                "cannot create __transaction_state: {alive} brokers are alive, and \
-                     transaction.state.log.replication.factor is {required}"
+                "cannot create __transaction_state: transaction.state.log.replication.factor is \
+                 {required}, but the number of live brokers is {alive}"
             ),
             Self::TransactionStateChanged { transactional_id, producer, state, .. } => {
-                verbatim!("has the state {state:?} for {transactional_id} ({producer})")
+                verbatim!("records transaction state {state:?} for {transactional_id} ({producer})")
             }
             Self::TransactionalIdExpired { transactional_id } => {
                 message!(
@@ -1044,7 +1062,7 @@ impl BrokerEvent {
             }
             Self::TransactionalAppend {
                 partition, base, producer, marker: Some(result), ..
-            } => verbatim!("writes the marker {result:?} of {producer} at {partition}:{base}"),
+            } => verbatim!("writes the {result:?} marker for {producer} at {partition}:{base}"),
             Self::RecordsDeleted { partition, before } => {
                 message!(
                     "records-deleted",
@@ -1063,7 +1081,7 @@ impl BrokerEvent {
                 verbatim!("checkpoints the {kind} of {} partitions", offsets.len())
             }
             Self::SegmentRolled { partition, base } => {
-                verbatim!("starts a new segment of {partition} at offset {base}")
+                verbatim!("rolls a new segment of {partition} at offset {base}")
             }
             Self::CorruptRecords { partition, offset } => {
                 message!(

@@ -1,6 +1,6 @@
-//! The part of a broker that is the same with ZooKeeper and with KRaft (`KafkaBroker`): its
-//! connections, replicas and coordinators. Its control plane tells it what to lead and follow, and
-//! handles its [`BrokerOutput`]s. Requests are dispatched in [`kafka_apis`].
+//! The part of a broker that is common to ZooKeeper and KRaft mode (`KafkaBroker`): connections,
+//! replicas and coordinators. The control plane assigns leader and follower roles and handles the
+//! broker's [`BrokerOutput`]s. Requests are dispatched in [`kafka_apis`].
 
 mod alter_replica_log_dirs;
 mod describe_log_dirs;
@@ -29,7 +29,7 @@ use producer_id_manager::ProducerIdManager;
 use transactional_writes::TransactionalWrite;
 use write_txn_markers::MarkerAppends;
 
-/// Kafka's message for a listener that cannot be opened.
+/// Kafka's error message for a listener that cannot be bound.
 pub fn bind_failure(at: &Endpoint, error: ListenError) -> String {
     let reason = match error {
         ListenError::AddressInUse => "Address already in use",
@@ -38,13 +38,13 @@ pub fn bind_failure(at: &Endpoint, error: ListenError) -> String {
     format!("Socket server failed to bind to {}:{}: {reason}.", at.host, at.port)
 }
 
-/// All that a broker asks of its control plane.
+/// A request from the broker to its control plane.
 pub enum BrokerOutput {
     /// A request that reads or changes metadata.
     Request(IncomingRequest),
-    /// Answered with [`KafkaBroker::complete_isr_update`].
+    /// The control plane replies by calling [`KafkaBroker::complete_isr_update`].
     ProposeIsr(IsrProposal),
-    /// Answered with [`KafkaBroker::add_producer_ids`].
+    /// The control plane replies by calling [`KafkaBroker::add_producer_ids`].
     AllocateProducerIds,
     LogsLoaded,
     LogsClosed,
@@ -63,10 +63,10 @@ pub struct KafkaBroker {
     marker_appends: MarkerAppends,
     producer_id_manager: ProducerIdManager,
     pub outputs: VecDeque<BrokerOutput>,
-    /// Whether this input may have changed the control plane or the coordinators. Produce and Fetch
-    /// do not, and then they are asked neither for outputs nor for deadlines. In a sweep on
-    /// ZooKeeper, asking costs 2,400 instructions, the average input 6,800, and two of three inputs
-    /// need not ask (callgrind).
+    /// Whether the current input may have changed the control plane or the coordinators. Produce
+    /// and Fetch requests do not, so those components are not polled for outputs and deadlines
+    /// after such a request. Measured with callgrind on a ZooKeeper-mode sweep, polling costs 2,400
+    /// instructions, an average input costs 6,800, and two out of three inputs can skip polling.
     pub control_plane_changed: bool,
     pub has_exited: bool,
 }
@@ -93,7 +93,8 @@ impl KafkaBroker {
 
     /// Returns false if the input may also concern the control plane.
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) -> bool {
-        // Bytes for the replicas change nothing else, and a request counts when it is handled.
+        // Data on replica fetcher connections affects nothing else, and client requests set
+        // `control_plane_changed` when they are handled.
         self.control_plane_changed |= match input {
             Input::Received { conn, .. } => {
                 !self.replica_manager.owns(*conn) && !self.socket_server.owns(*conn)
@@ -169,7 +170,7 @@ impl KafkaBroker {
         ])
     }
 
-    /// The last registration, or `UNKNOWN`.
+    /// The broker epoch of the latest registration, or `UNKNOWN`.
     pub fn epoch(&self) -> BrokerEpoch {
         self.replica_manager.broker_epoch()
     }
@@ -179,7 +180,8 @@ impl KafkaBroker {
         self.replica_manager.set_broker_epoch(epoch);
     }
 
-    /// Clients cannot reach the controller of a quorum, so they are told that some broker is it.
+    /// Clients cannot reach a KRaft controller, so an arbitrary broker is advertised as the
+    /// controller.
     pub fn name_any_broker_as_controller(&mut self, cx: &mut BrokerContext<'_>) {
         let alive: Vec<_> = self.metadata_cache.brokers.keys().copied().collect();
         self.metadata_cache.controller = cx.rng("controller for clients").choose(&alive).copied();

@@ -1,7 +1,7 @@
 //! One Kafka process: a broker and its control plane.
 //!
-//! Their components respond to inputs with events and outputs, which are handled before the input
-//! ends, together with queued requests.
+//! Components react to each input with events and outputs. Those are handled, along with queued
+//! requests, before the next input.
 
 use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition};
 use machine::{Countdowns, Input, Instant, Machine};
@@ -16,7 +16,7 @@ use crate::replica::PartitionView;
 /// A Kafka broker, a KRaft controller, or both.
 pub struct KafkaProcess {
     config: KafkaConfig,
-    /// `None` before the start and after the exit.
+    /// `None` before startup and after exit.
     server: Option<Box<dyn ControlPlane>>,
     control_plane_wake: Option<Instant>,
     next_wake: Option<Instant>,
@@ -45,8 +45,7 @@ impl KafkaProcess {
         Self { config, server: None, control_plane_wake: None, next_wake: None }
     }
 
-    /// Lists how long it still waits for its quorum, for brokers, for followers and for members of
-    /// groups.
+    /// Lists the pending timeouts for the quorum, brokers, followers and group members.
     pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
         let Some(server) = &self.server else { return };
         server.list_countdowns(countdowns);
@@ -81,7 +80,7 @@ impl Machine for KafkaProcess {
     type View = BrokerView;
 
     fn handle(&mut self, input: Input, cx: &mut BrokerContext<'_>) {
-        cx.inject_defects(&self.config.mechanisms.injected_defects);
+        cx.inject_defects(&self.config.mechanisms.injected_bugs);
         if matches!(input, Input::Booted) {
             self.boot(cx);
         }
@@ -143,7 +142,7 @@ impl Machine for KafkaProcess {
     }
 }
 
-/// Lets the coordinators and the control plane work. Returns whether they had anything to do.
+/// Polls the coordinators and the control plane. Returns whether they did any work.
 #[inline(never)]
 fn handle_outputs(server: &mut dyn ControlPlane, cx: &mut BrokerContext<'_>) -> bool {
     let mut is_busy = false;

@@ -1,8 +1,9 @@
-//! The mechanisms of a broker: those of its release, unless a scenario chooses others.
+//! A broker's version-specific mechanisms. They default to those of its release, and a scenario can
+//! override them.
 
 use std::ops::{Deref, DerefMut};
 
-use kafka_wire::defect::InjectedDefect;
+use kafka_wire::defect::InjectedBug;
 use kafka_wire::release::KafkaRelease;
 pub use kafka_wire::release::broker_mechanisms::*;
 use machine::SortedSet;
@@ -15,7 +16,7 @@ pub struct Mechanisms {
     #[serde(flatten)]
     pub chosen: BrokerMechanisms,
     #[serde(default)]
-    pub injected_defects: SortedSet<InjectedDefect>,
+    pub injected_bugs: SortedSet<InjectedBug>,
 }
 
 impl Default for Mechanisms {
@@ -40,14 +41,14 @@ impl DerefMut for Mechanisms {
 
 impl Mechanisms {
     pub fn of(release: &KafkaRelease) -> Self {
-        Self { chosen: release.broker.mechanisms, injected_defects: SortedSet::new() }
+        Self { chosen: release.broker.mechanisms, injected_bugs: SortedSet::new() }
     }
 
     pub fn has_defects(&self) -> bool {
-        !self.injected_defects.is_empty()
+        !self.injected_bugs.is_empty()
     }
 
-    pub fn has_defect(&self, defect: InjectedDefect) -> bool {
-        self.injected_defects.contains(&defect)
+    pub fn has_defect(&self, defect: InjectedBug) -> bool {
+        self.injected_bugs.contains(&defect)
     }
 }

@@ -28,16 +28,17 @@ pub struct MetadataCache {
     pub controller: Option<BrokerId>,
     /// Live brokers with their endpoints and racks.
     pub brokers: SortedMap<BrokerId, (Vec<Endpoint>, Option<String>)>,
-    /// The same for those that are registered, but fenced. With ZooKeeper there are none.
+    /// Registered but fenced brokers, with their endpoints and racks. Empty in ZooKeeper mode.
     pub fenced_brokers: SortedMap<BrokerId, (Vec<Endpoint>, Option<String>)>,
     pub broker_config: DynamicBrokerConfig,
     pub topics: SortedMap<Arc<str>, SortedMap<i32, PartitionMetadata>>,
-    /// Since 2.8 (KIP-516).
+    /// Topic ids, available since 2.8 (KIP-516).
     topic_ids: SortedMap<Arc<str>, Uuid>,
     topic_names: SortedMap<Uuid, m::TopicName>,
-    /// The finalized levels of features. With ZooKeeper there are none.
+    /// The finalized feature levels. Empty in ZooKeeper mode.
     pub features: SortedMap<String, i16>,
-    /// The registrations of live brokers, where they are known; `None` in a controlled shutdown.
+    /// The broker epochs of live brokers, where known. The value is `None` during a controlled
+    /// shutdown.
     pub broker_epochs: SortedMap<BrokerId, Option<BrokerEpoch>>,
 }
 
@@ -53,7 +54,7 @@ impl MetadataCache {
         self.brokers.contains_key(&broker)
     }
 
-    /// Whether a follower that has fetched in this registration may join an ISR
+    /// Whether a follower that fetched with this broker epoch may join an ISR
     /// (`Partition.isReplicaIsrEligible`).
     pub fn is_isr_eligible(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
         match self.broker_epochs.get(&broker) {
@@ -64,7 +65,7 @@ impl MetadataCache {
         }
     }
 
-    /// `ZERO` if the topic has none.
+    /// Returns `ZERO` if the topic has no id.
     pub fn topic_id(&self, topic: &str) -> Uuid {
         self.topic_ids.get(topic).copied().unwrap_or_default()
     }
@@ -88,7 +89,7 @@ impl MetadataCache {
         }
     }
 
-    /// 0 for a feature that is switched off.
+    /// Returns 0 for a disabled feature.
     pub fn feature_level(&self, feature: &str) -> i16 {
         self.features.get(feature).copied().unwrap_or(0)
     }
@@ -119,9 +120,10 @@ impl MetadataCache {
         gone
     }
 
-    /// What is now known of the partitions in a request.
+    /// The cached leaders and ISRs of the partitions in a request.
     pub fn leaders_of(&self, request: &m::UpdateMetadataRequest) -> PartitionLeaders {
-        let ungrouped = request.ungrouped_partition_states.iter().map(|it| (&it.topic_name, it));
+        let ungrouped =
+            request.ungrouped_partition_states.iter().map(|state| (&state.topic_name, state));
         let grouped = request.topic_states.iter().flat_map(|topic| {
             topic.partition_states.iter().map(|state| (&topic.topic_name, state))
         });

@@ -1,4 +1,5 @@
-//! The events of a migration from ZooKeeper to KRaft: of the driver, and of brokers in both worlds.
+//! Events of a ZooKeeper to KRaft migration, emitted by the migration driver and by migrating
+//! brokers.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use locales::{Message, message};
 use machine::Level;
 use serde::Serialize;
 
-/// `MigrationDriverState`, in the order in which a driver goes through them.
+/// `MigrationDriverState`, in transition order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum DriverState {
     Uninitialized,
@@ -53,7 +54,7 @@ impl DriverState {
         Self::DualWrite,
     ];
 
-    /// As in Kafka's log.
+    /// The state's name as it appears in Kafka's log.
     pub fn name(self) -> &'static str {
         match self {
             Self::Uninitialized => "UNINITIALIZED",
@@ -74,17 +75,18 @@ pub enum MigrationEvent {
     Transitioned(DriverState),
     AwaitsBrokers(Arc<[BrokerId]>),
     Claimed(ControllerEpoch),
-    /// The last records of the copy are handed to the quorum.
+    /// The last migrated records were submitted to the quorum.
     CopyEnding,
-    /// The log has a copy, and `/migration` does not say so. The driver gives up.
+    /// The metadata log contains migrated metadata, but `/migration` does not record the migration.
+    /// The driver gives up.
     CopyUnrecorded,
-    /// `/migration` tells of a copy that this quorum has not made.
+    /// `/migration` records a completed migration that this quorum did not perform.
     CopySkipped,
-    /// Its connection to ZooKeeper was replaced, or its session has expired.
+    /// The driver's ZooKeeper connection was re-established, or its session expired.
     Reconnected,
-    /// The driver logs this error, and goes on with its next event.
+    /// The driver logs this error and continues with the next event.
     Failed(Arc<str>),
-    /// A broker in ZooKeeper mode has registered with the quorum, too.
+    /// A ZooKeeper-mode broker also registered with the KRaft quorum.
     Registered(BrokerEpoch),
     StrayLog(TopicPartition),
 }
@@ -98,7 +100,7 @@ impl machine::Event for MigrationEvent {
         }
     }
 
-    fn coverage_mark(&self) -> Option<&'static str> {
+    fn coverage_point(&self) -> Option<&'static str> {
         match self {
             Self::Claimed(_) => Some("migration-claimed"),
             Self::CopyEnding => Some("migration-copy-ends"),
@@ -108,11 +110,16 @@ impl machine::Event for MigrationEvent {
 }
 
 impl MigrationEvent {
-    /// What happened, as a predicate whose subject is the node. Debug events are not translated.
+    /// Describes the event as a verb phrase that follows the node name. Debug events are not
+    /// translated.
     pub fn message(&self) -> Message {
         match self {
             Self::Transitioned(state) => {
-                message!("migration-state", "migration driver: {state}", state = state.name())
+                message!(
+                    "migration-state",
+                    "migration driver enters state {state}",
+                    state = state.name()
+                )
             }
             Self::AwaitsBrokers(ids) => {
                 message!(

@@ -1,5 +1,5 @@
-//! The mechanisms with which external clients log in. As in Java, a provider supplies them, so that
-//! simulations need no cryptography.
+//! SASL authentication for external clients. As in Java, a provider supplies the mechanisms, so
+//! that simulations need no cryptography.
 
 use std::fmt::Debug;
 
@@ -8,7 +8,7 @@ pub trait SaslProvider: Debug + Send + Sync {
     /// `sasl.enabled.mechanisms`
     fn mechanisms(&self) -> &[&'static str];
 
-    /// `None` if the mechanism is not enabled.
+    /// Returns `None` if the mechanism is not enabled.
     fn create_server(&self, mechanism: &str) -> Option<Box<dyn SaslServer>>;
 }
 
@@ -21,21 +21,21 @@ impl PartialEq for dyn SaslProvider {
 
 impl Eq for dyn SaslProvider {}
 
-/// One login (`javax.security.sasl.SaslServer`).
+/// One authentication exchange (`javax.security.sasl.SaslServer`).
 pub trait SaslServer: Debug + Send {
     /// Returns the next challenge.
     ///
     /// # Errors
-    /// The login has failed.
+    /// Returns an error if authentication fails.
     fn evaluate_response(&mut self, response: &[u8]) -> Result<Vec<u8>, SaslError>;
 
     fn is_complete(&self) -> bool;
 }
 
-/// Why a login has failed.
+/// An authentication failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SaslError {
-    /// The client is told this message (`SaslAuthenticationException`).
+    /// This message is sent to the client (`SaslAuthenticationException`).
     Public(String),
     /// The client only learns that its credentials are invalid (`SaslException`).
     Private(&'static str),

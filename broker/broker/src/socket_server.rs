@@ -7,8 +7,8 @@
 //! ```
 //!
 //! No further request is read from a connection while one of its requests is active, as with a
-//! muted channel in Kafka. A client that sends on is slowed down by TCP. Only ApiVersions and
-//! logins are answered here.
+//! muted channel in Kafka. A client that keeps sending is slowed down by TCP backpressure. This
+//! layer only responds to ApiVersions and SASL requests itself.
 
 mod authenticator;
 mod connection_memory;
@@ -39,10 +39,11 @@ pub use authenticator::illegal_sasl_state;
 use authenticator::{Authenticator, Step};
 use connection_memory::ConnectionMemory;
 
-/// How many bytes of later requests are read while a connection waits. Kafka reads none.
+/// The maximum number of bytes read ahead from a muted connection. Kafka reads none.
 const READ_AHEAD_BYTES_MAX: usize = 64 * 1024;
 
-/// The names of the listeners in the environment, in the order of `listeners`.
+/// The names under which the listeners are opened in the node's environment, in the order of
+/// `listeners`.
 const LISTENER_NAMES: [&str; LISTENERS_MAX] = [
     "listener-0",
     "listener-1",
@@ -86,11 +87,11 @@ struct Connection {
     client_host: Arc<str>,
     /// See [`machine::Context::is_external`].
     is_external: bool,
-    /// Until the client has logged in, if it has to.
+    /// Present until the client has authenticated, if authentication is required.
     authenticator: Option<Box<Authenticator>>,
     frames: FrameDecoder,
     state: ConnectionState,
-    /// False while the environment is told not to read from it.
+    /// False while reading from the socket is paused.
     is_reading: bool,
 }
 
@@ -121,8 +122,8 @@ enum ConnectionState {
     Sending,
 }
 
-/// A request in the queue. The body is `None` for an unsupported version of ApiVersions, which is
-/// the only unsupported request that is answered.
+/// A queued request. The body is `None` for an unsupported ApiVersions version, which is the only
+/// unsupported request that receives a response.
 #[derive(Debug)]
 struct QueuedRequest {
     conn: Conn,
@@ -147,14 +148,14 @@ pub struct SocketServer {
     release: &'static KafkaRelease,
     api_versions: ApiVersionRanges,
     sasl: Option<Arc<dyn SaslProvider>>,
-    /// What ApiVersions says about features.
+    /// The feature fields for ApiVersions responses.
     features: m::ApiVersionsResponse,
     /// False until the broker is registered.
     processing_requests: bool,
     connections: SortedMap<Conn, Connection>,
     memory: ConnectionMemory,
     request_queue: VecDeque<QueuedRequest>,
-    /// By API key.
+    /// Request bodies to reuse, indexed by API key.
     spare_bodies: [Option<Box<Request>>; 2],
     max_queued_requests: usize,
     /// The connections in the state `QueueFull`, in the order in which they entered it.
@@ -163,10 +164,11 @@ pub struct SocketServer {
     last_request_id: u64,
     request_handlers: u32,
     free_handlers: u32,
-    /// Whether it was already reported that all handlers are busy.
+    /// Whether handler exhaustion has already been reported.
     handlers_exhausted: bool,
     listener_names: &'static [&'static str],
-    /// Only on a controller: requests for its Raft client, which decodes them and needs no handler.
+    /// On a controller, requests for the Raft client, which decodes them itself and needs no
+    /// handler.
     raft_requests: Option<VecDeque<(RequestId, Bytes)>>,
 }
 
@@ -197,7 +199,7 @@ impl SocketServer {
         }
     }
 
-    /// For the controller listeners of a KRaft process.
+    /// Creates a server for the controller listeners of a KRaft process.
     pub fn for_controller(config: &KafkaConfig) -> Self {
         let config =
             KafkaConfig { listeners: config.controller_listeners.clone(), ..config.clone() };
@@ -220,9 +222,9 @@ impl SocketServer {
     /// Opens all listeners. Requests are queued until [`Self::start_processing_requests`].
     ///
     /// # Errors
-    /// An endpoint could not be bound, and why.
+    /// Returns the endpoint and the error if a listener cannot be bound.
     pub fn bind(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), (Endpoint, ListenError)> {
-        assert!(self.listeners.len() <= self.listener_names.len(), "a broker has few listeners");
+        assert!(self.listeners.len() <= self.listener_names.len(), "too many listeners");
         for (name, (endpoint, _)) in self.listener_names.iter().zip(&self.listeners) {
             let host = if endpoint.host.is_empty() { "0.0.0.0" } else { &endpoint.host };
             cx.listen(name, &format!("{host}:{}", endpoint.port))
@@ -268,7 +270,7 @@ impl SocketServer {
         self.free_handlers
     }
 
-    /// Handles inputs of accepted connections.
+    /// Handles inputs from accepted connections.
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         match input {
             Input::Opened { conn, peer: Peer::Accepted { listener, from } } => {
@@ -364,8 +366,8 @@ impl SocketServer {
             ranges.extend(raft::api_versions(self.release));
         }
         let keys = ranges.into_iter().map(|(key, min, max)| {
-            // Removed versions of Produce are listed, or librdkafka would not compress
-            // (KAFKA-18659).
+            // Removed Produce versions are still advertised, because librdkafka would otherwise
+            // disable compression (KAFKA-18659).
             let min = if key == Api::Produce.key() { 0 } else { min };
             ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max)
         });
@@ -394,14 +396,15 @@ impl SocketServer {
         self.unmute(conn, cx);
     }
 
-    /// Delays the response to a request by the time that this many bytes need on the network.
+    /// Delays a request's response by the network transfer time of this many bytes.
     pub fn send_unstored(&self, id: RequestId, count: u64, cx: &mut BrokerContext<'_>) {
         if let Some(request) = self.active_requests.get(&id) {
             cx.send_unstored(request.conn, count);
         }
     }
 
-    /// Takes back the body of a Produce or Fetch request, to decode the next one over it.
+    /// Recycles the body of a Produce or Fetch request, so that decoding the next request can reuse
+    /// its allocations.
     #[inline]
     pub fn recycle(&mut self, body: Box<Request>) {
         let key = usize::from(matches!(*body, Request::Fetch(_)));
@@ -485,7 +488,8 @@ impl SocketServer {
         }
     }
 
-    /// Notes what an external connection holds now, and makes room if all hold too much.
+    /// Updates an external connection's memory usage, and frees memory if the total exceeds the
+    /// limit.
     #[inline(never)]
     fn limit_memory(&mut self, conn: Conn, cx: &mut BrokerContext<'_>) {
         let Some(connection) = self.connections.get(&conn) else { return };
@@ -493,11 +497,11 @@ impl SocketServer {
         let unsent = if is_sending { cx.queued_bytes(conn) } else { 0 };
         self.memory.set(conn, connection.frames.buffered_len() + unsent);
         while let Some((largest, bytes)) = self.memory.largest_beyond_limit(|conn| {
-            self.connections.get(&conn).is_some_and(|it| it.authenticator.is_some())
+            self.connections.get(&conn).is_some_and(|connection| connection.authenticator.is_some())
         }) {
             let reason = format!(
                 "clients hold too much memory in unfinished requests and unread responses, and \
-                 this one the most ({} kB)",
+                 this client holds the most ({} kB)",
                 bytes / 1000
             );
             self.disconnect(largest, reason, cx);
@@ -526,8 +530,8 @@ impl SocketServer {
             Ok(Some(frame)) => frame,
             Err(FrameTooLong { announced, .. }) => {
                 let reason = format!(
-                    "it announces {announced} bytes, which socket.request.max.bytes does not \
-                     allow. It may speak TLS, or another protocol"
+                    "the request size of {announced} bytes is not allowed by \
+                     socket.request.max.bytes. The client may be using TLS or another protocol"
                 );
                 return self.close_for(conn, reason, cx);
             }
@@ -543,7 +547,7 @@ impl SocketServer {
                 Step::Pass => {}
                 Step::Respond(response) => return self.write_response(conn, response, cx),
                 Step::Fail { response, reason } => {
-                    return self.fail_login(conn, response, reason, cx);
+                    return self.fail_authentication(conn, response, reason, cx);
                 }
             }
         }
@@ -581,13 +585,13 @@ impl SocketServer {
             }
             Err(RequestError::Unsupported { key, version }) => {
                 let api =
-                    Api::of(key).map_or_else(|| format!("API {key}"), |it| it.name().to_owned());
+                    Api::of(key).map_or_else(|| format!("API {key}"), |api| api.name().to_owned());
                 Err(format!(
-                    "Kafka {} does not offer version {version} of {api}",
+                    "Kafka {} does not support version {version} of {api}",
                     self.release.name()
                 ))
             }
-            Err(RequestError::Malformed(why)) => Err(format!("its request is malformed: {why}")),
+            Err(RequestError::Malformed(why)) => Err(format!("malformed request: {why}")),
         }
     }
 
@@ -599,7 +603,7 @@ impl SocketServer {
         cx: &mut BrokerContext<'_>,
     ) {
         let key = i16::from_be_bytes([frame[0], frame[1]]);
-        if is_external && let Some(reason) = external_requests::raft_refusal(key) {
+        if is_external && let Some(reason) = external_requests::raft_rejection_reason(key) {
             return self.disconnect(conn, reason, cx);
         }
         self.last_request_id += 1;
@@ -611,7 +615,8 @@ impl SocketServer {
 
     #[inline(never)]
     fn queue_external_request(&mut self, mut request: QueuedRequest, cx: &mut BrokerContext<'_>) {
-        if let Some(reason) = request.body.as_deref().and_then(external_requests::refusal) {
+        if let Some(reason) = request.body.as_deref().and_then(external_requests::rejection_reason)
+        {
             return self.disconnect(request.conn, reason, cx);
         }
         if let Some(Request::Fetch(fetch)) = request.body.as_deref_mut() {
@@ -630,14 +635,15 @@ impl SocketServer {
     }
 
     #[cold]
-    fn fail_login(
+    fn fail_authentication(
         &mut self,
         conn: Conn,
         response: Option<Bytes>,
         reason: String,
         cx: &mut BrokerContext<'_>,
     ) {
-        let connection = self.remove_connection(conn).expect("it has just sent a frame");
+        let connection =
+            self.remove_connection(conn).expect("the connection just received a frame");
         cx.emit(BrokerEvent::ClientDisconnected { host: connection.client_host, reason });
         if let Some(response) = response {
             cx.send(conn, response);
@@ -645,10 +651,11 @@ impl SocketServer {
         cx.close(conn);
     }
 
-    /// Resets a connection, and tells the operator why.
+    /// Resets a connection and reports the reason to the operator.
     #[cold]
     fn disconnect(&mut self, conn: Conn, reason: String, cx: &mut BrokerContext<'_>) {
-        let connection = self.remove_connection(conn).expect("only open ones are disconnected");
+        let connection =
+            self.remove_connection(conn).expect("only open connections are disconnected");
         cx.emit(BrokerEvent::ClientDisconnected { host: connection.client_host, reason });
         cx.abort(conn);
     }
@@ -656,7 +663,9 @@ impl SocketServer {
     /// Closes a connection without a response, as Kafka does after a request that it cannot read.
     #[cold]
     fn close_for(&mut self, conn: Conn, reason: String, cx: &mut BrokerContext<'_>) {
-        if let Some(connection) = self.connections.get(&conn).filter(|it| it.is_external) {
+        if let Some(connection) =
+            self.connections.get(&conn).filter(|connection| connection.is_external)
+        {
             cx.emit(BrokerEvent::ClientDisconnected {
                 host: connection.client_host.clone(),
                 reason,
@@ -673,7 +682,7 @@ impl SocketServer {
 
     fn remove_connection(&mut self, conn: Conn) -> Option<Connection> {
         self.memory.set(conn, 0);
-        // They may keep the bytes of its last request alive.
+        // The spare bodies may keep the buffer of the connection's last request alive.
         self.spare_bodies = [None, None];
         self.connections.remove(&conn)
     }

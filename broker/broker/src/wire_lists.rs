@@ -1,4 +1,5 @@
-//! Lists of partitions and brokers in the form of Kafka's messages, for both kinds of controller.
+//! Builds partition and broker lists for Kafka protocol messages. Used by both the ZooKeeper and
+//! the KRaft controller.
 
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kafka_wire::messages as m;
@@ -6,7 +7,7 @@ use kafka_wire::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
 
-/// Groups values by topic. They must be in the order of their partitions.
+/// Groups values by topic. The input must be sorted by partition.
 pub fn group_by_topic<T>(
     partitions: impl IntoIterator<Item = (TopicPartition, T)>,
 ) -> impl Iterator<Item = (m::TopicName, Vec<T>)> {
@@ -20,7 +21,8 @@ pub fn group_by_topic<T>(
     topics.into_iter()
 }
 
-/// Lists the requested ones of these partitions: all their replicas, the new ones and the old ones.
+/// Builds a ListPartitionReassignments response with the replicas, adding replicas and removing
+/// replicas of the requested partitions.
 pub fn reassignments_response(
     request: &m::ListPartitionReassignmentsRequest,
     ongoing: Vec<(TopicPartition, [&[BrokerId]; 3])>,

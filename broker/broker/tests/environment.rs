@@ -1,5 +1,5 @@
-//! The environment of a component of a broker: a clock that the test advances, and a disk that
-//! blocks, fails, completes syncs in any order and can lose power.
+//! A test environment for broker components: a clock that the test advances, and a disk that can
+//! block, fail, complete syncs in any order and lose power.
 
 use std::collections::VecDeque;
 use std::fmt::Write as _;
@@ -170,7 +170,7 @@ impl Disk for FaultyDisk {
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
         self.check_write()?;
         self.files.rename(from, to)?;
-        // Renames are durable at once. A pending sync belongs to the file, whatever its name is.
+        // Renames are immediately durable. A pending sync follows the file to its new name.
         self.durable.remove(to);
         let synced = self.durable.remove(from);
         self.durable.extend(synced.map(|synced| (to.to_owned(), synced)));
@@ -200,7 +200,7 @@ impl Disk for FaultyDisk {
 pub struct TestEnvironment {
     pub disk: FaultyDisk,
     pub now: Instant,
-    /// By how much the wall clock was set forward, in µs.
+    /// How far the wall clock was set forward, in µs.
     pub calendar_jump: u64,
     rngs: SortedMap<RngKey, Rng>,
     connections: u64,

@@ -1,5 +1,5 @@
-//! DescribeAcls, CreateAcls and DeleteAcls, answered as by a broker without an authorizer
-//! (`KafkaApis.handleDescribeAcls` and its siblings). Authorizers are not simulated.
+//! Handles DescribeAcls, CreateAcls and DeleteAcls like a broker without an authorizer
+//! (`KafkaApis.handleDescribeAcls` and related methods). Authorizers are not simulated.
 
 use kafka_wire::error::SECURITY_DISABLED;
 use kafka_wire::messages as m;
@@ -7,15 +7,15 @@ use kafka_wire::messages::StrBytes;
 
 use super::admin_request::AdminRequest;
 
-/// Without an authorizer, a client may do all that can be done with a topic: a bit for each
-/// `AclOperation` from READ (3) to DESCRIBE (8), and for DESCRIBE_CONFIGS and ALTER_CONFIGS.
+/// The authorized operations for a topic. Without an authorizer, everything is allowed: one bit for
+/// each `AclOperation` from READ (3) to DESCRIBE (8), plus DESCRIBE_CONFIGS and ALTER_CONFIGS.
 pub const TOPIC_OPERATIONS: i32 = 0b1101_1111_1000;
-/// The same for the cluster: CREATE (5), and those from ALTER (7) to IDEMPOTENT_WRITE (12).
+/// The authorized operations for the cluster: CREATE (5), and ALTER (7) to IDEMPOTENT_WRITE (12).
 pub const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
 
 pub fn describe_acls() -> AdminRequest {
     let response = m::DescribeAclsResponse::default().with_error_code(SECURITY_DISABLED);
-    AdminRequest::answered(response.with_error_message(message()))
+    AdminRequest::with_fixed_response(response.with_error_message(message()))
 }
 
 pub fn create_acls(body: &m::CreateAclsRequest) -> AdminRequest {
@@ -23,7 +23,7 @@ pub fn create_acls(body: &m::CreateAclsRequest) -> AdminRequest {
         .with_error_code(SECURITY_DISABLED)
         .with_error_message(message());
     let results = vec![result; body.creations.len()];
-    AdminRequest::answered(m::CreateAclsResponse::default().with_results(results))
+    AdminRequest::with_fixed_response(m::CreateAclsResponse::default().with_results(results))
 }
 
 pub fn delete_acls(body: &m::DeleteAclsRequest) -> AdminRequest {
@@ -31,7 +31,7 @@ pub fn delete_acls(body: &m::DeleteAclsRequest) -> AdminRequest {
         .with_error_code(SECURITY_DISABLED)
         .with_error_message(message());
     let results = vec![result; body.filters.len()];
-    AdminRequest::answered(m::DeleteAclsResponse::default().with_filter_results(results))
+    AdminRequest::with_fixed_response(m::DeleteAclsResponse::default().with_filter_results(results))
 }
 
 fn message() -> Option<StrBytes> {

@@ -1,5 +1,5 @@
-//! A request to the admin manager: its operation for each topic or other resource, and how its
-//! response is built.
+//! A request to the admin manager, which consists of one operation per resource (such as a topic)
+//! and a function that builds the response.
 use std::sync::Arc;
 
 use kafka_wire::id::BrokerId;
@@ -23,22 +23,23 @@ use crate::zk::{KafkaZkClient, ZkCall, ZkError, znode};
 pub struct AdminDependencies<'a> {
     pub zk_client: &'a mut KafkaZkClient,
     pub metadata_cache: &'a MetadataCache,
-    /// If false, topics are neither created nor deleted (NOT_CONTROLLER).
+    /// If false, topic creation and deletion fail with NOT_CONTROLLER.
     pub is_controller: bool,
-    /// In a migration, topics that clients use are created by the controller.
+    /// Whether automatic topic creation is forwarded to the controller, as it is during a
+    /// migration.
     pub forwards_creation: bool,
 }
 
-/// What Metadata, FindCoordinator and DescribeConfigs need from the control plane.
+/// The control plane operations that Metadata, FindCoordinator and DescribeConfigs requests need.
 pub trait TopicStore {
-    /// How many brokers can get the replicas of a new topic.
+    /// The number of brokers that can host replicas of a new topic.
     fn usable_brokers(&self, metadata: &MetadataCache) -> usize;
     fn create_topic(&mut self, topic: AutoCreatedTopic) -> Operation;
-    /// Results in [`OperationResult::Config`].
+    /// Reads a topic's config overrides. The operation yields [`OperationResult::Config`].
     fn read_config(&self, topic: &str) -> Operation;
 }
 
-/// A topic that is created because a client wants to use it.
+/// A topic that is created automatically because a client requested it.
 pub struct AutoCreatedTopic {
     pub name: String,
     pub partitions: i32,
@@ -47,7 +48,8 @@ pub struct AutoCreatedTopic {
 }
 
 impl AutoCreatedTopic {
-    /// Adds it to those for which the controller is asked. The client has to ask again.
+    /// Adds the topic to `to_create`, which is forwarded to the controller. The client has to
+    /// retry.
     pub fn forward(self, to_create: &mut Vec<CreatableTopic>) -> Operation {
         if topic_names::topic_name_error(&self.name).is_some() {
             return Operation::Done(Err(error::INVALID_TOPIC_EXCEPTION.into()));
@@ -66,15 +68,15 @@ impl AutoCreatedTopic {
     }
 }
 
-/// What is available to a request when it begins.
+/// The broker state that is available when request handling starts.
 pub struct RequestContext<'a, 'c> {
     pub version: i16,
     pub config: &'a Arc<KafkaConfig>,
     pub metadata_cache: &'a MetadataCache,
     pub is_controller: bool,
     pub store: &'a mut dyn TopicStore,
-    /// The number of live brokers when it was last reported that they are too few for the offsets
-    /// topic.
+    /// For each internal topic, the number of live brokers in the last report that there were too
+    /// few to create the topic.
     pub reported_too_few_brokers: &'a mut [Option<u32>; 2],
     pub cx: &'a mut BrokerContext<'c>,
 }
@@ -83,10 +85,10 @@ pub struct RequestContext<'a, 'c> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperationResult {
     Done,
-    /// A topic was created or got more partitions: its whole assignment, and the topic's own config
-    /// if it is new.
+    /// A topic was created or partitions were added. Holds the full replica assignment and, for a
+    /// new topic, the config overrides.
     Partitions(ReplicaAssignment, TopicConfigOverrides),
-    /// The topic's own config.
+    /// The topic's config overrides.
     Config(TopicConfigOverrides),
 }
 
@@ -103,7 +105,7 @@ pub fn failed(code: i16, message: impl Into<String>) -> Operation {
     ZkCall::Done(Err(ApiError::new(code, message)))
 }
 
-/// A ZooKeeper error that has no corresponding Kafka error.
+/// Fails the operation with a ZooKeeper error that has no corresponding Kafka error.
 pub fn zk_failed(error: ZkError) -> Operation {
     let message = match error {
         ZkError::ErrorCode(code) => format!("ZooKeeper: {}", error_code::describe(code)),
@@ -157,17 +159,18 @@ pub fn registered_brokers(
     let rack = |id| metadata.brokers.get(&id).and_then(|(_, rack)| rack.clone());
     let mut brokers: Vec<_> = ids.map(|id| BrokerMetadata { id, rack: rack(id) }).collect();
     brokers.sort();
-    // `1` and `01` are two znodes. No assignment would be found with one broker twice.
+    // `1` and `01` are distinct znodes with the same broker id. Replica assignment cannot succeed
+    // if a broker is listed twice.
     brokers.dedup();
     brokers
 }
 
-/// One operation for each topic of a request that only the controller can execute. Duplicate names
-/// fail.
+/// Builds one operation per topic for a request that only the controller can execute. Duplicate
+/// topic names fail.
 pub fn controller_operations<'a, T>(
     topics: &'a [T],
     name: impl Fn(&'a T) -> &'a str,
-    repeated_message: &str,
+    duplicate_message: &str,
     context: &mut RequestContext<'_, '_>,
     operation: impl Fn(&'a T, &mut RequestContext<'_, '_>) -> Result<Operation, ApiError>,
 ) -> Vec<(String, Operation)> {
@@ -181,7 +184,7 @@ pub fn controller_operations<'a, T>(
             None => continue,
             Some(_) if !context.is_controller => Err(error::NOT_CONTROLLER.into()),
             Some(1) => operation(topic, context),
-            Some(_) => Err(ApiError::new(error::INVALID_REQUEST, repeated_message)),
+            Some(_) => Err(ApiError::new(error::INVALID_REQUEST, duplicate_message)),
         };
         operations.push((
             name(topic).to_owned(),
@@ -203,8 +206,8 @@ pub struct AdminRequest {
 }
 
 impl AdminRequest {
-    /// A request without operations.
-    pub fn answered(response: impl Into<Response>) -> Self {
+    /// Creates a request that has no operations and a fixed response.
+    pub fn with_fixed_response(response: impl Into<Response>) -> Self {
         let response = response.into();
         Self { operations: Vec::new(), timeout_ms: None, respond: Box::new(|_, _, _| response) }
     }

@@ -1,6 +1,6 @@
-//! AlterConfigs, which replaces all configs of a topic or a broker, and IncrementalAlterConfigs
-//! (KIP-339), which keeps those that it does not name. With ZooKeeper, any broker writes the new
-//! configs and a notification.
+//! AlterConfigs, which replaces all configs of a topic or broker, and IncrementalAlterConfigs
+//! (KIP-339), which leaves unlisted configs unchanged. In ZooKeeper mode, any broker can write the
+//! new configs and the change notification.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,12 +28,13 @@ const DELETE: i8 = 1;
 const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
-/// Far more changes of one resource than it has configs. A real broker has no limit.
+/// The maximum number of changes per resource, far more than any resource has configs. A real
+/// broker has no limit.
 const CHANGES_MAX: usize = 1000;
 
 type Configs = SortedMap<String, String>;
 
-/// A request of either API.
+/// An AlterConfigs or IncrementalAlterConfigs request.
 pub struct ConfigChanges {
     pub resources: Vec<AlterConfigsResource>,
     pub is_incremental: bool,
@@ -43,8 +44,10 @@ pub struct ConfigChanges {
 impl From<&m::AlterConfigsRequest> for ConfigChanges {
     fn from(request: &m::AlterConfigsRequest) -> Self {
         let resources = request.resources.iter().map(|resource| {
-            let changes = resource.configs.iter().map(|it| {
-                AlterableConfig::default().with_name(it.name.clone()).with_value(it.value.clone())
+            let changes = resource.configs.iter().map(|entry| {
+                AlterableConfig::default()
+                    .with_name(entry.name.clone())
+                    .with_value(entry.value.clone())
             });
             AlterConfigsResource::default()
                 .with_resource_type(resource.resource_type)
@@ -64,17 +67,18 @@ impl From<&m::IncrementalAlterConfigsRequest> for ConfigChanges {
 }
 
 impl ConfigChanges {
-    /// `results` has one for each resource.
+    /// Builds the response from one result per resource.
     pub fn response<T>(&self, results: impl Iterator<Item = Result<T, ApiError>>) -> Response {
         macro_rules! response {
             ($kind:ident) => {{
                 let mut response = m::$kind::default();
                 response.responses.resize_with(self.resources.len(), Default::default);
-                let answers = response.responses.iter_mut().zip(&self.resources);
-                for ((answer, resource), result) in answers.zip(results) {
-                    answer.resource_type = resource.resource_type;
-                    answer.resource_name = resource.resource_name.clone();
-                    (answer.error_code, answer.error_message) = error_and_message(&result);
+                let entries = response.responses.iter_mut().zip(&self.resources);
+                for ((resource_response, resource), result) in entries.zip(results) {
+                    resource_response.resource_type = resource.resource_type;
+                    resource_response.resource_name = resource.resource_name.clone();
+                    (resource_response.error_code, resource_response.error_message) =
+                        error_and_message(&result);
                 }
                 response.into()
             }};
@@ -87,8 +91,8 @@ impl ConfigChanges {
     }
 }
 
-/// The configs after these changes (`prepareIncrementalConfigs`). A list that is not set starts as
-/// its default; Kafka failed in that case until KAFKA-9644.
+/// Returns the configs with the changes applied (`prepareIncrementalConfigs`). An unset list config
+/// starts from its default value. Kafka failed in that case before KAFKA-9644.
 pub fn apply_changes(
     mut configs: Configs,
     changes: &[AlterableConfig],
@@ -121,7 +125,7 @@ pub fn apply_changes(
             }
             (other, _) => return invalid(format!("Unknown config operation: {other}")),
         };
-        // DescribeConfigs could not return it.
+        // A string this long would not fit in a DescribeConfigs response.
         if i16::try_from(new.len().max(name.len())).is_err() {
             return invalid("A config value is longer than 32767 bytes.".to_owned());
         }
@@ -130,7 +134,7 @@ pub fn apply_changes(
     Ok(configs)
 }
 
-/// `None` if the config is no list.
+/// The default value of a list config, or `None` if the config is not a list.
 fn default_of_list(name: &str, resource: &ConfigResource, broker: &KafkaConfig) -> Option<String> {
     if let ConfigResource::Topic(_) = resource {
         broker.topic_keys().find(|key| key.name == name && key.config_type.is_list())?;
@@ -154,12 +158,15 @@ fn change_list(list: &str, items: &str, appends: bool) -> String {
     list.join(",")
 }
 
-// -- with ZooKeeper
+// -- ZooKeeper mode
 
 pub fn alter_configs(request: ConfigChanges, context: &RequestContext<'_, '_>) -> AdminRequest {
     let operations = request.resources.iter().map(|resource| {
         let operation = alter(resource, &request, context);
-        (resource.resource_name.to_string(), operation.unwrap_or_else(|it| ZkCall::Done(Err(it))))
+        (
+            resource.resource_name.to_string(),
+            operation.unwrap_or_else(|error| ZkCall::Done(Err(error))),
+        )
     });
     AdminRequest {
         operations: operations.collect(),
@@ -252,7 +259,8 @@ fn change_configs(
     if broker.migration.is_none() {
         return write;
     }
-    // The copy would miss it, if this broker has not yet heard of the takeover (KAFKA-16539).
+    // If a KRaft controller has taken over and this broker does not know yet, the metadata
+    // migration would miss a direct write (KAFKA-16539).
     ZkCall::request(get_data(znode::CONTROLLER, false), |reply, _| match data_and_stat(&reply) {
         Some((json, _)) if znode::is_broker_in_control(json) => write,
         _ => failed(error::STALE_CONTROLLER_EPOCH, "Cannot set entity configs directly".to_owned()),

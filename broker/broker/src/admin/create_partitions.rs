@@ -39,8 +39,9 @@ pub fn create_partitions(
             let mut new = NewPartitions {
                 topic: topic.name.to_string(),
                 total_count: topic.count,
-                assignments: assignments
-                    .map(|all| all.iter().map(|one| one.broker_ids.clone()).collect()),
+                assignments: assignments.map(|all| {
+                    all.iter().map(|assignment| assignment.broker_ids.clone()).collect()
+                }),
                 validate_only,
                 release: context.config.release,
                 is_conditional: mechanisms.partition_increase == PartitionIncrease::Conditional,
@@ -90,7 +91,8 @@ impl NewPartitions {
         })
     }
 
-    /// `written` is the assignment that another request may have prevented.
+    /// `written` is the assignment from the previous write attempt, which may have lost a race with
+    /// another request.
     fn read_topic(self, written: Option<ReplicaAssignment>) -> Operation {
         ZkCall::request(get_children(znode::BROKER_IDS, false), |reply, context| {
             if let Err(error) = reply {
@@ -105,12 +107,15 @@ impl NewPartitions {
                     return zk_failed(error);
                 }
                 let found = data_and_stat(&reply);
-                let version =
-                    if self.is_conditional { found.map_or(-1, |(_, it)| it.version) } else { -1 };
+                let version = if self.is_conditional {
+                    found.map_or(-1, |(_, stat)| stat.version)
+                } else {
+                    -1
+                };
                 let existing = found.and_then(|(json, _)| znode::topic_from_json(json));
                 let mut existing = existing.unwrap_or_default();
                 if let Some(written) = written.filter(|written| *written == existing) {
-                    // It was written, and only the reply was lost.
+                    // The previous write succeeded, but its reply was lost.
                     return done(OperationResult::Partitions(written, SortedMap::new()));
                 }
                 if existing.is_empty() {
@@ -165,7 +170,7 @@ impl NewPartitions {
             );
             return Err(ApiError::new(error::UNKNOWN_SERVER_ERROR, message));
         };
-        let next = i32::try_from(count).expect("it is less than the total count");
+        let next = i32::try_from(count).expect("the count is less than the total partition count");
         if let Some(assignments) = &self.assignments {
             return self.check_assignments(assignments, next, first.len(), brokers);
         }

@@ -1,5 +1,5 @@
-//! CreateTopics (`AdminManager.createTopics`, `AdminZkClient.createTopicWithAssignment`), and the
-//! automatic creation of topics.
+//! CreateTopics (`AdminManager.createTopics`, `AdminZkClient.createTopicWithAssignment`) and
+//! automatic topic creation.
 use std::sync::Arc;
 
 use kafka_wire::Api;
@@ -74,7 +74,7 @@ pub fn requested_config(
         let null =
             || invalid(format!("Null value not supported for topic configs : {}", &*entry.name));
         let value = entry.value.as_deref().ok_or_else(null)?;
-        // DescribeConfigs could not return it.
+        // A string this long would not fit in a DescribeConfigs response.
         if i16::try_from(value.len()).is_err() {
             return Err(invalid("A config value is longer than 32767 bytes.".to_owned()));
         }
@@ -110,7 +110,9 @@ fn requested_assignment(
         Err(ApiError::new(error::INVALID_REQUEST, message))
     } else {
         let assignments = topic.assignments.iter();
-        Ok(assignments.map(|one| (one.partition_index, one.broker_ids.clone())).collect())
+        Ok(assignments
+            .map(|assignment| (assignment.partition_index, assignment.broker_ids.clone()))
+            .collect())
     }
 }
 
@@ -149,8 +151,9 @@ fn new_topic_id(release: &'static KafkaRelease, cx: &mut BrokerContext<'_>) -> U
     if release.broker.has_topic_ids { Uuid::random(cx.rng("topic id")) } else { Uuid::ZERO }
 }
 
-/// Creates the topic in which groups or transactions are stored, if there are enough brokers
-/// (`KafkaApis.createInternalTopic`). Before 0.11 it got fewer replicas instead (KIP-115).
+/// Creates the offsets topic or the transaction state topic if enough brokers are alive
+/// (`KafkaApis.createInternalTopic`). Before 0.11, Kafka lowered the replication factor instead
+/// (KIP-115).
 pub fn create_internal_topic(name: &str, context: &mut RequestContext<'_, '_>) -> Operation {
     let KafkaConfig { group, transaction, .. } = &**context.config;
     let alive =
@@ -179,7 +182,8 @@ pub fn create_internal_topic(name: &str, context: &mut RequestContext<'_, '_>) -
         (transaction.topic_partitions, required, too_few, for_transactions)
     };
     if i64::from(alive) < i64::from(required) {
-        // Kafka logs it for every request, which means every 100 ms for each waiting client.
+        // Report only when the broker count changes. Kafka logs this for every request, which is
+        // every 100 ms for each waiting client.
         if reported.replace(alive) != Some(alive) {
             context.cx.emit(too_few);
         }

@@ -15,7 +15,8 @@ use crate::zk::ZkError::ErrorCode;
 use crate::zk::requests::{create, exists};
 use crate::zk::{ZkCall, znode};
 
-/// A request has names up to version 5, and names or ids since then (KIP-516).
+/// Up to version 5, the request identifies topics by name. Later versions use names or ids
+/// (KIP-516).
 pub fn topics_to_delete(request: &m::DeleteTopicsRequest) -> Vec<DeleteTopicState> {
     let named = |name: &m::TopicName| DeleteTopicState::default().with_name(Some(name.clone()));
     request.topic_names.iter().map(named).chain(request.topics.iter().cloned()).collect()
@@ -37,7 +38,7 @@ pub fn delete_topics(
         let code = if !context.is_controller {
             error::NOT_CONTROLLER
         } else if !context.config.delete_topics {
-            // Version 3 has a specific error for this (KAFKA-5975).
+            // Since version 3, there is a specific error for disabled topic deletion (KAFKA-5975).
             if context.version < 3 {
                 error::INVALID_REQUEST
             } else {

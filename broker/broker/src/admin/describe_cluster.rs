@@ -1,4 +1,5 @@
-//! DescribeCluster (KIP-700): the brokers, or the controllers if one of those is asked (KIP-919).
+//! DescribeCluster (KIP-700): lists the brokers, or the controllers if the request is sent to a
+//! controller (KIP-919).
 
 use kafka_wire::error;
 use kafka_wire::id::BrokerId;
@@ -23,7 +24,8 @@ impl EndpointType {
     }
 }
 
-/// `listener` is the name of the client's listener: the response contains the addresses for it.
+/// The response contains the broker addresses for `listener`, the listener that the client
+/// connected to.
 pub fn describe_brokers(
     request: &m::DescribeClusterRequest,
     listener: &str,
@@ -57,7 +59,7 @@ pub fn describe_cluster(
 ) -> m::DescribeClusterResponse {
     let response = m::DescribeClusterResponse::default();
     let types = [EndpointType::Broker, EndpointType::Controller];
-    let Some(wanted) = types.into_iter().find(|it| *it as i8 == request.endpoint_type) else {
+    let Some(wanted) = types.into_iter().find(|kind| *kind as i8 == request.endpoint_type) else {
         let message = format!("Unsupported endpoint type {}", request.endpoint_type);
         return response
             .with_error_code(error::UNSUPPORTED_ENDPOINT_TYPE)

@@ -1,6 +1,6 @@
-//! DescribeConfigs (`ConfigHelper`): the value of each config of a topic or of this broker, with
-//! the places from which it can come. Of a broker, only the keys in `config/keys.rs` and those that
-//! were set at run time are described. No config has its documentation.
+//! DescribeConfigs (`ConfigHelper`): returns the value and synonyms of each config of a topic or of
+//! this broker. For a broker, only the keys in `config/keys.rs` and dynamically set keys are
+//! described. Config documentation is not included.
 
 use kafka_wire::messages as m;
 use kafka_wire::{ApiError, error};
@@ -22,7 +22,7 @@ const DYNAMIC_DEFAULT_BROKER_CONFIG: i8 = 3;
 const STATIC_BROKER_CONFIG: i8 = 4;
 const DEFAULT_CONFIG: i8 = 5;
 
-/// Keys of brokers that mean the same, in order of precedence (`brokerConfigSynonyms`).
+/// Broker config synonyms, in order of precedence (`brokerConfigSynonyms`).
 const SYNONYMS: [&[&str]; 4] = [
     &["log.roll.ms", "log.roll.hours"],
     &["log.roll.jitter.ms", "log.roll.jitter.hours"],
@@ -69,7 +69,7 @@ pub struct ConfigHelper<'a> {
 }
 
 impl ConfigHelper<'_> {
-    /// `read_topic` gets the index of a resource and its name, and returns the topic's own values.
+    /// `read_topic` takes a resource's index and name, and returns the topic's config overrides.
     pub fn describe<'t>(
         self,
         request: &m::DescribeConfigsRequest,
@@ -96,7 +96,9 @@ impl ConfigHelper<'_> {
                     result.error_message = Some(message.unwrap_or_default().into());
                 }
             }
-            if let Some(keys) = requested.configuration_keys.as_ref().filter(|it| !it.is_empty()) {
+            if let Some(keys) =
+                requested.configuration_keys.as_ref().filter(|keys| !keys.is_empty())
+            {
                 result.configs.retain(|entry| keys.contains(&entry.name));
             }
             if !request.include_synonyms {
@@ -107,7 +109,7 @@ impl ConfigHelper<'_> {
         response
     }
 
-    /// All configs of a topic that has these values of its own.
+    /// All config entries of a topic with the given overrides.
     pub fn topic_entries(self, own: &TopicConfigOverrides) -> Vec<DescribeConfigsResourceResult> {
         let inherited = self.dynamic.topic_config(&TopicConfigOverrides::new(), self.config);
         let entries = self.config.topic_keys().map(|key| {
@@ -125,10 +127,10 @@ impl ConfigHelper<'_> {
     fn broker_entries(self) -> Vec<DescribeConfigsResourceResult> {
         let mut names: Vec<&str> = broker_keys_of(self.config.release).collect();
         let own = self.dynamic.own.keys();
-        let of_cluster =
-            self.dynamic.cluster.keys().filter(|it| !self.dynamic.own.contains_key(*it));
+        let cluster_keys =
+            self.dynamic.cluster.keys().filter(|key| !self.dynamic.own.contains_key(*key));
         names.extend(
-            own.chain(of_cluster).map(String::as_str).filter(|it| broker_key(it).is_none()),
+            own.chain(cluster_keys).map(String::as_str).filter(|key| broker_key(key).is_none()),
         );
         names.into_iter().map(|name| broker_entry(name, self.synonyms(name))).collect()
     }
@@ -140,8 +142,9 @@ impl ConfigHelper<'_> {
         entries.collect()
     }
 
-    /// The values of a broker's key and its synonyms, in order of precedence. As in Kafka, the list
-    /// begins with the key itself: `log.retention.ms` has none if only the hours are set.
+    /// The values of a broker config and its synonyms, in order of precedence. As in Kafka, the
+    /// list starts at the key itself, so `log.retention.ms` has no values if only
+    /// `log.retention.hours` is set.
     fn synonyms(self, name: &str) -> Vec<DescribeConfigsSynonym> {
         let alone = [name];
         let names = SYNONYMS.into_iter().find(|names| names.contains(&name)).unwrap_or(&alone);
@@ -171,7 +174,7 @@ fn broker_entry(
     let value = synonyms.first().and_then(|first| first.value.as_deref()).map(str::to_owned);
     let mut entry = entry(name, value, key.map(|key| key.config_type), synonyms);
     entry.read_only = !is_dynamic(name);
-    // The key of a plugin may be a password.
+    // An unknown key may belong to a plugin and hold a password.
     if key.is_none() && entry.read_only {
         entry.is_sensitive = true;
         entry.value = None;

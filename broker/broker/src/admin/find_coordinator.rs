@@ -12,7 +12,8 @@ use crate::config::Endpoint;
 use crate::metadata_cache::MetadataCache;
 use crate::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE, partition_for};
 
-/// `listener` is the name of the client's listener: the response contains the address for it.
+/// The response contains the coordinator's address for `listener`, the listener that the client
+/// connected to.
 pub fn find_coordinator(
     body: &m::FindCoordinatorRequest,
     listener: &str,
@@ -37,7 +38,7 @@ pub fn find_coordinator(
     }
 }
 
-/// The internal topic for the type of the keys.
+/// The internal topic for the request's key type.
 fn topic_of(request: &m::FindCoordinatorRequest) -> Option<&'static str> {
     match request.key_type {
         0 => Some(CONSUMER_OFFSETS),
@@ -46,7 +47,7 @@ fn topic_of(request: &m::FindCoordinatorRequest) -> Option<&'static str> {
     }
 }
 
-/// A request has one key up to version 3, and a list of them since then (KIP-699).
+/// Up to version 3, a request has a single key. Later versions have a list of keys (KIP-699).
 fn coordinators_response(
     request: &m::FindCoordinatorRequest,
     listener: &str,

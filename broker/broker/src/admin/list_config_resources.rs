@@ -1,5 +1,5 @@
-//! ListConfigResources (KIP-1142): the topics and the brokers. No group and no subscription to
-//! client metrics has configs here.
+//! ListConfigResources (KIP-1142): lists topics and brokers. Group configs and client metrics
+//! subscriptions are not modelled.
 
 use kafka_wire::error;
 use kafka_wire::messages as m;
@@ -20,7 +20,8 @@ const ALL_TYPES: [i8; 5] = [
     GROUP_RESOURCE,
 ];
 
-/// Version 0 lists only subscriptions to client metrics. In later ones, no types mean all.
+/// Version 0 lists only client metrics subscriptions. In later versions, an empty type list selects
+/// all types.
 pub fn list_config_resources(
     request: &m::ListConfigResourcesRequest,
     version: i16,

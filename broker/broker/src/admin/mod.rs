@@ -1,6 +1,6 @@
-//! The APIs that are answered from metadata and ZooKeeper: Metadata and FindCoordinator (which may
-//! create topics), CreateTopics, DeleteTopics, CreatePartitions, and those for configs and ACLs
-//! (`AdminManager`).
+//! The APIs that are served from the metadata cache and ZooKeeper: Metadata and FindCoordinator
+//! (which may create topics), CreateTopics, DeleteTopics, CreatePartitions, and the config and ACL
+//! APIs (`AdminManager`).
 //!
 //! A request occupies its request handler until ZooKeeper has replied to all its operations. Then
 //! it may be delayed, without a handler, until the metadata cache reflects the result.
@@ -55,7 +55,7 @@ pub enum AdminOutput {
 pub struct AdminManager {
     config: Arc<KafkaConfig>,
     last_zk_request: u64,
-    /// Requests waiting for a reply of ZooKeeper, by the number of the ZooKeeper request.
+    /// Requests waiting for a ZooKeeper reply, keyed by ZooKeeper request number.
     awaiting_zk: SortedMap<u64, (PendingRequest, Continuation<OperationResult, ApiError>)>,
     /// Requests waiting for the metadata cache, with their deadlines.
     delayed: Vec<(PendingRequest, Instant)>,
@@ -97,7 +97,7 @@ impl AdminManager {
         std::mem::take(&mut self.outputs)
     }
 
-    /// `listener` is the name of the listener that the client uses.
+    /// `listener` is the name of the listener that the client connected to.
     pub fn handle_request(
         &mut self,
         id: RequestId,
@@ -145,8 +145,8 @@ impl AdminManager {
         self.advance(request, Some(operation), dependencies, cx);
     }
 
-    /// Executes operations until one has to wait for ZooKeeper; after the last one, responds or
-    /// waits for the metadata cache.
+    /// Executes operations until one blocks on ZooKeeper. After the last operation, sends the
+    /// response or waits for the metadata cache.
     fn advance(
         &mut self,
         mut request: PendingRequest,
@@ -184,10 +184,10 @@ impl AdminManager {
 
     /// Responds to requests whose results are in the metadata cache, or whose timeout has passed.
     pub fn complete_delayed(&mut self, dependencies: &AdminDependencies<'_>, now: Instant) {
-        let is_over = |(request, deadline): &mut (PendingRequest, _)| {
+        let is_complete = |(request, deadline): &mut (PendingRequest, _)| {
             *deadline <= now || request.is_visible(dependencies)
         };
-        for (request, _) in self.delayed.extract_if(.., is_over).collect::<Vec<_>>() {
+        for (request, _) in self.delayed.extract_if(.., is_complete).collect::<Vec<_>>() {
             self.respond(request, dependencies);
         }
     }
@@ -214,7 +214,7 @@ fn begin_request(
 ) -> AdminRequest {
     match request {
         Request::Metadata(body) => topic_metadata::metadata(&body, listener, context),
-        Request::DescribeCluster(body) => AdminRequest::answered(
+        Request::DescribeCluster(body) => AdminRequest::with_fixed_response(
             describe_cluster::describe_brokers(&body, listener, context.metadata_cache),
         ),
         Request::FindCoordinator(body) => {
@@ -229,7 +229,7 @@ fn begin_request(
             alter_configs::alter_configs((&body).into(), context)
         }
         Request::ListConfigResources(body) => {
-            AdminRequest::answered(list_config_resources::list_config_resources(
+            AdminRequest::with_fixed_response(list_config_resources::list_config_resources(
                 &body,
                 context.version,
                 context.metadata_cache,
@@ -238,12 +238,12 @@ fn begin_request(
         Request::DescribeAcls(_) => acls::describe_acls(),
         Request::CreateAcls(body) => acls::create_acls(&body),
         Request::DeleteAcls(body) => acls::delete_acls(&body),
-        other => unreachable!("{} is answered elsewhere", other.api().name()),
+        other => unreachable!("{} is handled elsewhere", other.api().name()),
     }
 }
 
-/// Answers a request that only reads, with a store that never has to wait.
-pub fn respond_at_once(
+/// Responds to a read-only request immediately, using a store that never blocks.
+pub fn respond_immediately(
     request: Request,
     listener: &str,
     context: &mut RequestContext<'_, '_>,
@@ -251,14 +251,15 @@ pub fn respond_at_once(
     let AdminRequest { operations, respond, .. } = begin_request(request, listener, context);
     let results = operations.into_iter().map(|(name, operation)| match operation {
         ZkCall::Done(result) => (name, result),
-        ZkCall::Request(..) => unreachable!("the store answers at once"),
+        ZkCall::Request(..) => unreachable!("the store never blocks"),
     });
     respond(results.collect(), context.config, context.metadata_cache)
 }
 
 struct ZkTopicStore<'a> {
     config: &'a Arc<KafkaConfig>,
-    /// `None` if this broker creates topics itself.
+    /// The topics to forward to the controller for creation, or `None` if this broker creates
+    /// topics itself.
     forwarded: Option<Vec<CreatableTopic>>,
 }
 

@@ -8,7 +8,7 @@ use machine::{SortedMap, SortedSet};
 /// The replicas of each partition, preferred leader first.
 pub type ReplicaAssignment = SortedMap<i32, Vec<BrokerId>>;
 
-/// An assignment with more replicas would exceed the size limit of the topic's znode.
+/// An assignment with more replicas than this would exceed the size limit of the topic's znode.
 const MAX_REPLICAS: i64 = 400_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,10 +17,10 @@ pub struct BrokerMetadata {
     pub rack: Option<String>,
 }
 
-/// How to handle brokers without a rack if others have one.
+/// How to handle a cluster in which only some brokers have a rack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RackAwareMode {
-    /// Fail.
+    /// Fail the assignment.
     Enforced,
     /// Ignore racks.
     Safe,
@@ -72,9 +72,9 @@ pub fn assign_replicas_to_brokers(
     Err(ApiError::new(code, message))
 }
 
-/// Leaders are assigned round-robin. Followers are the brokers after the leader, at a distance that
-/// increases with each round. A broker is skipped if its rack already has a replica and another
-/// rack has none.
+/// Leaders are assigned round-robin. Followers are placed on the brokers after the leader, with a
+/// shift that increases each round. A broker is skipped if its rack already has a replica and
+/// another rack has none.
 fn assign(
     brokers: &[(BrokerId, Option<&str>)],
     partitions: i32,
@@ -122,7 +122,8 @@ fn rack_alternated_brokers(brokers: &[BrokerMetadata]) -> Vec<(BrokerId, Option<
     (0..rounds).flat_map(round).collect()
 }
 
-/// The error in the assignment of a new topic, if any (`AdminZkClient.validateTopicCreate`).
+/// Validates a new topic's replica assignment and returns the error, if any
+/// (`AdminZkClient.validateTopicCreate`).
 pub fn validate_replica_assignment(assignment: &ReplicaAssignment) -> Option<ApiError> {
     let sizes: SortedSet<_> = assignment.values().map(Vec::len).collect();
     let message = if sizes.len() != 1 {
@@ -142,7 +143,7 @@ pub fn has_duplicates(ids: &[BrokerId]) -> bool {
     ids.iter().collect::<SortedSet<_>>().len() < ids.len()
 }
 
-/// `1, 2, 3`
+/// Formats broker ids as `1, 2, 3`.
 pub fn format_broker_ids(ids: &[BrokerId]) -> String {
     ids.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(", ")
 }
@@ -166,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_are_assigned_as_a_real_cluster_did() {
+    fn replica_assignment_matches_a_real_cluster() {
         let expected = |first| -> ReplicaAssignment {
             let replicas = [[2, 3, 1], [3, 1, 2], [1, 2, 3]].map(|ids| ids.map(BrokerId).to_vec());
             (first..).zip(replicas).collect()

@@ -20,14 +20,15 @@ use crate::metadata_cache::{MetadataCache, PartitionMetadata};
 use crate::topic_names;
 use crate::zk::ZkCall;
 
-/// `listener` is the name of the client's listener: the response contains the addresses for it.
+/// The response contains the broker addresses for `listener`, the listener that the client
+/// connected to.
 pub fn metadata(
     body: &m::MetadataRequest,
     listener: &str,
     context: &mut RequestContext<'_, '_>,
 ) -> AdminRequest {
     let version = context.version;
-    // Version 0 cannot request an empty list of topics: it means all.
+    // In version 0, an empty topic list means all topics.
     let wanted = body.topics.as_deref().filter(|topics| version > 0 || !topics.is_empty());
     let mut operations = Vec::new();
     let mut unknown_ids = Vec::new();
@@ -67,7 +68,9 @@ pub fn metadata(
             };
             topics.extend(results.into_iter().map(missing_topic));
             if wants_topic_operations {
-                topics.iter_mut().for_each(|it| it.topic_authorized_operations = TOPIC_OPERATIONS);
+                topics
+                    .iter_mut()
+                    .for_each(|topic| topic.topic_authorized_operations = TOPIC_OPERATIONS);
             }
             topics.extend(unknown_ids);
             let mut response = m::MetadataResponse::default();
@@ -100,8 +103,8 @@ fn create_if_allowed(name: &str, allowed: bool, context: &mut RequestContext<'_,
     ZkCall::Done(Err(error::UNKNOWN_TOPIC_OR_PARTITION.into()))
 }
 
-/// The entry of a topic that is not in the metadata cache: either it has just been created and has
-/// no leaders yet, or its creation has failed.
+/// The response entry for a topic that is not in the metadata cache, either because it was just
+/// created and has no leaders yet, or because its creation failed.
 fn missing_topic(topic: ResourceResult) -> MetadataResponseTopic {
     let (name, result) = topic;
     let code = match error_and_message(&result).0 {

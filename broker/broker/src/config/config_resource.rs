@@ -1,4 +1,4 @@
-//! What has configs that can be changed (`ConfigResource`).
+//! A resource whose configs can be altered (`ConfigResource`).
 
 use kafka_wire::id::BrokerId;
 use kafka_wire::{ApiError, error, topic_names};
@@ -8,15 +8,16 @@ use kraft::metadata::{BROKER_RESOURCE, TOPIC_RESOURCE};
 pub enum ConfigResource {
     Topic(String),
     Broker(BrokerId),
-    /// The defaults of all brokers.
+    /// The cluster-wide broker defaults.
     Cluster,
 }
 
 impl ConfigResource {
-    /// From the type and the name in a request.
+    /// Parses the resource type and name from a request.
     ///
     /// # Errors
-    /// The name is invalid, or the type is that of loggers, groups or client metrics.
+    /// Fails if the name is invalid, or if the resource is a logger, group or client metrics
+    /// subscription.
     pub fn parse(resource_type: i8, name: &str) -> Result<Self, ApiError> {
         let invalid = |message| ApiError::new(error::INVALID_REQUEST, message);
         match resource_type {
@@ -30,15 +31,15 @@ impl ConfigResource {
                 Err(_) => Err(invalid(format!("Broker id must be an integer, but it is: {name}"))),
             },
             other => Err(invalid(format!(
-                "Only the configs of topics and brokers are simulated, not those of type {other}."
+                "Only topic and broker configs are simulated, not resource type {other}."
             ))),
         }
     }
 
-    /// A broker answers only for itself.
+    /// Checks that a broker resource refers to this broker. A broker only serves its own configs.
     ///
     /// # Errors
-    /// This is another broker.
+    /// Fails if the resource refers to another broker.
     pub fn check_broker(self, own_id: BrokerId) -> Result<Self, ApiError> {
         match self {
             Self::Broker(id) if id != own_id => Err(ApiError::new(

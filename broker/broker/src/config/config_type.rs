@@ -1,4 +1,4 @@
-//! The types of config values, and Kafka's messages for invalid ones (`ConfigDef.Type`,
+//! Config value types, and Kafka's error messages for invalid values (`ConfigDef.Type`,
 //! `ConfigDef.Validator`).
 
 use super::endpoint::split_list;
@@ -9,7 +9,7 @@ pub(crate) enum ConfigType {
     Short(i64),
     /// A 32-bit integer with this minimum.
     Int(i64),
-    /// A 32-bit integer from the first to the second.
+    /// A 32-bit integer with this minimum and maximum.
     IntBetween(i64, i64),
     /// A 64-bit integer with this minimum.
     Long(i64),
@@ -29,7 +29,7 @@ pub(crate) const ANY_INT: ConfigType = ConfigType::Int(i32::MIN as i64);
 pub(crate) const ANY_LONG: ConfigType = ConfigType::Long(i64::MIN);
 
 impl ConfigType {
-    /// Its number in the protocol (`DescribeConfigsResponse.ConfigType`).
+    /// The type's id in the wire protocol (`DescribeConfigsResponse.ConfigType`).
     pub(crate) fn id(self) -> i8 {
         match self {
             Self::Boolean => 1,
@@ -46,10 +46,10 @@ impl ConfigType {
         self.id() == Self::List.id()
     }
 
-    /// Checks a value.
+    /// Validates a value.
     ///
     /// # Errors
-    /// The message of Kafka's `ConfigException`.
+    /// Returns the message of Kafka's `ConfigException` if the value is invalid.
     pub(crate) fn check(self, key: &str, value: &str) -> Result<(), String> {
         let number = |min: i64, number: Option<i64>, name: &str| match number {
             None => Some(format!("Not a number of type {name}")),
@@ -59,7 +59,7 @@ impl ConfigType {
             let is_valid = valid.contains(&value);
             (!is_valid).then(|| format!("String must be one of: {}", valid.join(", ")))
         };
-        let problem = match self {
+        let reason = match self {
             Self::Int(min) => number(min, value.parse::<i32>().ok().map(i64::from), "INT"),
             Self::Short(min) => number(min, value.parse::<i16>().ok().map(i64::from), "SHORT"),
             Self::IntBetween(min, max) => match value.parse::<i32>().ok().map(i64::from) {
@@ -73,15 +73,13 @@ impl ConfigType {
             Self::Boolean | Self::Text | Self::List => None,
             Self::ReplicaList => (!is_replica_list(value))
                 .then(|| "Value must be * or a list of [partitionId]:[brokerId]".to_owned()),
-            Self::Double => double_problem(value).map(str::to_owned),
+            Self::Double => double_error(value).map(str::to_owned),
             Self::ValidString(valid) => one_of(valid, value),
             Self::ValidList(valid) => split_list(value).find_map(|item| one_of(valid, item)),
         };
-        match problem {
+        match reason {
             None => Ok(()),
-            Some(problem) => {
-                Err(format!("Invalid value {value} for configuration {key}: {problem}"))
-            }
+            Some(reason) => Err(format!("Invalid value {value} for configuration {key}: {reason}")),
         }
     }
 }
@@ -96,13 +94,13 @@ fn is_replica_list(value: &str) -> bool {
     value == "*" || split_list(value).all(is_replica)
 }
 
-/// `true` or `false`, ignoring case.
+/// Parses `true` or `false`, ignoring case.
 pub(crate) fn parse_boolean(value: &str) -> Option<bool> {
     value.to_ascii_lowercase().parse().ok()
 }
 
-/// Fractions are only validated as text, because floating-point numbers are avoided here.
-fn double_problem(value: &str) -> Option<&'static str> {
+/// Validates a fraction as text, because the broker avoids floating-point numbers.
+fn double_error(value: &str) -> Option<&'static str> {
     let (whole, fraction) = value.split_once('.').unwrap_or((value, ""));
     let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     let is_zero = |text: &str| text.bytes().all(|byte| byte == b'0');

@@ -1,6 +1,5 @@
-//! The configs of brokers that were set at run time (`DynamicBrokerConfig`, KIP-226). The defaults
-//! of topic configs and the rates of replication throttles take effect. A change that would have no
-//! effect here is refused.
+//! Dynamic broker configs (`DynamicBrokerConfig`, KIP-226). Topic config defaults and replication
+//! throttle rates take effect. Changes that would have no effect in the simulator are rejected.
 
 use kafka_wire::id::BrokerId;
 use kraft::metadata::MetadataImage;
@@ -12,7 +11,7 @@ use super::throttle::{FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE};
 use super::topic::{TOPIC_KEYS, TopicConfig, UNMODELLED_TOPIC_KEYS};
 use super::{KafkaConfig, has_broker_key, is_record_key};
 
-/// The prefixes of the other keys that Kafka can change at run time.
+/// Prefixes of the other keys that Kafka can update dynamically.
 const OTHER_DYNAMIC_PREFIXES: &[&str] = &[
     "advertised.listeners",
     "background.threads",
@@ -41,12 +40,12 @@ const OTHER_DYNAMIC_PREFIXES: &[&str] = &[
     "transaction.partition.verification.enable",
 ];
 
-/// Both override `server.properties`.
+/// Per-broker and cluster-wide dynamic configs. Both override `server.properties`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DynamicBrokerConfig {
-    /// The values for this broker, which come first.
+    /// Per-broker values, which take precedence.
     pub own: SortedMap<String, String>,
-    /// The values for all brokers.
+    /// Cluster-wide default values.
     pub cluster: SortedMap<String, String>,
 }
 
@@ -60,7 +59,8 @@ impl DynamicBrokerConfig {
         self.own.get(name).or_else(|| self.cluster.get(name))
     }
 
-    /// The config of a topic that has these values of its own. If they are invalid, it has none.
+    /// The effective config of a topic with the given overrides. If the overrides are invalid, they
+    /// are all ignored.
     pub fn topic_config(
         &self,
         own: &SortedMap<String, String>,
@@ -72,7 +72,7 @@ impl DynamicBrokerConfig {
         defaults.with_overrides(&overrides).unwrap_or_else(|_| defaults.clone())
     }
 
-    /// The values that are defaults of topic configs, by the names of those.
+    /// The dynamic values that serve as topic config defaults, keyed by topic config name.
     fn topic_defaults(&self, config: &KafkaConfig) -> SortedMap<String, String> {
         if self.own.is_empty() && self.cluster.is_empty() {
             return SortedMap::new();
@@ -83,24 +83,24 @@ impl DynamicBrokerConfig {
         defaults.collect()
     }
 
-    /// Checks the values for one broker or for all (`DynamicBrokerConfig.validateConfigs`). Keys
-    /// that Kafka does not know are accepted, because plugins may read them.
+    /// Validates per-broker or cluster-wide values (`DynamicBrokerConfig.validateConfigs`). Unknown
+    /// keys are accepted, because plugins may read them.
     ///
     /// # Errors
-    /// The message for the client.
+    /// Returns the error message for the client if a value is rejected.
     pub fn validate(
         values: &SortedMap<String, String>,
         config: &KafkaConfig,
     ) -> Result<(), String> {
-        let refuse = |reason: &str, applies: &dyn Fn(&str) -> bool| {
+        let reject = |reason: &str, applies: &dyn Fn(&str) -> bool| {
             let names: Vec<_> =
-                values.keys().map(String::as_str).filter(|it| applies(it)).collect();
+                values.keys().map(String::as_str).filter(|name| applies(name)).collect();
             if names.is_empty() { Ok(()) } else { Err(format!("{reason}: [{}]", names.join(", "))) }
         };
-        refuse("Cannot update these configs dynamically", &|name| {
+        reject("Cannot update these configs dynamically", &|name| {
             has_broker_key(name, config.release) && !is_dynamic(name)
         })?;
-        refuse("Changing these configs at run time is not simulated", &|name| {
+        reject("Changing these configs at run time is not simulated", &|name| {
             is_dynamic(name) && !takes_effect(name)
         })?;
         for (name, value) in values {
@@ -115,9 +115,10 @@ impl DynamicBrokerConfig {
     }
 }
 
-/// Whether a real broker can change this config at run time.
+/// Whether a real broker can update this config dynamically.
 pub(crate) fn is_dynamic(name: &str) -> bool {
-    is_dynamic_topic_default(name) || OTHER_DYNAMIC_PREFIXES.iter().any(|it| name.starts_with(it))
+    is_dynamic_topic_default(name)
+        || OTHER_DYNAMIC_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 fn takes_effect(name: &str) -> bool {

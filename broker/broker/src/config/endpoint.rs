@@ -1,4 +1,4 @@
-//! `NAME://host:port`, and lists of them (`kafka.cluster.EndPoint`,
+//! Listener endpoints (`NAME://host:port`) and endpoint lists (`kafka.cluster.EndPoint`,
 //! `CoreUtils.listenerListToEndPoints`).
 use std::fmt;
 
@@ -41,8 +41,8 @@ impl fmt::Display for Endpoint {
 /// Parses a list of endpoints.
 ///
 /// # Errors
-/// Kafka's message for an endpoint that is malformed, has no security protocol, or has the same
-/// name or port as another one.
+/// Returns Kafka's error message if an endpoint is malformed, has no security protocol, or has the
+/// same name or port as another endpoint.
 pub(super) fn parse_endpoints(
     text: &str,
     protocols: &SortedMap<String, String>,
@@ -72,7 +72,7 @@ pub(super) fn parse_endpoints(
     }
 }
 
-/// The items of a comma-separated list, without surrounding spaces and empty items.
+/// Splits a comma-separated list, trimming whitespace and skipping empty items.
 pub(super) fn split_list(text: &str) -> impl Iterator<Item = &str> {
     text.split(',').map(str::trim).filter(|item| !item.is_empty())
 }

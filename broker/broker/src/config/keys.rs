@@ -1,6 +1,6 @@
-//! The keys of `server.properties` (`kafka.server.KafkaConfig`): those that are modelled, with
-//! their defaults, those that are only defaults of topic configs, and the names of all others.
-//! The table of releases says which keys were added and removed later, and which got new defaults.
+//! The `server.properties` keys (`kafka.server.KafkaConfig`): modelled keys with their defaults,
+//! keys that only provide topic config defaults, and the names of all other keys. The release table
+//! records which keys later releases added, removed or gave new defaults.
 
 use std::sync::LazyLock;
 
@@ -12,9 +12,9 @@ use super::config_type::{ANY_INT, ANY_LONG, ConfigType};
 pub(crate) struct BrokerConfigKey {
     pub name: &'static str,
     pub config_type: ConfigType,
-    /// The first default; `None` for null.
+    /// The original default value, or `None` for null.
     default: Option<&'static str>,
-    /// Whether it has an effect in simulated runs.
+    /// Whether the key has an effect in simulated runs.
     pub is_modelled: bool,
 }
 
@@ -27,7 +27,8 @@ impl BrokerConfigKey {
         changed.or(self.default)
     }
 
-    /// A key that no release has added has been there from the first one on.
+    /// Whether the release has this key. A key that the release table does not list as added exists
+    /// from the oldest release onwards.
     pub(crate) fn exists_in(&self, release: &KafkaRelease) -> bool {
         let is_added = |change: &ConfigChange| match change {
             ConfigChange::Added(names) => names.contains(&self.name),
@@ -37,7 +38,11 @@ impl BrokerConfigKey {
             ConfigChange::Removed(names) => names.contains(&self.name),
             _ => false,
         };
-        match release.config_changes.newest_first().find(|it| is_added(it) || is_removed(it)) {
+        match release
+            .config_changes
+            .newest_first()
+            .find(|change| is_added(change) || is_removed(change))
+        {
             Some(change) => is_added(change),
             None => !KafkaRelease::LATEST.config_changes.newest_first().any(is_added),
         }
@@ -72,7 +77,7 @@ pub(super) const CLEANUP_POLICIES: &[&str] = &["compact", "delete"];
 pub(super) const TIMESTAMP_TYPES: &[&str] = &["CreateTime", "LogAppendTime"];
 const LONG_MAX: &str = "9223372036854775807";
 
-/// The keys that are modelled or are defaults of topic configs.
+/// The keys that are modelled or provide topic config defaults.
 pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
     without_default("zookeeper.connect", ConfigType::Text),
     with_default("zookeeper.session.timeout.ms", ANY_INT, "6000"),
@@ -241,7 +246,7 @@ pub(crate) const BROKER_KEYS: &[BrokerConfigKey] = &[
 const DEFAULT_PROTOCOL_MAP: &str =
     "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL";
 
-/// Whether this is a key of the release that has no effect here.
+/// Whether the key exists in the release but is not modelled.
 pub(crate) fn is_unmodelled_key(name: &str, release: &KafkaRelease) -> bool {
     let has_prefix = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
     let is_added = |change: &ConfigChange| match change {
@@ -253,8 +258,8 @@ pub(crate) fn is_unmodelled_key(name: &str, release: &KafkaRelease) -> bool {
         || release.config_changes.newest_first().any(is_added)
 }
 
-/// Whether this very name is a key of Kafka. Other names may count as one by their prefix, although
-/// they are misspelt or belong to a plug-in.
+/// Whether the name exactly matches a Kafka key. Other names may be accepted by prefix, even if
+/// they are misspelt or belong to a plugin.
 pub fn is_listed_key(name: &str) -> bool {
     broker_key(name).is_some() || UNMODELLED_KEYS.contains(&name)
 }

@@ -1,5 +1,5 @@
-//! The config of a broker: the modelled keys of `server.properties`, with the defaults of its
-//! version.
+//! The broker configuration: the modelled `server.properties` keys, with the defaults of the
+//! broker's Kafka version.
 
 mod config_resource;
 pub(crate) mod config_type;
@@ -34,16 +34,16 @@ pub use throttle::{FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE, ThrottledRepl
 pub use topic::TopicConfig;
 use topic::{TOPIC_KEYS, TopicKey, UNMODELLED_TOPIC_KEYS, topic_key};
 
-/// The maximum number of listeners of a broker here.
+/// The maximum number of listeners that a simulated broker supports.
 pub const LISTENERS_MAX: usize = 8;
 pub const MIGRATION_ENABLE: &str = "zookeeper.metadata.migration.enable";
 
-/// The broker keys of 3.9 that are modelled or are defaults of topic configs.
+/// The Kafka 3.9 broker keys that are modelled or provide topic config defaults.
 pub fn broker_keys() -> impl Iterator<Item = &'static str> {
     broker_keys_of(KafkaRelease::LAST_WITH_ZOOKEEPER)
 }
 
-/// The same for any version.
+/// The broker keys of `release` that are modelled or provide topic config defaults.
 pub fn broker_keys_of(release: &'static KafkaRelease) -> impl Iterator<Item = &'static str> {
     keys::BROKER_KEYS.iter().filter(move |key| key.exists_in(release)).map(|key| key.name)
 }
@@ -66,7 +66,7 @@ pub fn broker_key_default(name: &str, release: &'static KafkaRelease) -> Option<
     keys::broker_key(name)?.default(release)
 }
 
-/// Whether this is a key of Kafka, modelled or not.
+/// Whether any Kafka release has this broker key, modelled or not.
 pub fn is_broker_key(name: &str) -> bool {
     KafkaRelease::all().any(|release| has_broker_key(name, release))
 }
@@ -75,12 +75,13 @@ pub fn topic_keys() -> impl Iterator<Item = &'static str> {
     TOPIC_KEYS.iter().map(|key| key.name)
 }
 
-/// The broker key that has the default of a topic config.
+/// The broker key that provides the default for a topic config.
 pub fn broker_key_of_topic_key(name: &str) -> Option<&'static str> {
     topic_key(name)?.broker_key
 }
 
-/// Whether a later release has removed a key of [`topic_keys`], together with that of the broker.
+/// Whether `name` is one of the [`topic_keys`] that `release` no longer has. Such a key is removed
+/// together with its broker key.
 pub fn is_removed_topic_key(name: &str, release: &'static KafkaRelease) -> bool {
     TOPIC_KEYS.iter().any(|key| key.name == name && !has_topic_key(key, release))
 }
@@ -89,7 +90,7 @@ fn has_topic_key(key: &TopicKey, release: &'static KafkaRelease) -> bool {
     key.broker_key.is_none_or(|name| is_modelled_key(name, release))
 }
 
-/// The config of one broker or controller. Each field names its key.
+/// The configuration of a broker or controller. Each field documents its Kafka config key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KafkaConfig {
     /// `broker.id` or `node.id`
@@ -97,22 +98,23 @@ pub struct KafkaConfig {
     pub release: &'static KafkaRelease,
     pub mechanisms: Mechanisms,
     pub kraft_mechanisms: kraft::mechanism::Mechanisms,
-    /// `process.roles`; `None` with ZooKeeper
+    /// `process.roles`; `None` in ZooKeeper mode
     pub roles: Option<ProcessRoles>,
-    /// `None` without `zookeeper.metadata.migration.enable`
+    /// `None` unless `zookeeper.metadata.migration.enable` is true
     pub migration: Option<MigrationConfig>,
-    /// Not a key of Kafka: the id that a new cluster on ZooKeeper gets instead of a random one.
+    /// Not a Kafka config. The cluster id for a new ZooKeeper-mode cluster, instead of a random
+    /// one.
     pub new_cluster_id: Option<String>,
-    /// Not a key of Kafka: for how long after its start its followers are busy with records that
-    /// are not simulated.
+    /// Not a Kafka config. The time after startup that the broker's followers spend catching up on
+    /// records that are not simulated.
     pub catch_up_time: Duration,
     /// `controller.quorum.*` and `metadata.*`
     pub quorum: QuorumConfig,
-    /// Not keys of Kafka: the arguments of `kafka-storage format`
+    /// Not Kafka configs. The arguments of `kafka-storage format`.
     pub format: StorageFormat,
     /// `controller.listener.names`
     pub controller_listener_names: Vec<String>,
-    /// Those of `listeners` that have these names
+    /// The `listeners` that are named in `controller.listener.names`
     pub controller_listeners: Vec<Endpoint>,
     pub advertised_controller_listeners: Vec<Endpoint>,
     /// `metadata.log.dir`
@@ -123,7 +125,7 @@ pub struct KafkaConfig {
     pub broker_session_timeout: Duration,
     /// `initial.broker.registration.timeout.ms`
     pub initial_registration_timeout: Duration,
-    /// `metadata.max.idle.interval.ms`; zero for never
+    /// `metadata.max.idle.interval.ms`; zero disables it
     pub metadata_idle_interval_max: Duration,
     /// `unclean.leader.election.interval.ms`
     pub unclean_election_interval: Duration,
@@ -135,7 +137,7 @@ pub struct KafkaConfig {
     pub zookeeper_connection_timeout: Duration,
     /// `zookeeper.max.in.flight.requests`
     pub zookeeper_in_flight_max: usize,
-    /// `listeners`, without those of the controller
+    /// `listeners`, excluding controller listeners
     pub listeners: Vec<Endpoint>,
     /// `advertised.listeners`
     pub advertised_listeners: Vec<Endpoint>,
@@ -203,11 +205,11 @@ pub struct KafkaConfig {
     pub log_start_checkpoint_interval: Duration,
     /// `log.retention.check.interval.ms`
     pub retention_check_interval: Duration,
-    /// `log.cleaner.backoff.ms`; `None` without `log.cleaner.enable`
+    /// `log.cleaner.backoff.ms`; `None` if `log.cleaner.enable` is false
     pub cleaner_backoff: Option<Duration>,
     /// `log.segment.delete.delay.ms`
     pub segment_delete_delay: Duration,
-    /// `producer.id.expiration.ms`; before 3.4 (KIP-854) that of transactional ids
+    /// `producer.id.expiration.ms`; before 3.4 (KIP-854), `transactional.id.expiration.ms`
     pub producer_expiration: Duration,
     /// `log.index.size.max.bytes`
     pub index_bytes_max: u32,
@@ -215,22 +217,25 @@ pub struct KafkaConfig {
     pub transaction: TransactionConfig,
     /// `log.segment.bytes`, `min.insync.replicas`, …
     pub topic_defaults: TopicConfig,
-    /// Not a key of Kafka: the release in whose versions it sends requests to other nodes. With
-    /// ZooKeeper that of `inter.broker.protocol.version`. With KRaft still its first one after an
-    /// upgrade, which stands in for asking them with ApiVersions.
+    /// Not a Kafka config. The release whose API versions this node uses for requests to other
+    /// nodes. In ZooKeeper mode, `inter.broker.protocol.version` selects it. In KRaft mode, it
+    /// remains the node's original release after an upgrade, which approximates ApiVersions
+    /// negotiation.
     pub inter_node_release: &'static KafkaRelease,
-    /// Not a key of Kafka: a starting broker replaces a registration of its id. Only for a process
-    /// that knows that the registered broker no longer runs.
+    /// Not a Kafka config. If true, a starting broker replaces an existing registration with its
+    /// id. Set it only when the registered broker is known to have stopped.
     pub replaces_registration: bool,
-    /// Not a key of Kafka: whether the [`RecordConfig`] of topics has an effect. It has none in
-    /// simulated runs, whose checks know each batch by the checksum that its producer gave it.
+    /// Not a Kafka config. Whether a topic's [`RecordConfig`] takes effect. It is false in
+    /// simulated runs, because invariants identify each batch by the checksum that the producer
+    /// computed.
     pub applies_record_configs: bool,
-    /// Not a key of Kafka: the bytes that partitions have before their first record. They are only
-    /// counted (`log/old_bytes.rs`).
+    /// Not a Kafka config. The size of each partition's pre-existing data, which precedes the first
+    /// record. These bytes are counted but not stored (`log/old_bytes.rs`).
     pub old_bytes: Arc<SortedMap<TopicPartition, u64>>,
-    /// Not a key of Kafka: the first process of a node finds these bytes in its in-sync replicas.
+    /// Not a Kafka config. True when the node starts for the first time, in which case its in-sync
+    /// replicas already have the pre-existing data.
     pub is_first_process: bool,
-    /// Instead of `sasl.*`: with a provider, external clients of the broker must log in.
+    /// Replaces the `sasl.*` configs. If a provider is set, external clients must authenticate.
     pub sasl: Option<Arc<dyn SaslProvider>>,
     /// The values in `server.properties`
     pub originals: SortedMap<String, String>,
@@ -239,16 +244,17 @@ pub struct KafkaConfig {
 /// The config of a node that takes part in a migration from ZooKeeper (KIP-866).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MigrationConfig {
-    /// The level of `inter.broker.protocol.version`, which is the only one that a broker offers.
+    /// The metadata version that corresponds to `inter.broker.protocol.version`. A migrating broker
+    /// advertises only this level.
     pub metadata_version: i16,
     /// `zookeeper.metadata.migration.min.batch.size`
     pub batch_size_min: usize,
-    /// Not a key of Kafka: an empty cluster counts as copied. So a run can begin with files from
-    /// the middle of a migration.
+    /// Not a Kafka config. Treats the metadata of an empty cluster as already migrated, so that a
+    /// run can start from config files taken in the middle of a migration.
     pub begins_after_copy: bool,
 }
 
-/// What a process is in a KRaft cluster. Both are true in combined mode.
+/// The roles of a KRaft process (`process.roles`). Both are true in combined mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProcessRoles {
     pub broker: bool,
@@ -284,7 +290,7 @@ pub struct GroupConfig {
     pub offsets_commit_timeout: Duration,
     /// `offsets.commit.required.acks`
     pub offsets_commit_acks: i16,
-    /// Whether `group.coordinator.rebalance.protocols` has `consumer`.
+    /// Whether `group.coordinator.rebalance.protocols` contains `consumer`.
     pub has_consumer_protocol: bool,
     /// `group.consumer.assignors`; the first is the default.
     pub consumer_assignors: Arc<[&'static str]>,
@@ -327,7 +333,8 @@ pub struct TransactionConfig {
     pub add_partitions_retry_time: Duration,
 }
 
-/// A value with which a real broker does not start, or which is not supported here.
+/// A config value that prevents a real broker from starting, or that the simulator does not
+/// support.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
     pub key: String,
@@ -347,7 +354,7 @@ impl std::error::Error for ConfigError {}
 pub enum ConfigWarning {
     /// This key is unknown to Kafka.
     UnknownKey(String),
-    /// This key of Kafka has no effect here.
+    /// This Kafka config has no effect in the simulator.
     NotModelled(String),
     /// Any other warning, as a sentence.
     Other(String),
@@ -366,12 +373,13 @@ impl fmt::Display for ConfigWarning {
 }
 
 impl KafkaConfig {
-    /// The topic configs of its release.
+    /// The topic config keys of this broker's release.
     pub(crate) fn topic_keys(&self) -> impl Iterator<Item = &'static TopicKey> {
         self.topic_keys_where(|_| true)
     }
 
-    /// Like filtering [`Self::topic_keys`], but asks the release only about keys that are wanted.
+    /// Equivalent to filtering [`Self::topic_keys`], but applies the filter before looking up each
+    /// key in the release.
     fn topic_keys_where(
         &self,
         is_wanted: impl Fn(&TopicKey) -> bool + Copy,
@@ -383,17 +391,17 @@ impl KafkaConfig {
         modelled.chain(unmodelled.filter(|key| self.topic_defaults.verbatim.contains_key(key.name)))
     }
 
-    /// Checks the values that a client wants a topic to have (`LogConfig.validate`).
+    /// Validates topic config overrides from a client (`LogConfig.validate`).
     ///
     /// # Errors
-    /// The message of Kafka's exception.
+    /// Returns the message of Kafka's exception if an override is invalid.
     pub(crate) fn check_topic_config(&self, own: &SortedMap<String, String>) -> Result<(), String> {
         if let Some(name) = own.keys().find(|name| is_removed_topic_key(name, self.release)) {
             return Err(format!("Unknown topic config name: {name}"));
         }
         self.topic_defaults.with_overrides(own)?;
         let is_true =
-            |value: Option<&String>| value.is_some_and(|it| it.eq_ignore_ascii_case("true"));
+            |value: Option<&String>| value.is_some_and(|value| value.eq_ignore_ascii_case("true"));
         if is_true(own.get("remote.storage.enable"))
             && !is_true(self.originals.get("remote.log.storage.system.enable"))
         {
@@ -404,20 +412,21 @@ impl KafkaConfig {
         Ok(())
     }
 
-    /// The value in `server.properties`. Each of the two keys for the id stands for the other.
+    /// The value in `server.properties`. `broker.id` and `node.id` are treated as synonyms.
     pub(crate) fn static_value(&self, name: &str) -> Option<&str> {
-        let twin = match name {
+        let synonym = match name {
             "node.id" => "broker.id",
             "broker.id" => "node.id",
             _ => name,
         };
-        self.originals.get(name).or_else(|| self.originals.get(twin)).map(String::as_str)
+        self.originals.get(name).or_else(|| self.originals.get(synonym)).map(String::as_str)
     }
 
-    /// The default of a key that is modelled, or that is the default of a topic config.
+    /// The default value of a key that is modelled or provides a topic config default.
     pub(crate) fn default_value(&self, name: &str) -> Option<&'static str> {
-        let of_topic = UNMODELLED_TOPIC_KEYS.iter().find(|(key, _)| key.broker_key == Some(name));
-        broker_key_default(name, self.release).or(of_topic.map(|(_, default)| *default))
+        let topic_entry =
+            UNMODELLED_TOPIC_KEYS.iter().find(|(key, _)| key.broker_key == Some(name));
+        broker_key_default(name, self.release).or(topic_entry.map(|(_, default)| *default))
     }
 
     pub fn raft_config(&self) -> RaftConfig {

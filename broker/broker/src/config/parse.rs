@@ -19,13 +19,13 @@ use super::{
 use crate::mechanism::{IsrWrite, Mechanisms, ProducerIdAllocation, Truncation};
 
 impl KafkaConfig {
-    /// The config with these properties, and warnings about keys without effect. If a key is
+    /// Builds the config from properties, with warnings about keys that have no effect. If a key is
     /// repeated, the last value is used.
     ///
     /// Broker ids are not generated: a missing `broker.id` is an error.
     ///
     /// # Errors
-    /// The error with which a real broker would not start.
+    /// Returns the error that would prevent a real broker from starting.
     pub fn from_properties(
         properties: &[(String, String)],
         release: &'static KafkaRelease,
@@ -39,7 +39,7 @@ impl KafkaConfig {
             if let Some(before) = given.insert(key.to_owned(), value.to_owned())
                 && before != value
             {
-                let message = format!("{key} is set twice: `{value}` wins over `{before}`");
+                let message = format!("{key} is set twice: `{value}` overrides `{before}`");
                 warnings.push(ConfigWarning::Other(message));
             }
         }
@@ -56,7 +56,8 @@ impl KafkaConfig {
     }
 }
 
-/// The values in the file, and the version whose defaults are used for the other keys.
+/// The values in `server.properties`, and the Kafka version that supplies the defaults for unset
+/// keys.
 struct BrokerProperties {
     originals: SortedMap<String, String>,
     release: &'static KafkaRelease,
@@ -71,7 +72,9 @@ impl BrokerProperties {
                     let differs = key.default(self.release) != Some(value);
                     let is_plugin = match name.as_str() {
                         REPLICA_SELECTOR => value != RACK_AWARE_SELECTOR,
-                        ASSIGNORS => split_list(value).any(|it| built_in_assignor(it).is_none()),
+                        ASSIGNORS => {
+                            split_list(value).any(|assignor| built_in_assignor(assignor).is_none())
+                        }
                         _ => false,
                     };
                     if differs && (!key.is_modelled || is_plugin) {
@@ -109,13 +112,13 @@ impl BrokerProperties {
         (broker || controller).then_some(ProcessRoles { broker, controller })
     }
 
-    /// Each of the two keys is the default of the other.
+    /// `node.id` and `broker.id` default to each other.
     fn node_id(&self) -> BrokerId {
         BrokerId(self.int("node.id").max(self.int("broker.id")))
     }
 
     fn optional_number(&self, name: &str) -> Option<i64> {
-        self.value(name).map(|value| value.parse().expect("all numbers were checked"))
+        self.value(name).map(|value| value.parse().expect("numeric values were validated"))
     }
 
     fn number(&self, name: &str) -> i64 {
@@ -136,7 +139,7 @@ impl BrokerProperties {
     }
 
     fn boolean(&self, name: &str) -> bool {
-        self.value(name).and_then(parse_boolean).expect("all booleans were checked")
+        self.value(name).and_then(parse_boolean).expect("boolean values were validated")
     }
 
     fn roll_ms(&self) -> i64 {
@@ -148,7 +151,7 @@ impl BrokerProperties {
         self.optional_number("log.roll.jitter.ms").unwrap_or_else(hours)
     }
 
-    /// -1 for all negative values.
+    /// The retention time in ms. Any negative value is normalised to -1.
     fn retention_ms(&self) -> i64 {
         let hours = || self.number("log.retention.hours") * HOUR;
         let minutes =
@@ -220,9 +223,13 @@ impl BrokerProperties {
         let has_its_requests = self.protocol_release().is_none_or(|other| {
             Api::ALL
                 .iter()
-                .all(|it| other.api_versions.range(*it) <= self.release.api_versions.range(*it))
+                .all(|api| other.api_versions.range(*api) <= self.release.api_versions.range(*api))
         });
-        require(has_its_requests, PROTOCOL_VERSION, "this release does not know that version")?;
+        require(
+            has_its_requests,
+            PROTOCOL_VERSION,
+            "this Kafka release does not support that version",
+        )?;
         let id = self
             .optional_number("node.id")
             .filter(|id| *id != -1)
@@ -248,7 +255,7 @@ impl BrokerProperties {
         require(
             self.release.has_kraft(),
             "process.roles",
-            "the early access of KRaft in 2.8 is not simulated: use 3.9 or later",
+            "early access KRaft in 2.8 is not simulated; use 3.9 or later",
         )?;
         require(
             self.list("process.roles").count()
@@ -286,7 +293,7 @@ impl BrokerProperties {
                 ids.join(", ")
             ),
         )?;
-        // With 0, a node would act again and again without any time passing.
+        // With a value of 0, a node would loop forever without simulated time advancing.
         for key in [
             "broker.heartbeat.interval.ms",
             "broker.session.timeout.ms",
@@ -295,7 +302,7 @@ impl BrokerProperties {
             "controller.quorum.request.timeout.ms",
             "unclean.leader.election.interval.ms",
         ] {
-            require(self.number(key) > 0, key, "less than 1 ms is not simulated")?;
+            require(self.number(key) > 0, key, "values below 1 ms are not simulated")?;
         }
         listeners.check_controller_listeners(roles)
     }
@@ -343,12 +350,12 @@ impl BrokerProperties {
         })
     }
 
-    /// `KafkaConfig.validateValues`
-    /// `GroupCoordinatorConfig`
+    /// Validates the consumer group limits (`KafkaConfig.validateValues`,
+    /// `GroupCoordinatorConfig`).
     fn check_consumer_group_limits(&self) -> Result<(), ConfigError> {
         for setting in ["heartbeat.interval.ms", "session.timeout.ms"] {
             let [name, min, max] =
-                ["", "min.", "max."].map(|it| format!("group.consumer.{it}{setting}"));
+                ["", "min.", "max."].map(|bound| format!("group.consumer.{bound}{setting}"));
             let value = self.number(&name);
             require(
                 value >= self.number(&min),
@@ -418,7 +425,7 @@ impl BrokerProperties {
         split_list(self.value("log.dirs").or(self.value("log.dir"))?).next()
     }
 
-    /// The default that a broker key provides for a topic config, in the format of properties.
+    /// The topic config default that a broker key provides, formatted as a property value.
     fn topic_default(&self, broker_key: &str) -> String {
         match broker_key {
             "log.roll.ms" => self.roll_ms().to_string(),
@@ -437,16 +444,17 @@ impl BrokerProperties {
         for key in TOPIC_KEYS {
             let value = key.broker_key.map(|broker| self.topic_default(broker)).unwrap_or_default();
             config.set(key.name, &value);
-            config.records.set(key.name, &value).expect("all values were checked");
+            config.records.set(key.name, &value).expect("all values were validated");
         }
         for name in [TIMESTAMP_BEFORE_MAX, TIMESTAMP_AFTER_MAX] {
             let value = self.topic_default(&format!("log.{name}"));
-            config.records.set(name, &value).expect("all values were checked");
+            config.records.set(name, &value).expect("all values were validated");
         }
         for change in self.release.config_changes.newest_first() {
             if let ConfigChange::AddedUnmodelledForTopics(names) = change {
                 for name in *names {
-                    let (key, default) = unmodelled_topic_key(name).expect("it has a default");
+                    let (key, default) =
+                        unmodelled_topic_key(name).expect("the topic key has a default");
                     let of_broker = key.broker_key.and_then(|broker| {
                         let given = self.originals.get(broker).map(String::as_str);
                         given.or_else(|| broker_key_default(broker, self.release))
@@ -519,7 +527,10 @@ impl BrokerProperties {
     ) -> Result<KafkaConfig, ConfigError> {
         let id = self.node_id();
         if !id.is_some() {
-            return Err(config_error("broker.id", "ids are not generated: set one"));
+            return Err(config_error(
+                "broker.id",
+                "broker id generation is not simulated; set an id",
+            ));
         }
         let inter_node_release = self.protocol_release().unwrap_or(self.release);
         if self.release.has_api(Api::AllocateProducerIds, 0)
@@ -536,8 +547,10 @@ impl BrokerProperties {
         ] {
             if is_used && !self.release.has_api(api, version) {
                 let since = KafkaRelease::all().find(|release| release.has_api(api, version));
-                let since = since.expect("every mechanism is that of a release");
-                let what = format!("this mechanism needs the requests of Kafka {since} or later");
+                let since = since.expect("every mechanism belongs to a release");
+                let what = format!(
+                    "this mechanism requires the request versions of Kafka {since} or later"
+                );
                 return Err(config_error(name, what));
             }
         }
@@ -650,7 +663,7 @@ const HOUR: i64 = 3_600_000;
 const VOTERS: &str = "controller.quorum.voters";
 const CONTROLLER_NAMES: &str = "controller.listener.names";
 
-/// The name of one of Kafka's own assignors, from that or from its class.
+/// Resolves a short name or class name to the name of a built-in Kafka assignor.
 fn built_in_assignor(name: &str) -> Option<&'static str> {
     match name.trim_start_matches("org.apache.kafka.coordinator.group.assignor.") {
         "uniform" | "UniformAssignor" => Some("uniform"),
@@ -667,7 +680,7 @@ fn config_error(key: &str, what: impl Into<String>) -> ConfigError {
     ConfigError { key: key.to_owned(), message: what.into() }
 }
 
-/// The addresses on which a broker listens, and those that it advertises.
+/// A broker's listeners and advertised listeners.
 struct Listeners {
     protocols: SortedMap<String, String>,
     listeners: Vec<Endpoint>,
@@ -728,7 +741,8 @@ impl Listeners {
                 {
                     return Some(endpoint.clone());
                 }
-                // Only 3.9.0 refuses to start here instead (KAFKA-18281).
+                // Fall back to the controller listener's bind address. Only 3.9.0 refuses to start
+                // if that is 0.0.0.0 (KAFKA-18281).
                 let mut endpoint = controller.iter().find(is_named)?.clone();
                 if endpoint.host == "0.0.0.0" {
                     endpoint.host.clear();
@@ -828,7 +842,7 @@ impl Listeners {
         check_routable(&self.advertised)
     }
 
-    /// All listeners use PLAINTEXT here.
+    /// The simulator uses PLAINTEXT for all listeners.
     fn add_warnings(&self, warnings: &mut Vec<ConfigWarning>) {
         for Endpoint { name, .. } in self.listeners.iter().chain(&self.controller) {
             match self.protocols.get(name) {

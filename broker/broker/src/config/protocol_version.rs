@@ -1,15 +1,16 @@
-//! `inter.broker.protocol.version`: the release in whose requests a broker on ZooKeeper speaks to
-//! the others, and the level of `metadata.version` that it stands for (`MetadataVersion`).
+//! `inter.broker.protocol.version`, which selects the release whose request versions a
+//! ZooKeeper-mode broker sends to other brokers, and the corresponding `metadata.version` level
+//! (`MetadataVersion`).
 
 use kafka_wire::release::KafkaRelease;
 
 pub const PROTOCOL_VERSION: &str = "inter.broker.protocol.version";
 
-/// The last level of each version that can migrate.
+/// The highest `metadata.version` level of each Kafka version that supports migration.
 const LEVELS: [([u32; 2], i16); 6] =
     [([3, 4], 8), ([3, 5], 11), ([3, 6], 14), ([3, 7], 19), ([3, 8], 20), ([3, 9], 21)];
 
-/// Without the suffix, as in `3.9-IV0`.
+/// The major and minor version, without a suffix such as the `-IV0` in `3.9-IV0`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProtocolVersion([u32; 2]);
 
@@ -19,13 +20,15 @@ impl ProtocolVersion {
         Some(Self([numbers.next()?.ok()?, numbers.next()?.ok()?]))
     }
 
-    /// `None` before topic ids: how topics get one in an upgrade is not simulated.
+    /// Returns `None` for versions without topic ids, because assigning ids to existing topics
+    /// during an upgrade is not simulated.
     pub fn release(self) -> Option<&'static KafkaRelease> {
         let [major, minor] = self.0;
-        Some(KafkaRelease::for_version([major, minor, 0])).filter(|it| it.broker.has_topic_ids)
+        Some(KafkaRelease::for_version([major, minor, 0]))
+            .filter(|release| release.broker.has_topic_ids)
     }
 
-    /// `None` if it is too old for a migration.
+    /// Returns `None` if the version is too old to support migration.
     pub fn metadata_version(self) -> Option<i16> {
         LEVELS.iter().find(|(version, _)| *version == self.0).map(|(_, level)| *level)
     }

@@ -1,5 +1,4 @@
-//! The configs of a topic that say which timestamps its records may have, and how a leader changes
-//! their batches.
+//! The topic configs that restrict record timestamps and control how the leader rewrites batches.
 
 use kafka_wire::record_batch::Compression;
 
@@ -11,8 +10,8 @@ const TIMESTAMP_DIFFERENCE_MAX: &str = "message.timestamp.difference.max.ms";
 const TIMESTAMP_TYPE: &str = "message.timestamp.type";
 const COMPRESSION_TYPE: &str = "compression.type";
 
-/// Whether this key of topics or of brokers has an effect only with
-/// [`super::KafkaConfig::applies_record_configs`].
+/// Whether this topic or broker config takes effect only if
+/// [`super::KafkaConfig::applies_record_configs`] is set.
 pub fn is_record_key(name: &str) -> bool {
     matches!(
         name.strip_prefix("log.").unwrap_or(name),
@@ -27,21 +26,21 @@ pub fn is_record_key(name: &str) -> bool {
 /// The default accepts all timestamps, and keeps batches as they are.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecordConfig {
-    /// `compression.type`; `None` for that of the producer
+    /// `compression.type`; `None` keeps the producer's codec
     pub compression: Option<Compression>,
     /// Whether `message.timestamp.type` is `LogAppendTime`.
     pub has_log_append_time: bool,
-    /// `None` for 2^63-1, as in the next two.
+    /// `None` represents 2^63-1, here and in the next two fields.
     timestamp_difference_max_ms: Option<i64>,
     timestamp_before_max_ms: Option<i64>,
     timestamp_after_max_ms: Option<i64>,
 }
 
 impl RecordConfig {
-    /// Sets a config of topics, if it is one of these.
+    /// Sets a topic config if it is a record config.
     ///
     /// # Errors
-    /// The message of Kafka's `ConfigException`.
+    /// Returns the message of Kafka's `ConfigException` if the value is invalid.
     pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
         let limit = || {
             ConfigType::Long(0).check(name, value)?;
@@ -58,12 +57,14 @@ impl RecordConfig {
         Ok(())
     }
 
-    /// How far a timestamp may be in the past. The limit for both directions is older (KIP-937).
+    /// How far in the past a timestamp may be. Falls back to the older config that limits both
+    /// directions (KIP-937).
     pub fn timestamp_before_max_ms(&self) -> i64 {
         self.timestamp_before_max_ms.or(self.timestamp_difference_max_ms).unwrap_or(i64::MAX)
     }
 
-    /// The same for the future.
+    /// How far in the future a timestamp may be, with the same fallback as
+    /// [`Self::timestamp_before_max_ms`].
     pub fn timestamp_after_max_ms(&self) -> i64 {
         self.timestamp_after_max_ms.or(self.timestamp_difference_max_ms).unwrap_or(i64::MAX)
     }

@@ -1,4 +1,4 @@
-//! Defaults, overrides and errors of `server.properties`.
+//! Tests for `server.properties` defaults, overrides and errors.
 
 use kafka_wire::id::BrokerId;
 use kafka_wire::release::{ConfigChange, KafkaRelease, table};
@@ -16,7 +16,7 @@ fn lines(text: &str) -> Vec<(String, String)> {
     text.lines().map(str::trim).filter(|line| !line.is_empty()).map(pair).collect()
 }
 
-/// The config and the warnings, or the error. Adds `broker.id` and `zookeeper.connect` if they are
+/// Parses `text` into a config and warnings. Adds `broker.id` and `zookeeper.connect` if they are
 /// missing.
 fn read(release: &'static KafkaRelease, text: &str) -> Result<(KafkaConfig, Vec<String>), String> {
     let mut lines = lines(text);
@@ -55,7 +55,7 @@ fn releases_change_only_keys_that_exist() {
 }
 
 #[test]
-fn kraft_nodes_refuse_what_kafka_refuses() {
+fn kraft_nodes_reject_the_same_configs_as_kafka() {
     let combined = "process.roles=broker,controller\nlisteners=PLAINTEXT://a:1,CONTROLLER://a:2\n\
                     controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@a:2";
     let (config, _) = read(table::V4_1, combined).expect("the config is valid");
@@ -81,8 +81,8 @@ fn kraft_nodes_refuse_what_kafka_refuses() {
 }
 
 #[test]
-fn a_key_that_a_version_has_removed_has_no_effect() {
-    let port = |release| read(release, "port=9").expect("it is valid").0.listeners[0].port;
+fn a_removed_key_has_no_effect() {
+    let port = |release| read(release, "port=9").expect("the config is valid").0.listeners[0].port;
     assert_eq!([table::V2_8, table::V3_9].map(port), [9, 9092]);
 }
 
@@ -156,7 +156,7 @@ fn listeners_can_be_set_with_new_and_with_deprecated_keys() {
 }
 
 #[test]
-fn the_smaller_unit_of_time_wins() {
+fn the_smaller_time_unit_takes_precedence() {
     let topics = config("log.retention.hours=1\nlog.retention.minutes=5").topic_defaults;
     assert_eq!(topics.retention, Some(Duration::from_secs(300)));
     let topics = config("log.retention.minutes=5\nlog.retention.ms=-5").topic_defaults;

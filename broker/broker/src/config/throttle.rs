@@ -1,4 +1,5 @@
-//! The configs of replication throttles (KIP-73): a rate on the broker, and a list on the topic.
+//! Replication throttle configs (KIP-73): a rate per broker and a list of throttled replicas per
+//! topic.
 
 use kafka_wire::id::BrokerId;
 
@@ -14,12 +15,12 @@ pub enum ThrottledReplicas {
     #[default]
     None,
     All,
-    /// Partitions, each with a broker.
+    /// Pairs of partition number and broker id.
     Listed(Vec<(i32, BrokerId)>),
 }
 
 impl ThrottledReplicas {
-    /// `*`, or `0:1,0:2`.
+    /// Parses `*` or a list such as `0:1,0:2`.
     pub(super) fn parse(value: &str) -> Self {
         let replica = |item: &str| {
             let (partition, broker) = item.split_once(':')?;

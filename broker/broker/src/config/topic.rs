@@ -1,5 +1,5 @@
-//! Topic configs (`kafka.log.LogConfig`): their names, their types, and the broker configs that are
-//! their defaults.
+//! Topic configs (`kafka.log.LogConfig`): their names, their types, and the broker configs that
+//! provide their defaults.
 
 use std::sync::Arc;
 
@@ -55,9 +55,10 @@ pub struct TopicConfig {
     /// `follower.replication.throttled.replicas`
     pub follower_throttled: ThrottledReplicas,
     pub records: RecordConfig,
-    /// The policy and the ratio as they were written, and the configs without a field here.
+    /// The original text of the cleanup policy, the dirty ratio, and configs that have no field in
+    /// this struct.
     pub verbatim: SortedMap<Arc<str>, Arc<str>>,
-    /// The topic's own configs that differ from the defaults, and have no effect.
+    /// Topic overrides that differ from the defaults but have no effect in the simulator.
     pub ignored: SortedSet<String>,
 }
 
@@ -76,7 +77,7 @@ const fn without_broker_key(name: &'static str, config_type: ConfigType) -> Topi
     TopicKey { name, config_type, broker_key: None }
 }
 
-/// In alphabetical order.
+/// The topic config keys, in alphabetical order.
 pub(crate) const TOPIC_KEYS: &[TopicKey] = &[
     key("cleanup.policy", ConfigType::ValidList(CLEANUP_POLICIES), "log.cleanup.policy"),
     key("compression.type", ConfigType::ValidString(COMPRESSION_TYPES), "compression.type"),
@@ -114,8 +115,8 @@ pub(crate) const TOPIC_KEYS: &[TopicKey] = &[
     key("unclean.leader.election.enable", ConfigType::Boolean, "unclean.leader.election.enable"),
 ];
 
-/// The keys of later releases that have no effect here, each with its default. The table of
-/// releases says since when they exist.
+/// Topic configs from later releases that are not modelled, with their defaults. The release table
+/// records when each was added.
 pub(super) const UNMODELLED_TOPIC_KEYS: &[(TopicKey, &str)] = &[
     (key("compression.gzip.level", IntBetween(-1, 9), "compression.gzip.level"), "-1"),
     (key("compression.lz4.level", IntBetween(1, 17), "compression.lz4.level"), "9"),
@@ -155,10 +156,11 @@ fn has_effect(name: &str) -> bool {
 }
 
 impl TopicConfig {
-    /// This config, overridden by a topic's own values.
+    /// Returns this config with a topic's overrides applied.
     ///
     /// # Errors
-    /// The message of Kafka's `InvalidConfigurationException` or `ConfigException`.
+    /// Returns the message of Kafka's `InvalidConfigurationException` or `ConfigException` if an
+    /// override is invalid.
     pub fn with_overrides(&self, overrides: &SortedMap<String, String>) -> Result<Self, String> {
         let mut config = self.clone();
         for name in overrides.keys() {
@@ -173,7 +175,7 @@ impl TopicConfig {
                 config.ignored.insert(name.clone());
             }
             let key = topic_key(name).or_else(|| Some(&unmodelled_topic_key(name)?.0));
-            let key = key.expect("the names were checked");
+            let key = key.expect("the config names were validated");
             key.config_type.check(name, value)?;
             config.set(name, value);
         }
@@ -225,7 +227,7 @@ impl TopicConfig {
         }
     }
 
-    /// A value in the format of properties; `None` if there is no such config.
+    /// Returns a config formatted as a property value, or `None` if there is no such config.
     pub fn get(&self, name: &str) -> Option<String> {
         let long =
             |value: Option<u64>| value.map_or(i64::MAX.to_string(), |value| value.to_string());
@@ -253,7 +255,7 @@ impl TopicConfig {
         })
     }
 
-    /// Whether old segments are deleted (`cleanup.policy` has `delete`).
+    /// Whether old segments are deleted (`cleanup.policy` contains `delete`).
     pub fn deletes_old_records(&self) -> bool {
         let policy = self.verbatim.get("cleanup.policy");
         policy.is_none_or(|policy| super::endpoint::split_list(policy).any(|item| item == "delete"))
@@ -270,7 +272,7 @@ impl TopicConfig {
     }
 }
 
-/// Very long durations are limited, so that adding them to a time does not overflow.
+/// Caps very long durations, so that adding them to an instant cannot overflow.
 pub(super) fn duration_from_millis(ms: i64) -> Duration {
     const MAX_MS: u64 = 1_000_000_000_000_000;
     Duration::from_millis(u64::try_from(ms).unwrap_or_default().min(MAX_MS))

@@ -1,5 +1,5 @@
-//! Sends the ISRs that leaders propose to the controller (`DefaultAlterPartitionManager`, KIP-497).
-//! One request is in flight, and the next one takes all proposals that were made in the meantime.
+//! Sends leaders' ISR proposals to the controller (`DefaultAlterPartitionManager`, KIP-497). At
+//! most one request is in flight, and the next request batches all proposals made in the meantime.
 
 use kafka_wire::id::TopicPartition;
 use kafka_wire::messages as m;
@@ -82,8 +82,8 @@ impl AlterPartitionManager {
             }
             data
         };
-        let topics = self.in_flight.chunk_by(|one, other| {
-            (&one.partition.topic, one.topic_id) == (&other.partition.topic, other.topic_id)
+        let topics = self.in_flight.chunk_by(|left, right| {
+            (&left.partition.topic, left.topic_id) == (&right.partition.topic, right.topic_id)
         });
         let topics = topics.map(|proposals| {
             TopicData::default()
@@ -98,7 +98,7 @@ impl AlterPartitionManager {
     }
 }
 
-/// `None` if the proposal has to be sent again (`Partition.handleAlterPartitionError`).
+/// Returns `None` if the proposal must be resent (`Partition.handleAlterPartitionError`).
 fn result_of(
     proposal: &IsrProposal,
     response: &m::AlterPartitionResponse,
@@ -108,12 +108,13 @@ fn result_of(
         name => *name == *proposal.partition.topic,
     });
     let mut partitions = topics.flat_map(|topic| &topic.partitions);
-    let found = partitions.find(|it| it.partition_index == proposal.partition.partition)?;
+    let found =
+        partitions.find(|partition| partition.partition_index == proposal.partition.partition)?;
     Some(match found.error_code {
         error::NONE if found.leader_epoch == proposal.leader_epoch.0 => {
             IsrUpdateResult::Committed { partition_epoch: found.partition_epoch }
         }
-        // The new ISR has completed a reassignment.
+        // NEW_LEADER_ELECTED means that the ISR change completed a reassignment.
         error::NONE | error::NEW_LEADER_ELECTED => IsrUpdateResult::Superseded,
         error::INELIGIBLE_REPLICA | error::OPERATION_NOT_ATTEMPTED => IsrUpdateResult::NotApplied,
         error::FENCED_LEADER_EPOCH

@@ -23,7 +23,7 @@ use crate::mechanism::HeartbeatRetry;
 use crate::migration_event::MigrationEvent;
 
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
-/// The pause after the first response in a controlled shutdown.
+/// The heartbeat delay after the first response during a controlled shutdown.
 const SHUTDOWN_INTERVAL: Duration = Duration::from_millis(50);
 /// `KafkaBroker.shutdown`
 const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
@@ -41,19 +41,21 @@ pub struct BrokerLifecycleManager {
     pub channel: NodeToControllerChannelManager,
     state: BrokerState,
     epoch: BrokerEpoch,
-    /// `None` once it is accepted.
+    /// The pending registration request, or `None` once the controller has accepted it.
     registration: Option<m::BrokerRegistrationRequest>,
     is_ready_to_unfence: bool,
     has_shutdown_response: bool,
     failed_attempts: u32,
-    /// If a request is in flight at that time, the next one follows its response.
+    /// When the next request is due. If a request is still in flight then, the next one is sent
+    /// after its response.
     next_communication: Option<Instant>,
-    /// When it gives up its registration or its controlled shutdown.
+    /// The deadline for the initial registration or the controlled shutdown.
     deadline: Option<Instant>,
 }
 
 impl BrokerLifecycleManager {
-    /// `previous_epoch` is that of the last process if it has shut down cleanly (KIP-966).
+    /// `previous_epoch` is the broker epoch of the previous process, if that process shut down
+    /// cleanly (KIP-966).
     pub fn start(
         broker: &KafkaBroker,
         directory: Uuid,
@@ -72,16 +74,16 @@ impl BrokerLifecycleManager {
         if let Some(migration) = config.migration
             && is_zk_broker
         {
-            for feature in features.iter_mut().filter(|it| it.name == METADATA_VERSION) {
+            for feature in features.iter_mut().filter(|feature| feature.name == METADATA_VERSION) {
                 feature.min_supported_version = migration.metadata_version;
                 feature.max_supported_version = migration.metadata_version;
             }
         }
-        let features = features.into_iter().map(|it| {
+        let features = features.into_iter().map(|feature| {
             Feature::default()
-                .with_name(it.name.into())
-                .with_min_supported_version(it.min_supported_version)
-                .with_max_supported_version(it.max_supported_version)
+                .with_name(feature.name.into())
+                .with_min_supported_version(feature.min_supported_version)
+                .with_max_supported_version(feature.max_supported_version)
         });
         let registration = m::BrokerRegistrationRequest::default()
             .with_broker_id(config.id)
@@ -134,8 +136,8 @@ impl BrokerLifecycleManager {
         self.deadline = Some(now + CONTROLLED_SHUTDOWN_TIMEOUT);
     }
 
-    /// `applied` is the last offset of the metadata log that the broker knows. Returns whether a
-    /// request was completed.
+    /// `applied` is the highest metadata log offset that the broker has applied. Returns whether a
+    /// request completed.
     pub fn poll(
         &mut self,
         applied: Offset,
@@ -197,7 +199,7 @@ impl BrokerLifecycleManager {
             .into()
     }
 
-    /// Returns the pause before the next heartbeat, if it is not the usual one.
+    /// Returns the delay before the next heartbeat if it differs from the configured interval.
     fn handle_heartbeat(
         &mut self,
         response: &m::BrokerHeartbeatResponse,

@@ -1,6 +1,6 @@
-//! What a broker asks the controller for its clients, on one channel: their own requests in an
-//! envelope (`ForwardingManager`, KIP-590), topics that they use (`AutoTopicCreationManager`), and
-//! producer ids (`RPCProducerIdManager`, KIP-730).
+//! Requests that a broker sends to the controller on behalf of clients, over a single channel:
+//! forwarded client requests (`ForwardingManager`, KIP-590), automatic topic creation
+//! (`AutoTopicCreationManager`) and producer id allocation (`RPCProducerIdManager`, KIP-730).
 
 use std::collections::VecDeque;
 
@@ -25,7 +25,7 @@ const ANONYMOUS: &[u8] = b"\0\0\x05User\x0aANONYMOUS\0\0";
 
 pub struct ForwardingManager {
     pub channel: NodeToControllerChannelManager,
-    /// One for each request in the channel.
+    /// One completion handler per request in the channel.
     handlers: VecDeque<CompletionHandler>,
 }
 
@@ -53,7 +53,7 @@ impl ForwardingManager {
         self.handlers.push_back(CompletionHandler::Forwarded(id, request, version));
     }
 
-    /// Nobody waits for the result: clients ask again until the topic exists.
+    /// The result is ignored, because clients retry until the topic exists.
     pub fn create_topic(
         &mut self,
         topic: CreatableTopic,
@@ -61,7 +61,11 @@ impl ForwardingManager {
         cx: &BrokerContext<'_>,
     ) {
         use CompletionHandler::AutoTopicCreation;
-        if self.handlers.iter().any(|it| matches!(it, AutoTopicCreation(of) if *of == topic.name)) {
+        if self
+            .handlers
+            .iter()
+            .any(|handler| matches!(handler, AutoTopicCreation(of) if *of == topic.name))
+        {
             return;
         }
         self.handlers.push_back(AutoTopicCreation(topic.name.clone()));
@@ -119,7 +123,8 @@ impl ForwardingManager {
     }
 }
 
-/// Without authorization, neither the client's id nor its address matters.
+/// Wraps a request in an Envelope. The client's id and address do not matter, because authorization
+/// is not simulated.
 fn envelope(request: &Request, version: i16) -> Request {
     m::EnvelopeRequest::default()
         .with_request_data(encode_request(request, version, 0, "").slice(4..))
@@ -128,14 +133,14 @@ fn envelope(request: &Request, version: i16) -> Request {
         .into()
 }
 
-/// The response to a forwarded request that has failed as a whole (`getErrorResponse`).
+/// The response to a forwarded request that failed as a whole (`getErrorResponse`).
 fn error_response(request: &Request, code: i16) -> Response {
-    /// One result for each resource, with these fields of the request.
+    /// Builds one result per resource, copying the given fields from the request.
     macro_rules! each {
-        ($kind:ident.$results:ident, $all:expr, |$it:ident| $($to:ident = $from:expr),*) => {{
+        ($kind:ident.$results:ident, $all:expr, |$requested:ident| $($to:ident = $from:expr),*) => {{
             let mut response = m::$kind::default();
             response.$results.resize_with($all.len(), Default::default);
-            for (result, $it) in response.$results.iter_mut().zip(&$all) {
+            for (result, $requested) in response.$results.iter_mut().zip(&$all) {
                 result.error_code = code;
                 result.error_message = None;
                 $(result.$to = $from.clone().into();)*
@@ -151,18 +156,18 @@ fn error_response(request: &Request, code: i16) -> Response {
     let failures = std::iter::repeat(Err::<(), _>(code.into()));
     match request {
         Request::CreateTopics(body) => {
-            each!(CreateTopicsResponse.topics, body.topics, |it| name = it.name)
+            each!(CreateTopicsResponse.topics, body.topics, |requested| name = requested.name)
         }
         Request::DeleteTopics(body) => {
             each!(
                 DeleteTopicsResponse.responses,
                 topics_to_delete(body),
-                |it| name = it.name,
-                topic_id = it.topic_id
+                |requested| name = requested.name,
+                topic_id = requested.topic_id
             )
         }
         Request::CreatePartitions(body) => {
-            each!(CreatePartitionsResponse.results, body.topics, |it| name = it.name)
+            each!(CreatePartitionsResponse.results, body.topics, |requested| name = requested.name)
         }
         Request::AlterConfigs(body) => ConfigChanges::from(body).response(failures),
         Request::IncrementalAlterConfigs(body) => ConfigChanges::from(body).response(failures),

@@ -1,12 +1,13 @@
-//! The control plane with KRaft (`KafkaRaftServer`): one Raft client, the image of what it has
-//! committed (`MetadataLoader`), and a controller, a broker or both.
+//! The KRaft control plane (`KafkaRaftServer`): a Raft client, the image of the committed metadata
+//! (`MetadataLoader`), and a controller, a broker or both.
 //!
 //! ```text
 //! metadata log opened ─┬─► registered ─► caught up ─────┬─► unfenced ─► listeners ─► serving
-//!                      └─► at its end ─► logs loaded ───┘
+//!                      └─► replayed ───► logs loaded ───┘
 //! serving ─► controlled shutdown ─► logs closed ─► quorum left ─► exit 0
 //! ```
-//! A broker that loses its controllers goes on serving with the metadata that it has.
+//! A broker that loses contact with the controllers continues to serve requests using the metadata
+//! it already has.
 
 mod assignments_manager;
 mod broker_metadata_publisher;
@@ -44,11 +45,11 @@ pub struct KafkaRaftServer {
     next_offset: Offset,
     controller: Option<ControllerServer>,
     migration_driver: Option<Box<KRaftMigrationDriver>>,
-    /// Never started on a dedicated controller.
+    /// The broker. It is never started on a dedicated controller.
     broker: KafkaBroker,
-    /// `None` unless the broker runs.
+    /// `None` unless the broker is running.
     lifecycle_manager: Option<BrokerLifecycleManager>,
-    /// `None` before the broker starts, and in releases without directories.
+    /// `None` before the broker starts, and in releases without directory assignments.
     assignments_manager: Option<AssignmentsManager>,
     publisher: BrokerMetadataPublisher,
     alter_partition_manager: AlterPartitionManager,
@@ -170,7 +171,7 @@ impl ControlPlane for KafkaRaftServer {
             }
             ProcessStatus::CatchingUp | ProcessStatus::AwaitingUnfence => "registering",
             ProcessStatus::LoadingLogs => "loading logs",
-            ProcessStatus::Started if broker.is_none_or(|it| it == BrokerState::Running) => {
+            ProcessStatus::Started if broker.is_none_or(|state| state == BrokerState::Running) => {
                 "serving"
             }
             ProcessStatus::Started | ProcessStatus::LeavingQuorum => "shutting down",
@@ -229,7 +230,7 @@ impl KafkaRaftServer {
         }
     }
 
-    /// Returns whether there were any.
+    /// Returns whether the Raft client had any outputs.
     fn handle_raft_outputs(&mut self, cx: &mut BrokerContext<'_>) -> bool {
         let mut delta = MetadataDelta::default();
         let mut is_busy = false;
@@ -270,19 +271,20 @@ impl KafkaRaftServer {
         is_busy
     }
 
-    /// A controller dies of a level that its release does not know. A mere broker only logs that,
-    /// and exits when it has not been registered in time.
+    /// A controller exits on a `metadata.version` level that its release does not support. A
+    /// broker-only node just logs the error, and exits when its registration times out.
     fn fatal_metadata_version(&self) -> Option<i16> {
         let (_, latest) = self.broker.config.release.kraft().metadata_versions;
         let level = *self.image.features.get(kraft::controller::METADATA_VERSION)?;
         (self.roles.controller && level > latest).then_some(level)
     }
 
-    /// Whether it becomes active with the flag of the migration, in a log that began without.
+    /// Whether this controller is becoming active with migration enabled, although the metadata log
+    /// was created with migration disabled.
     fn cannot_migrate(&self, output: &RaftOutput) -> bool {
         let id = self.broker.config.id;
         self.migration_driver.is_some()
-            && matches!(output, RaftOutput::LeaderChange(it) if it.leader == Some(id))
+            && matches!(output, RaftOutput::LeaderChange(change) if change.leader == Some(id))
             && !self.image.features.is_empty()
             && self.image.zk_migration_state == ZkMigrationState::None
     }
@@ -305,13 +307,15 @@ impl KafkaRaftServer {
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), Malformed> {
         match output {
-            RaftOutput::Initialized => match self.controller.as_mut().map(|it| it.start(cx)) {
-                Some(Err((endpoint, error))) => {
-                    self.fail_startup(bind_failure(&endpoint, error), cx)
+            RaftOutput::Initialized => {
+                match self.controller.as_mut().map(|controller| controller.start(cx)) {
+                    Some(Err((endpoint, error))) => {
+                        self.fail_startup(bind_failure(&endpoint, error), cx)
+                    }
+                    _ if self.roles.broker => self.start_broker(cx),
+                    _ => self.state = ProcessStatus::Started,
                 }
-                _ if self.roles.broker => self.start_broker(cx),
-                _ => self.state = ProcessStatus::Started,
-            },
+            }
             RaftOutput::Commit(batch) => {
                 for value in &batch.records {
                     self.image.replay(&MetadataRecord::decode(value)?, delta);
@@ -382,7 +386,7 @@ impl KafkaRaftServer {
         }
     }
 
-    /// Takes the next step of the broker's startup or shutdown. Returns whether there was one.
+    /// Performs the next step of broker startup or shutdown. Returns whether it made progress.
     fn advance(&mut self, cx: &mut BrokerContext<'_>) -> bool {
         let Some(manager) = &mut self.lifecycle_manager else { return false };
         match (self.state, manager.state()) {
@@ -416,7 +420,8 @@ impl KafkaRaftServer {
         true
     }
 
-    /// SIGTERM. In combined mode, the controller works until the broker has stopped.
+    /// Handles SIGTERM. In combined mode, the controller keeps running until the broker has
+    /// stopped.
     fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {
         match (self.state, &mut self.lifecycle_manager) {
             (ProcessStatus::Started, Some(manager)) if manager.state() == BrokerState::Running => {

@@ -1,18 +1,20 @@
-//! The one interface between a broker and whoever coordinates its cluster, with its two sides.
+//! The interface between a broker and its control plane, with one implementation for ZooKeeper and
+//! one for KRaft.
 //!
-//! | the broker | [`ZkServer`] | [`KafkaRaftServer`] |
+//! | concern | [`ZkServer`] | [`KafkaRaftServer`] |
 //! |---|---|---|
-//! | is alive | an ephemeral znode | a registration and heartbeats |
-//! | learns its roles | LeaderAndIsr, StopReplica | the metadata log |
-//! | learns metadata and configs | UpdateMetadata, watches | the metadata log |
-//! | changes an ISR | a znode; AlterPartition since 2.7 | AlterPartition |
-//! | gets producer ids | a znode; AllocateProducerIds since 3.0 | AllocateProducerIds |
-//! | changes topics for clients | znodes | forwarded to the controller |
-//! | shuts down | ControlledShutdown | heartbeats |
+//! | liveness | an ephemeral znode | a registration and heartbeats |
+//! | partition roles | LeaderAndIsr, StopReplica | the metadata log |
+//! | metadata and configs | UpdateMetadata, watches | the metadata log |
+//! | ISR changes | a znode; AlterPartition since 2.7 | AlterPartition |
+//! | producer ids | a znode; AllocateProducerIds since 3.0 | AllocateProducerIds |
+//! | topic changes | znodes | forwarded to the controller |
+//! | controlled shutdown | ControlledShutdown | heartbeats |
 //!
-//! In a [`migration`], a KRaft controller also does the work of the one on the left.
+//! During a [`migration`], a KRaft controller also performs the ZooKeeper controller's duties.
 //!
-//! Nothing outside this folder asks which side it has, except for the validation of the config.
+//! Code outside this module does not depend on which control plane is in use, except for config
+//! validation.
 
 mod alter_partition_manager;
 mod broker_lifecycle_manager;
@@ -31,15 +33,16 @@ use crate::kafka_broker::{BrokerOutput, KafkaBroker};
 use kafka_raft_server::KafkaRaftServer;
 use zk_server::ZkServer;
 
-/// Owns a broker: starts and stops it, tells it what it has to know, and does what it asks for.
+/// Owns a broker: starts and stops it, supplies its metadata, and handles its outputs.
 pub trait ControlPlane: Send {
     fn broker(&self) -> &KafkaBroker;
     fn broker_mut(&mut self) -> &mut KafkaBroker;
 
-    /// Handles any input but those of the broker's own connections.
+    /// Handles all inputs except those from the broker's own connections.
     fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>);
     fn handle_output(&mut self, output: BrokerOutput, cx: &mut BrokerContext<'_>);
-    /// Does what follows from the calls above. Returns whether it has to be called again.
+    /// Performs the work that results from handling inputs and broker outputs. Returns whether the
+    /// caller must poll again.
     fn poll(&mut self, cx: &mut BrokerContext<'_>) -> bool;
     fn wake_at(&self) -> Option<Instant>;
 
@@ -47,14 +50,14 @@ pub trait ControlPlane: Send {
     fn is_registered(&self) -> bool;
     fn is_controller(&self) -> bool;
     fn known_controller(&self) -> Option<BrokerId>;
-    /// Lists the timeouts of a controller.
+    /// Lists the controller's pending timeouts.
     fn list_countdowns(&self, _: &mut Countdowns) {}
 }
 
 /// `Kafka.buildServer`
 ///
 /// # Errors
-/// The setting with which the process cannot start.
+/// Returns the setting that prevents the process from starting.
 pub fn for_config(config: &KafkaConfig) -> Result<Box<dyn ControlPlane>, String> {
     match (config.roles, config.zookeeper_connect.parse()) {
         (Some(roles), _) => Ok(Box::new(KafkaRaftServer::new(config, roles))),

@@ -1,7 +1,8 @@
 //! A queue of requests for the controller, with one in flight (`NodeToControllerChannelManager`).
 //!
-//! It stays with a controller until the connection fails or the answer is NOT_CONTROLLER. Then it
-//! looks up the controller again and repeats the request, unless that has become too old.
+//! The manager keeps using a controller until the connection fails or the response is
+//! NOT_CONTROLLER. It then looks up the controller again and retries the request, unless the
+//! request has expired.
 
 use std::collections::VecDeque;
 
@@ -22,13 +23,13 @@ pub type ControllerNodeProvider<'a> = &'a dyn Fn(&KafkaBroker) -> Option<String>
 
 pub struct NodeToControllerChannelManager {
     pub versions: ApiVersionRanges,
-    /// `None` if requests are repeated for ever.
+    /// `None` if requests are retried indefinitely.
     retry_timeout: Option<Duration>,
     request_timeout: Duration,
-    /// Each with the time after which it is no longer sent. The first one may be in flight.
+    /// Queued requests with their expiry times. The first one may be in flight.
     queue: VecDeque<(Request, Option<Instant>)>,
     connection: Option<(Conn, FrameDecoder)>,
-    /// The end of the wait for the connection or the response, or else of the back-off.
+    /// The deadline for the connection attempt or the response, or the end of the backoff.
     deadline: Option<Instant>,
     correlation_id: i32,
     response: Option<Response>,
@@ -58,12 +59,12 @@ impl NodeToControllerChannelManager {
         self.deadline.or(*expiry)
     }
 
-    /// The request is sent by [`Self::poll`].
+    /// Queues a request, which [`Self::poll`] sends.
     pub fn send_request(&mut self, request: Request, now: Instant) {
         self.queue.push_back((request, self.retry_timeout.map(|timeout| now + timeout)));
     }
 
-    /// Handles the inputs of its connection, and ignores all others.
+    /// Handles inputs from the controller connection and ignores all others.
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         let Some((own, frames)) = &mut self.connection else { return };
         match input {
@@ -77,7 +78,7 @@ impl NodeToControllerChannelManager {
                 let Some(frame) = frames.next_frame().transpose() else { return };
                 let frame = frame
                     .ok()
-                    .filter(|it| kafka_wire::correlation_id(it) == Some(self.correlation_id));
+                    .filter(|frame| kafka_wire::correlation_id(frame) == Some(self.correlation_id));
                 let response = frame.zip(self.queue.front()).and_then(|(frame, (request, _))| {
                     decode_response(frame, request.api(), self.versions.latest(request.api())).ok()
                 });
@@ -93,7 +94,8 @@ impl NodeToControllerChannelManager {
         }
     }
 
-    /// Continues with the oldest request. Returns its response, or `Some(None)` if it has expired.
+    /// Makes progress on the oldest request. Returns its response, or `Some(None)` if it has
+    /// expired.
     #[inline]
     pub fn poll(
         &mut self,

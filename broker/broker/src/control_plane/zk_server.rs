@@ -1,6 +1,6 @@
-//! The control plane with ZooKeeper (`KafkaServer`): the session, the registration, the controller
-//! that this broker may become, and configs. Startup and shutdown are in [`startup`],
-//! requests in [`zk_apis`].
+//! The ZooKeeper control plane (`KafkaServer`): the ZooKeeper session, broker registration, the
+//! embedded controller and dynamic configs. See [`startup`] for startup and shutdown, and
+//! [`zk_apis`] for request handling.
 
 mod controlled_shutdown;
 mod dynamic_config_manager;
@@ -48,7 +48,7 @@ pub struct ZkServer {
     state: BrokerState,
     zk_client: KafkaZkClient,
     controller: Controller,
-    /// Only in a migration.
+    /// Only present during a migration.
     quorum_observer: Option<Box<QuorumObserver>>,
     admin_manager: AdminManager,
     config_manager: DynamicConfigManager,
@@ -59,7 +59,7 @@ pub struct ZkServer {
     /// Elections whose responses wait until the metadata cache contains the new leaders
     /// (`DelayedElectLeader`).
     delayed_elections: Vec<(ElectLeadersOperation, ElectLeadersResults)>,
-    /// The session of the last registration.
+    /// The ZooKeeper session in which the broker last registered.
     registration_session: SessionId,
     /// Requests that wait until the configs of their topics are loaded.
     requests_awaiting_configs: Vec<(RequestId, m::LeaderAndIsrRequest, i16)>,

@@ -1,5 +1,5 @@
-//! AlterConfigs and IncrementalAlterConfigs on the active controller. It also does the checks of
-//! the broker that has forwarded the request (`ConfigAdminManager.preprocess`).
+//! AlterConfigs and IncrementalAlterConfigs on the active controller. This includes the validation
+//! that Kafka performs on the forwarding broker (`ConfigAdminManager.preprocess`).
 
 use kafka_wire::messages::incremental_alter_configs_request::AlterConfigsResource;
 use kafka_wire::{ApiError, error};
@@ -25,7 +25,7 @@ pub fn alter_resource(
             let new = change(Some(&topic_control::existing_topic(metadata, topic)?.config))?;
             config
                 .check_topic_config(&new)
-                .map_err(|it| ApiError::new(error::INVALID_CONFIG, it))?;
+                .map_err(|message| ApiError::new(error::INVALID_CONFIG, message))?;
             if !request.validate_only {
                 topic_control::replace_config(metadata, topic, &new);
             }

@@ -1,5 +1,5 @@
-//! Translates the requests for the active controller into its operations, and their results into
-//! responses (`ControllerApis`). On a standby, every operation fails with NOT_CONTROLLER.
+//! Translates requests into controller operations, and their results into responses
+//! (`ControllerApis`). On a standby controller, every operation fails with NOT_CONTROLLER.
 
 use std::collections::BTreeSet;
 
@@ -34,18 +34,19 @@ const UNCLEAN_ELECTION: i8 = 1;
 /// Handles one request.
 pub struct ControllerApis<'a> {
     pub config: &'a KafkaConfig,
-    /// `None` on a standby.
+    /// `None` on a standby controller.
     pub controller: Option<&'a mut QuorumController>,
-    /// The offset that the next record gets.
+    /// The offset of the next record.
     pub next_offset: Offset,
-    /// The level of `kraft.version`, which only the quorum knows.
+    /// The `kraft.version` level, which only the Raft layer tracks.
     pub kraft_version: i16,
 }
 
 impl ControllerApis<'_> {
-    /// `None` for an API that is not simulated.
+    /// Returns `None` for an API that is not simulated.
     pub fn handle(mut self, request: &Request, cx: &mut BrokerContext<'_>) -> Option<Response> {
-        // Evaluates to the response of an operation, or to one that has only its error code.
+        // Evaluates to the operation's response, or on failure to a response with only the error
+        // code set.
         macro_rules! or_error {
             ($response:ident, $result:expr) => {
                 match $result {
@@ -56,7 +57,7 @@ impl ControllerApis<'_> {
                 }
             };
         }
-        // The same with the message of the error.
+        // Like `or_error!`, but also sets the error message.
         macro_rules! or_message {
             ($response:ident, $result:expr) => {
                 match $result {
@@ -81,7 +82,8 @@ impl ControllerApis<'_> {
                 m::ControllerRegistrationResponse::default().with_error_code(code).into()
             }
             Request::AllocateProducerIds(body) => {
-                let result = self.metadata().and_then(|it| allocate_producer_ids(it, body));
+                let result =
+                    self.metadata().and_then(|metadata| allocate_producer_ids(metadata, body));
                 or_error!(AllocateProducerIdsResponse, result)
             }
             Request::AlterPartition(body) => {
@@ -125,7 +127,7 @@ impl ControllerApis<'_> {
         Ok(&mut self.active()?.metadata)
     }
 
-    // -- requests of brokers
+    // -- broker requests
 
     fn register_broker(
         &mut self,
@@ -228,7 +230,7 @@ impl ControllerApis<'_> {
         Ok(response)
     }
 
-    // -- requests of clients about partitions
+    // -- partition admin requests
 
     fn elect_leaders(
         &mut self,
@@ -306,7 +308,11 @@ impl ControllerApis<'_> {
         &mut self,
         body: &m::ListPartitionReassignmentsRequest,
     ) -> Result<m::ListPartitionReassignmentsResponse, ApiError> {
-        let ongoing = self.metadata()?.image().partitions().filter(|(_, it)| it.is_reassigning());
+        let ongoing = self
+            .metadata()?
+            .image()
+            .partitions()
+            .filter(|(_, partition)| partition.is_reassigning());
         let ongoing = ongoing.map(|(topic, partition)| {
             let lists =
                 [&partition.replicas, &partition.adding_replicas, &partition.removing_replicas];
@@ -315,7 +321,7 @@ impl ControllerApis<'_> {
         Ok(reassignments_response(body, ongoing.collect()))
     }
 
-    // -- requests of clients about topics
+    // -- topic admin requests
 
     fn create_topics(
         &mut self,
@@ -323,9 +329,12 @@ impl ControllerApis<'_> {
         cx: &mut BrokerContext<'_>,
     ) -> Response {
         let mut response = m::CreateTopicsResponse::default();
-        let fits =
-            self.metadata().and_then(|it| topic_control::check_total_partitions(it, &body.topics));
-        for (index, is_unique) in distinct_names(body.topics.iter().map(|it| &it.name).collect()) {
+        let fits = self
+            .metadata()
+            .and_then(|metadata| topic_control::check_total_partitions(metadata, &body.topics));
+        for (index, is_unique) in
+            distinct_names(body.topics.iter().map(|topic| &topic.name).collect())
+        {
             let topic = &body.topics[index];
             let outcome = is_unique
                 .and(fits.clone())
@@ -369,7 +378,9 @@ impl ControllerApis<'_> {
         cx: &mut BrokerContext<'_>,
     ) -> Response {
         let mut response = m::CreatePartitionsResponse::default();
-        for (index, is_unique) in distinct_names(body.topics.iter().map(|it| &it.name).collect()) {
+        for (index, is_unique) in
+            distinct_names(body.topics.iter().map(|topic| &topic.name).collect())
+        {
             let topic = &body.topics[index];
             let outcome = is_unique.and(self.metadata()).and_then(|metadata| {
                 let new = topic_control::assign_partitions(metadata, topic, cx.rng("assignment"))?;
@@ -394,12 +405,14 @@ impl ControllerApis<'_> {
         delete_topics(body, metadata).into()
     }
 
-    // -- requests of clients about the cluster
+    // -- cluster admin requests
 
     fn alter_configs(&mut self, request: &ConfigChanges) -> Response {
         let config = self.config;
         let resources = request.resources.iter();
-        request.response(resources.map(|it| alter_resource(self.metadata()?, it, request, config)))
+        request.response(
+            resources.map(|resource| alter_resource(self.metadata()?, resource, request, config)),
+        )
     }
 
     fn update_features(
@@ -429,20 +442,20 @@ impl ControllerApis<'_> {
     }
 }
 
-/// The first index of each name, with an error if the name is repeated.
+/// The first index of each name, with an error if the name is duplicated.
 fn distinct_names(names: Vec<&m::TopicName>) -> Vec<(usize, Result<(), ApiError>)> {
     let mut seen = BTreeSet::new();
-    let mut repeated = BTreeSet::new();
+    let mut duplicates = BTreeSet::new();
     let mut first = Vec::new();
     for (index, name) in names.iter().enumerate() {
         if seen.insert(name.as_str()) {
             first.push(index);
         } else {
-            repeated.insert(name.as_str());
+            duplicates.insert(name.as_str());
         }
     }
     let result = |index: usize| {
-        if repeated.contains(names[index].as_str()) {
+        if duplicates.contains(names[index].as_str()) {
             (index, Err(ApiError::new(error::INVALID_REQUEST, "Duplicate topic name.")))
         } else {
             (index, Ok(()))

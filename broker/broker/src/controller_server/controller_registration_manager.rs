@@ -1,5 +1,5 @@
-//! Registers a controller with the active one, which may be itself, until the metadata contains
-//! this incarnation (`ControllerRegistrationManager`, KIP-919).
+//! Registers this controller with the active controller, which may be itself. Retries until the
+//! metadata contains this incarnation (`ControllerRegistrationManager`, KIP-919).
 
 use kafka_wire::id::{BrokerId, Uuid};
 use kafka_wire::messages::controller_registration_request::{
@@ -18,10 +18,10 @@ use crate::event::BrokerContext;
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 pub struct ControllerRegistrationManager {
-    /// `None` once it is registered.
+    /// The registration request, or `None` once this controller is registered.
     request: Option<ControllerRegistrationRequest>,
     channel: ChannelManager,
-    /// The controller that has the request, and has not refused it.
+    /// The controller to which the request was sent. Reset to `None` if the request is rejected.
     sent_to: Option<BrokerId>,
     not_before: Instant,
 }
@@ -82,7 +82,9 @@ impl ControllerRegistrationManager {
     ) {
         let Some(request) = &self.request else { return };
         let registered = image.controllers.get(&BrokerId(request.controller_id));
-        if registered.is_some_and(|it| it.incarnation_id == request.incarnation_id) {
+        if registered
+            .is_some_and(|registration| registration.incarnation_id == request.incarnation_id)
+        {
             self.request = None;
             self.channel.close_all(cx);
         } else if let Some((leader, address)) =

@@ -10,7 +10,7 @@ use m::delete_topics_response::DeletableTopicResult;
 
 use crate::admin::{error_and_message, topics_to_delete};
 
-/// `metadata` is the error for all topics if none can be deleted.
+/// If `metadata` is an error, every topic fails with that error.
 pub fn delete_topics(
     request: &m::DeleteTopicsRequest,
     mut metadata: Result<&mut MetadataWriter, ApiError>,
@@ -18,12 +18,13 @@ pub fn delete_topics(
     let topics = topics_to_delete(request);
     let mut counts: BTreeMap<(Option<&str>, Uuid), usize> = BTreeMap::new();
     for topic in &topics {
-        *counts.entry((topic.name.as_ref().map(|it| it.as_str()), topic.topic_id)).or_default() +=
-            1;
+        *counts
+            .entry((topic.name.as_ref().map(|name| name.as_str()), topic.topic_id))
+            .or_default() += 1;
     }
     let mut response = m::DeleteTopicsResponse::default();
     for topic in &topics {
-        let name = topic.name.as_ref().map(|it| it.as_str());
+        let name = topic.name.as_ref().map(|name| name.as_str());
         let Some(count) = counts.remove(&(name, topic.topic_id)) else { continue };
         let outcome = match &mut metadata {
             Ok(metadata) => delete_topic(metadata, name, topic.topic_id, count > 1),
@@ -40,19 +41,19 @@ pub fn delete_topics(
     response
 }
 
-/// Returns both the name and the id.
+/// Returns the deleted topic's name and id.
 fn delete_topic(
     metadata: &mut MetadataWriter,
     name: Option<&str>,
     id: Uuid,
-    is_repeated: bool,
+    is_duplicate: bool,
 ) -> Result<(String, Uuid), ApiError> {
     let invalid = |message| Err(ApiError::new(error::INVALID_REQUEST, message));
     let name = match (name, id.is_nil()) {
         (None, true) => return invalid("Neither topic name nor id were specified."),
         (Some(_), false) => return invalid("You may not specify both topic name and topic id."),
-        (Some(_), true) if is_repeated => return invalid("Duplicate topic name."),
-        (None, false) if is_repeated => return invalid("Duplicate topic id."),
+        (Some(_), true) if is_duplicate => return invalid("Duplicate topic name."),
+        (None, false) if is_duplicate => return invalid("Duplicate topic id."),
         (Some(name), true) => name.to_owned(),
         (None, false) => {
             metadata.image().topic_name(id).ok_or(error::UNKNOWN_TOPIC_ID)?.to_string()

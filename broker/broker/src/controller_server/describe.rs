@@ -1,5 +1,5 @@
-//! What every controller, active or not, answers from its image of the committed records, for
-//! clients with `bootstrap.controllers` (KIP-919): DescribeCluster and DescribeConfigs.
+//! DescribeCluster and DescribeConfigs for clients that use `bootstrap.controllers` (KIP-919).
+//! Every controller, active or standby, serves them from its image of the committed metadata.
 
 use kafka_wire::messages as m;
 use kafka_wire::{ApiError, error};

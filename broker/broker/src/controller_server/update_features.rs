@@ -9,8 +9,8 @@ use m::update_features_response::UpdatableFeatureResult;
 
 use crate::admin::error_and_message;
 
-/// In releases that have version 2, one error fails all updates (KIP-1022). In earlier ones, each
-/// has its own result.
+/// In releases that support request version 2, one error fails all updates (KIP-1022). In earlier
+/// releases, each update has its own result.
 pub fn update_features(
     metadata: &mut MetadataWriter,
     request: &m::UpdateFeaturesRequest,
@@ -19,9 +19,9 @@ pub fn update_features(
 ) -> Result<m::UpdateFeaturesResponse, ApiError> {
     let mut response = m::UpdateFeaturesResponse::default().with_error_message(None);
     let mut records = Vec::new();
-    // The order of Java's hash map decides which error is told.
+    // The iteration order of Java's hash map determines which error is reported.
     let mut updates: Vec<_> = request.feature_updates.iter().collect();
-    updates.sort_by_key(|it| it.feature.as_str() == ELR_FEATURE);
+    updates.sort_by_key(|update| update.feature.as_str() == ELR_FEATURE);
     for update in updates {
         let outcome =
             feature_level_record(metadata, update, &request.feature_updates, kraft_version);

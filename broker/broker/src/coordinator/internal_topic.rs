@@ -1,4 +1,4 @@
-//! How coordinators use their internal topics: the fields of records, appends, and the reading of a
+//! Helpers for the coordinators' internal topics: record field encoding, appends, and reading a
 //! whole partition.
 
 use bytes::{BufMut, Bytes};
@@ -16,12 +16,16 @@ use crate::log::LogError;
 use crate::metadata_cache::MetadataCache;
 use crate::replica::ReplicaManager;
 
-/// The number of partitions of a topic, or the configured one while it does not exist.
+/// The topic's partition count, or the configured count if the topic does not exist yet.
 pub fn partition_count(topic: &str, configured: i32, metadata: &MetadataCache) -> i32 {
-    metadata.topics.get(topic).and_then(|it| i32::try_from(it.len()).ok()).unwrap_or(configured)
+    metadata
+        .topics
+        .get(topic)
+        .and_then(|partitions| i32::try_from(partitions.len()).ok())
+        .unwrap_or(configured)
 }
 
-/// The request that appends a batch with acks=all.
+/// Builds a request that appends a batch with acks=all.
 pub fn append_request(
     topic: &'static str,
     partition: i32,
@@ -44,7 +48,7 @@ pub struct PartitionReader {
 
 impl PartitionReader {
     /// Passes the next batches to `apply`. Returns whether the end was reached. After an error,
-    /// Kafka uses what it has read so far.
+    /// Kafka continues with the records read so far.
     pub fn read(
         &mut self,
         partition: &TopicPartition,
@@ -74,29 +78,30 @@ impl PartitionReader {
     }
 }
 
-/// A key or a value, which begins with its version.
+/// Encodes a record key or value, prefixed with its version.
 pub fn write_versioned(content: &impl Codec, encoding: Encoding) -> Bytes {
     let mut bytes = encoding.version.to_be_bytes().to_vec();
     content.write(&mut bytes, encoding);
     bytes.into()
 }
 
-/// Reads what [`write_versioned`] has written, in the `encoding` for its version.
+/// Decodes the output of [`write_versioned`], using the `encoding` for its version.
 pub fn read_versioned<T: Codec>(bytes: &Bytes, encoding: fn(i16) -> Encoding) -> Option<T> {
     let version = i16::from_be_bytes(*bytes.first_chunk()?);
     T::read(&mut Reader::new(bytes.slice(2..), encoding(version)))
 }
 
-/// A regular expression that must match a whole name. Clients write those of Java or RE2.
+/// Compiles a regular expression that must match a whole name. Clients use Java or RE2 syntax.
 pub fn name_pattern(pattern: &str) -> Result<Regex, regex_lite::Error> {
     let pattern = from_re2(pattern);
-    // On its own first, so that its parentheses cannot close ours.
+    // Validate the pattern by itself first, so that an unbalanced parenthesis cannot close the
+    // enclosing group.
     Regex::new(&pattern)?;
     Regex::new(&format!("^(?:{pattern})$"))
 }
 
-/// Escapes what RE2 takes literally and Rust does not: all between `\Q` and `\E`, and in a class
-/// `[`, `&`, `~` and the `-` after `\w` or `\d`.
+/// Escapes characters that are literal in RE2 but not in Rust: everything between `\Q` and `\E`
+/// and, inside a character class, `[`, `&`, `~` and a `-` after `\w` or `\d`.
 fn from_re2(pattern: &str) -> String {
     let mut escaped = String::new();
     let mut rest = pattern;
@@ -126,18 +131,18 @@ fn from_re2(pattern: &str) -> String {
     escaped
 }
 
-/// Whether a text fits into a record.
+/// Whether a string is short enough for a record field.
 pub fn fits(text: &str) -> bool {
     i16::try_from(text.len()).is_ok()
 }
 
 pub fn put_text(bytes: &mut Vec<u8>, text: &str) {
-    let length = i16::try_from(text.len()).expect("the coordinator rejects longer texts");
+    let length = i16::try_from(text.len()).expect("the coordinator rejects longer strings");
     bytes.put_i16(length);
     bytes.put_slice(text.as_bytes());
 }
 
-/// The rest of a key or a value. All methods return `None` if it is too short.
+/// Reads fields from a record key or value. All methods return `None` if too few bytes remain.
 pub struct FieldReader<'a>(pub &'a [u8]);
 
 impl FieldReader<'_> {
@@ -189,7 +194,7 @@ mod tests {
     use super::name_pattern;
 
     #[test]
-    fn patterns_are_those_of_re2() {
+    fn patterns_follow_re2_syntax() {
         for pattern in [r"[\w-.]+", r"\Qa.b\E-1", r"[[:alpha:]]\.b[[-]1", "[a&&c].*", r"a\.b\Q-1"] {
             let regex = name_pattern(pattern).expect(pattern);
             assert!(regex.is_match("a.b-1") && !regex.is_match("b b-1"), "{pattern}");

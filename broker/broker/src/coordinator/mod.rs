@@ -1,5 +1,5 @@
-//! Coordinators: brokers that keep shared state of clients in an internal topic. The coordinator
-//! for a name is the leader of the partition to which the name belongs.
+//! The group and transaction coordinators, which store shared client state in internal topics. The
+//! coordinator for a group or transactional id is the leader of the partition that the id maps to.
 
 mod group;
 mod internal_topic;

@@ -1,5 +1,5 @@
 //! AlterReplicaLogDirs (`ReplicaManager.alterReplicaLogDirs`). A broker has one log directory, so
-//! a replica is either where it is to be, or the directory is unknown.
+//! either the replica is already in the requested directory or the directory is unknown.
 
 use kafka_wire::error;
 use kafka_wire::id::TopicPartition;

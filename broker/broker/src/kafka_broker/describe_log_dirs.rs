@@ -11,7 +11,7 @@ use m::describe_log_dirs_response::{
 use crate::log::LogManager;
 use crate::wire_lists::group_by_topic;
 
-/// Without topics, describes all logs. Partitions without a log here are left out.
+/// Describes all logs if the request lists no topics. Partitions without a local log are omitted.
 pub fn describe_log_dirs(
     body: &m::DescribeLogDirsRequest,
     log_dir: &str,
@@ -23,7 +23,9 @@ pub fn describe_log_dirs(
     }
     let sizes = log_manager.log_sizes().into_iter().filter(|(name, _)| {
         body.topics.is_none()
-            || wanted.get(&*name.topic).is_some_and(|it| it.contains(&name.partition))
+            || wanted
+                .get(&*name.topic)
+                .is_some_and(|partitions| partitions.contains(&name.partition))
     });
     let partitions = sizes.map(|(name, size)| {
         let partition = DescribeLogDirsPartition::default().with_partition_index(name.partition);

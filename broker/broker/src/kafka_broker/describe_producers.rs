@@ -1,4 +1,4 @@
-//! DescribeProducers (KIP-664): the producers that a replica knows, with their open transactions
+//! DescribeProducers (KIP-664): lists a replica's active producers and their open transactions
 //! (`KafkaApis.handleDescribeProducersRequest`).
 
 use std::collections::BTreeSet;
@@ -16,11 +16,12 @@ pub fn describe_producers(
     metadata: &MetadataCache,
     cx: &mut BrokerContext<'_>,
 ) -> m::DescribeProducersResponse {
-    // Each only once: a short request could ask for a partition a million times.
+    // Deduplicate, because a small request could name a partition a million times.
     let mut seen = BTreeSet::new();
     let mut response = m::DescribeProducersResponse::default();
     for topic in &body.topics {
-        let numbers = topic.partition_indexes.iter().filter(|it| seen.insert((&topic.name, **it)));
+        let numbers =
+            topic.partition_indexes.iter().filter(|index| seen.insert((&topic.name, **index)));
         let partitions = numbers.map(|&number| {
             let described = PartitionResponse::default().with_partition_index(number);
             match replicas.producers(&topic.name, number, false, metadata, cx) {

@@ -19,7 +19,7 @@ use crate::socket_server::{IncomingRequest, illegal_sasl_state};
 use crate::topic_names::TRANSACTION_STATE;
 
 impl KafkaBroker {
-    /// Handles a request that has a request handler.
+    /// Dispatches a request that has been assigned a request handler.
     pub fn handle_request(&mut self, request: IncomingRequest, cx: &mut BrokerContext<'_>) {
         let IncomingRequest { id, version, listener, client_id, client_host, body } = request;
         self.control_plane_changed |= !matches!(*body, Request::Produce(_) | Request::Fetch(_));
@@ -77,8 +77,8 @@ impl KafkaBroker {
             Request::SaslHandshake(_) | Request::SaslAuthenticate(_) => {
                 self.socket_server.send_response(id, &illegal_sasl_state(body.api()), cx);
             }
-            // A response may have to wait for other members or for replicas. Then the request does
-            // not occupy its handler.
+            // The response may have to wait for other members or for replication. The request does
+            // not occupy its handler while it waits.
             Request::JoinGroup(_)
             | Request::SyncGroup(_)
             | Request::Heartbeat(_)
@@ -97,7 +97,7 @@ impl KafkaBroker {
                 self.socket_server.release_handler(id);
             }
             _ => {
-                if let Some(response) = disabled_groups::refusal(&body) {
+                if let Some(response) = disabled_groups::rejection(&body) {
                     return self.socket_server.send_response(id, &response, cx);
                 }
                 let request =
@@ -125,7 +125,7 @@ impl KafkaBroker {
             }
         }
         if self.replica_events.is_empty() {
-            // Keeps the allocated memory.
+            // Reuse the allocation.
             events.clear();
             std::mem::swap(&mut self.replica_events, &mut events);
         }
@@ -138,7 +138,8 @@ impl KafkaBroker {
         self.control_plane_changed = true;
         match event.clone() {
             ReplicaEvent::Response(id, Response::Produce(body)) if id.is_internal() => {
-                let code = body.partitions.first().map_or(error::NONE, |it| it.error_code);
+                let code =
+                    body.partitions.first().map_or(error::NONE, |partition| partition.error_code);
                 match id.sender() {
                     InternalSender::Groups => self.group_coordinator.append_completed(id, code, cx),
                     InternalSender::ConsumerGroups => {
@@ -180,7 +181,7 @@ impl KafkaBroker {
         }
     }
 
-    /// The leader of a partition coordinates what the partition stores.
+    /// Starts or stops a coordinator when the leadership of an internal topic partition changes.
     fn handle_internal_leadership(
         &mut self,
         partition: &TopicPartition,

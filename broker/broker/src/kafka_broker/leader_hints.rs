@@ -1,44 +1,54 @@
-//! Leader hints (KIP-951): a broker that refuses to produce or fetch because it is not the leader
-//! names the one that it knows, with its address. So clients need not ask for metadata first.
+//! Leader hints (KIP-951): a broker that rejects a produce or fetch request because it is not the
+//! leader includes the known leader and its address in the response. This saves the client a
+//! metadata request.
 
 use kafka_wire::produce::{CurrentLeader, NodeEndpoint};
 use kafka_wire::{Response, error};
 
 use super::KafkaBroker;
 
-fn is_refused_fetch(code: i16) -> bool {
+fn is_rejected_fetch(code: i16) -> bool {
     matches!(code, error::NOT_LEADER_OR_FOLLOWER | error::FENCED_LEADER_EPOCH)
 }
 
 #[inline(always)]
 pub(super) fn needs_leader_hints(response: &Response) -> bool {
     match response {
-        Response::Produce(body) => {
-            body.partitions.iter().any(|it| it.error_code == error::NOT_LEADER_OR_FOLLOWER)
+        Response::Produce(body) => body
+            .partitions
+            .iter()
+            .any(|partition| partition.error_code == error::NOT_LEADER_OR_FOLLOWER),
+        Response::Fetch(body) => {
+            body.partitions.iter().any(|partition| is_rejected_fetch(partition.error_code))
         }
-        Response::Fetch(body) => body.partitions.iter().any(|it| is_refused_fetch(it.error_code)),
         _ => false,
     }
 }
 
 impl KafkaBroker {
-    /// `listener` is the name of the client's. Old versions of a response leave the hints out.
+    /// `listener` is the listener that the client connected to. Older response versions omit the
+    /// hints.
     pub(super) fn add_leader_hints(&self, response: &mut Response, listener: &str) {
         match response {
             Response::Produce(body) => {
-                for it in &mut body.partitions {
-                    if it.error_code == error::NOT_LEADER_OR_FOLLOWER {
+                for partition in &mut body.partitions {
+                    if partition.error_code == error::NOT_LEADER_OR_FOLLOWER {
                         let endpoints = &mut body.node_endpoints;
-                        let leader = self.hint(&it.topic, it.partition, listener, endpoints);
-                        it.details_mut().current_leader = Some(leader);
+                        let leader =
+                            self.hint(&partition.topic, partition.partition, listener, endpoints);
+                        partition.details_mut().current_leader = Some(leader);
                     }
                 }
             }
             Response::Fetch(body) => {
-                for it in body.partitions.iter_mut().filter(|it| is_refused_fetch(it.error_code)) {
+                for partition in body
+                    .partitions
+                    .iter_mut()
+                    .filter(|partition| is_rejected_fetch(partition.error_code))
+                {
                     let endpoints = &mut body.node_endpoints;
-                    it.current_leader =
-                        Some(self.hint(&it.topic, it.partition, listener, endpoints));
+                    partition.current_leader =
+                        Some(self.hint(&partition.topic, partition.partition, listener, endpoints));
                 }
             }
             _ => {}

@@ -1,5 +1,5 @@
-//! Producer ids for InitProducerId (`ProducerIdManager`). A broker gets them in blocks from its
-//! control plane: see [`ProducerIdAllocation`].
+//! Producer ids for InitProducerId (`ProducerIdManager`). A broker obtains them in blocks from its
+//! control plane. See [`ProducerIdAllocation`].
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -15,12 +15,12 @@ use crate::event::BrokerContext;
 use crate::mechanism::ProducerIdAllocation;
 use crate::replica::RequestId;
 
-/// A controller is asked for the next block when only this many ids are left.
+/// The next block is requested from the controller when only this many ids remain.
 const PREFETCH_THRESHOLD: i64 = 100;
 
 #[derive(Default)]
 pub(super) struct ProducerIdManager {
-    /// The ids that are left of the current block.
+    /// The unused ids of the current block.
     block: Range<i64>,
     next_block: Range<i64>,
     is_allocating: bool,
@@ -30,8 +30,8 @@ pub(super) struct ProducerIdManager {
 }
 
 impl ProducerIdManager {
-    /// Goes on to the next block if necessary, and asks for another one if no more than `reserve`
-    /// ids are left. Returns whether that is the case.
+    /// Switches to the next block if necessary, and requests another block if at most `reserve` ids
+    /// remain. Returns whether the ids are running low.
     fn refill(&mut self, reserve: i64, outputs: &mut VecDeque<BrokerOutput>) -> bool {
         if self.block.is_empty() {
             self.block = std::mem::take(&mut self.next_block);
@@ -58,7 +58,8 @@ impl KafkaBroker {
         self.assign_producer_ids(cx);
     }
 
-    /// Answers [`BrokerOutput::AllocateProducerIds`]. The block is empty after a failure.
+    /// Completes a [`BrokerOutput::AllocateProducerIds`] request. The block is empty if the
+    /// allocation failed.
     pub fn add_producer_ids(&mut self, block: Range<i64>, cx: &mut BrokerContext<'_>) {
         let manager = &mut self.producer_id_manager;
         if block.is_empty() {
@@ -78,7 +79,7 @@ impl KafkaBroker {
         self.assign_producer_ids(cx);
     }
 
-    /// Answers the waiting requests, and asks for a new block if necessary.
+    /// Serves the waiting requests, and requests a new block if necessary.
     fn assign_producer_ids(&mut self, cx: &mut BrokerContext<'_>) {
         let waits =
             self.config.mechanisms.producer_id_allocation == ProducerIdAllocation::FromZookeeper;
@@ -88,7 +89,7 @@ impl KafkaBroker {
             if manager.refill(reserve, &mut self.outputs) && waits {
                 return;
             }
-            let (id, version, request) = manager.waiting.pop_front().expect("there is one");
+            let (id, version, request) = manager.waiting.pop_front().expect("a request is waiting");
             let coordinator = &mut self.transaction_coordinator;
             coordinator.init_producer_id(
                 id,
@@ -111,7 +112,7 @@ impl KafkaBroker {
         cx: &mut BrokerContext<'_>,
     ) {
         let manager = &mut self.producer_id_manager;
-        // A producer that ends a transaction in its last epoch gets a new id (KIP-890).
+        // A producer that ends a transaction with its epochs exhausted gets a new id (KIP-890).
         if matches!(&request, Request::EndTxn(end) if end.producer_epoch >= i16::MAX - 1) {
             manager.refill(PREFETCH_THRESHOLD, &mut self.outputs);
         }

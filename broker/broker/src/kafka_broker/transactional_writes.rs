@@ -1,5 +1,5 @@
-//! Produce and TxnOffsetCommit within a transaction. Since 3.6, the first write to a partition
-//! waits until the coordinator has confirmed that the partition is in the transaction (KIP-890;
+//! Transactional Produce and TxnOffsetCommit requests. Since 3.6, the first write to a partition
+//! waits until the coordinator confirms that the partition is in the transaction (KIP-890;
 //! `ReplicaManager.handleProduceAppend`).
 
 use kafka_wire::id::{ProducerIdAndEpoch, TopicPartition};
@@ -20,9 +20,10 @@ pub(super) struct TransactionalWrite {
     request: Write,
     version: i16,
     verification: Verification,
-    /// In the order of the request: each partition with its guard, if it needs one, or its error.
+    /// Each partition in request order, with its verification guard (if it needs one) or its error
+    /// code.
     partitions: Vec<(TopicPartition, Result<Option<VerificationGuard>, i16>)>,
-    /// Until then, the coordinator is asked again while the previous transaction is ending.
+    /// The deadline for retrying with the coordinator while the previous transaction is completing.
     retry_until: Instant,
 }
 
@@ -31,14 +32,19 @@ enum Write {
     Offsets(ClientRequest, m::TxnOffsetCommitRequest),
 }
 
-/// The header of a partition's records, if they are part of a transaction.
+/// The batch header of a partition's records, if they are part of a transaction.
 fn transactional_header(records: &[u8]) -> Option<RecordBatchHeader> {
-    RecordBatchHeader::read(records).ok().filter(|it| it.is_transactional() && it.producer_id >= 0)
+    RecordBatchHeader::read(records)
+        .ok()
+        .filter(|header| header.is_transactional() && header.producer_id >= 0)
 }
 
 #[inline(always)]
 pub(super) fn is_transactional(request: &ProduceRequest) -> bool {
-    request.partitions.iter().any(|it| RecordBatchHeader::is_transactional_batch(&it.records))
+    request
+        .partitions
+        .iter()
+        .any(|partition| RecordBatchHeader::is_transactional_batch(&partition.records))
 }
 
 impl KafkaBroker {
@@ -49,18 +55,21 @@ impl KafkaBroker {
         request: &ProduceRequest,
         cx: &mut BrokerContext<'_>,
     ) {
-        let headers: Vec<_> =
-            request.partitions.iter().map(|it| transactional_header(&it.records)).collect();
-        let mut producers = headers
+        let headers: Vec<_> = request
+            .partitions
             .iter()
-            .flatten()
-            .map(|it| ProducerIdAndEpoch { id: it.producer_id, epoch: it.producer_epoch });
+            .map(|partition| transactional_header(&partition.records))
+            .collect();
+        let mut producers = headers.iter().flatten().map(|header| ProducerIdAndEpoch {
+            id: header.producer_id,
+            epoch: header.producer_epoch,
+        });
         let first = producers.next();
         let adds_partitions = version >= ProduceRequest::ADDS_TO_TRANSACTION_SINCE;
         let is_verified = adds_partitions || self.config.transaction.verifies_partitions;
-        let refusal = match (&request.transactional_id, first) {
+        let rejection = match (&request.transactional_id, first) {
             (None, _) => error::TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-            _ if is_verified && producers.any(|it| Some(it) != first) => {
+            _ if is_verified && producers.any(|producer| Some(producer) != first) => {
                 error::INVALID_PRODUCER_ID_MAPPING
             }
             (Some(transactional_id), Some(producer)) if is_verified => {
@@ -69,7 +78,7 @@ impl KafkaBroker {
                         self.metadata_cache.topic_name(data.topic_id).unwrap_or(&data.topic);
                     (
                         TopicPartition::new(topic.as_str(), data.partition),
-                        header.map(|it| it.base_sequence),
+                        header.map(|header| header.base_sequence),
                     )
                 });
                 let partitions = partitions.collect();
@@ -91,9 +100,9 @@ impl KafkaBroker {
             }
             _ => error::NONE,
         };
-        let refusals = vec![refusal; request.partitions.len()];
+        let rejections = vec![rejection; request.partitions.len()];
         let events = &mut self.replica_events;
-        self.replica_manager.produce(id, request, &refusals, &self.metadata_cache, cx, events);
+        self.replica_manager.produce(id, request, &rejections, &self.metadata_cache, cx, events);
     }
 
     pub(super) fn handle_txn_offset_commit(
@@ -135,8 +144,9 @@ impl KafkaBroker {
         );
     }
 
-    /// `partitions` are those of the request, with the first sequence number of each transactional
-    /// batch. The `verification` gets those of them in which the transaction is not open yet.
+    /// `partitions` lists the request's partitions, with the first sequence number of each
+    /// transactional batch. Partitions in which the transaction is not yet open are added to
+    /// `verification`.
     fn verify(
         &mut self,
         id: RequestId,
@@ -188,16 +198,17 @@ impl KafkaBroker {
         self.transactional_writes.insert(id, write);
     }
 
-    /// Continues the requests that coordinators have answered. Returns whether there were any.
+    /// Resumes the requests whose verification has completed. Returns whether there were any.
     pub fn handle_verifications(&mut self, cx: &mut BrokerContext<'_>) -> bool {
         if self.add_partitions_manager.is_idle() {
             return false;
         }
-        let answered = self.add_partitions_manager.poll(&self.metadata_cache, cx);
-        for (id, codes) in &answered {
-            let write = self.transactional_writes.remove(id).expect("each question has a request");
+        let completed = self.add_partitions_manager.poll(&self.metadata_cache, cx);
+        for (id, codes) in &completed {
+            let write =
+                self.transactional_writes.remove(id).expect("every verification has a request");
             if cx.now() < write.retry_until
-                && codes.values().any(|it| *it == error::CONCURRENT_TRANSACTIONS)
+                && codes.values().any(|code| *code == error::CONCURRENT_TRANSACTIONS)
             {
                 let retry_at = cx.now() + self.config.transaction.add_partitions_backoff;
                 self.add_partitions_manager.add(*id, write.verification.clone(), retry_at);
@@ -206,46 +217,47 @@ impl KafkaBroker {
                 self.complete_write(*id, write, codes, cx);
             }
         }
-        !answered.is_empty()
+        !completed.is_empty()
     }
 
-    /// `answers` are the coordinator's error codes.
+    /// `results` holds the coordinator's error codes.
     fn complete_write(
         &mut self,
         id: RequestId,
         write: TransactionalWrite,
-        answers: &SortedMap<TopicPartition, i16>,
+        results: &SortedMap<TopicPartition, i16>,
         cx: &mut BrokerContext<'_>,
     ) {
         let metadata = &self.metadata_cache;
-        let mut refusals = Vec::new();
+        let mut rejections = Vec::new();
         for (name, guard) in &write.partitions {
-            let code = guard.err().or(answers.get(name).copied()).unwrap_or(error::NONE);
+            let code = guard.err().or(results.get(name).copied()).unwrap_or(error::NONE);
             if let (Ok(Some(guard)), error::NONE) = (*guard, code)
                 && let Ok(known) =
                     self.replica_manager.producers(&name.topic, name.partition, true, metadata, cx)
             {
                 known.complete_verification(write.verification.producer.id, guard);
             }
-            refusals.push(write.error_for_client(code));
+            rejections.push(write.error_for_client(code));
         }
         match write.request {
             Write::Produce(request) => {
                 let events = &mut self.replica_events;
-                self.replica_manager.produce(id, &request, &refusals, metadata, cx, events);
+                self.replica_manager.produce(id, &request, &rejections, metadata, cx, events);
             }
-            Write::Offsets(client, request) if refusals == [error::NONE] => {
+            Write::Offsets(client, request) if rejections == [error::NONE] => {
                 self.group_coordinator.handle_request(client, request.into(), metadata, cx);
             }
             Write::Offsets(_, request) => {
-                self.group_coordinator.refuse_commit(id, request, refusals[0])
+                self.group_coordinator.reject_commit(id, request, rejections[0])
             }
         }
     }
 }
 
 impl TransactionalWrite {
-    /// Clients retry only some errors, and old ones do not know TRANSACTION_ABORTABLE.
+    /// Translates a coordinator error for the client. Clients retry only some errors, and older
+    /// clients do not support TRANSACTION_ABORTABLE.
     fn error_for_client(&self, code: i16) -> i16 {
         let (retriable, abortable_since) = match self.request {
             Write::Produce(_) => (error::NOT_ENOUGH_REPLICAS, 11),

@@ -17,11 +17,11 @@ use crate::event::BrokerContext;
 use crate::replica::{InternalSender, RequestId};
 use crate::topic_names::CONSUMER_OFFSETS;
 
-/// How many batches one request may append. Each takes twenty times the bytes that ask for it. The
-/// others time out, so that the coordinator sends them again.
+/// The maximum number of batches that one request may append. Each batch is twenty times the size
+/// of its entry in the request. Any further markers time out, so the coordinator resends them.
 const BATCHES_MAX: usize = 4096;
 
-/// The requests whose markers are being appended, by their internal requests.
+/// WriteTxnMarkers requests whose markers are being appended, keyed by internal request id.
 #[derive(Default)]
 pub(super) struct MarkerAppends {
     requests: SortedMap<RequestId, (RequestId, m::WriteTxnMarkersRequest)>,
@@ -35,15 +35,18 @@ impl KafkaBroker {
         request: m::WriteTxnMarkersRequest,
         cx: &mut BrokerContext<'_>,
     ) {
-        let refusals = self.refuse_late_markers(&request, cx);
+        let rejections = self.reject_late_markers(&request, cx);
         let now = cx.wall_time().as_millis();
-        let batches = request.markers.iter().flat_map(|it| {
+        let batches = request.markers.iter().flat_map(|txn_marker| {
             let marker = EndTransactionMarker {
-                result: TransactionResult::from_committed(it.transaction_result),
-                coordinator_epoch: LeaderEpoch(it.coordinator_epoch),
+                result: TransactionResult::from_committed(txn_marker.transaction_result),
+                coordinator_epoch: LeaderEpoch(txn_marker.coordinator_epoch),
             };
-            let producer = ProducerIdAndEpoch { id: it.producer_id.0, epoch: it.producer_epoch };
-            it.topics.iter().flat_map(move |topic| {
+            let producer = ProducerIdAndEpoch {
+                id: txn_marker.producer_id.0,
+                epoch: txn_marker.producer_epoch,
+            };
+            txn_marker.topics.iter().flat_map(move |topic| {
                 topic.partition_indexes.iter().map(move |&partition| PartitionProduceData {
                     topic: topic.name.clone(),
                     partition,
@@ -64,12 +67,20 @@ impl KafkaBroker {
         self.marker_appends.requests.insert(append, (id, request));
         self.socket_server.release_handler(id);
         let events = &mut self.replica_events;
-        self.replica_manager.produce(append, &produce, &refusals, &self.metadata_cache, cx, events);
+        self.replica_manager.produce(
+            append,
+            &produce,
+            &rejections,
+            &self.metadata_cache,
+            cx,
+            events,
+        );
     }
 
-    /// An error code for each partition of a request. A marker of version 2 has the epoch of the
-    /// next transaction: if that is open already, the marker is a late copy (KIP-1228).
-    fn refuse_late_markers(
+    /// Returns an error code for each partition in the request. With transaction version 2, a
+    /// marker carries the next transaction's epoch. If that transaction is already open, the marker
+    /// is a late duplicate (KIP-1228).
+    fn reject_late_markers(
         &mut self,
         request: &m::WriteTxnMarkersRequest,
         cx: &mut BrokerContext<'_>,
@@ -89,7 +100,7 @@ impl KafkaBroker {
                     );
                     let is_late = marker.transaction_version >= 2
                         && producer.epoch < i16::MAX
-                        && known.is_ok_and(|it| it.has_ongoing_transaction(producer));
+                        && known.is_ok_and(|state| state.has_ongoing_transaction(producer));
                     codes.push(if is_late { error::INVALID_PRODUCER_EPOCH } else { error::NONE });
                 }
             }
@@ -109,7 +120,7 @@ impl KafkaBroker {
         replicas.produce(id, &request, &[], metadata, cx, events);
     }
 
-    /// `appended` has the partitions in the order of the request.
+    /// `appended` lists the partitions in request order.
     pub(super) fn markers_appended(
         &mut self,
         append: RequestId,

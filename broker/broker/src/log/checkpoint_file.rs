@@ -1,6 +1,7 @@
-//! Small text files with one entry per line, which are always replaced as a whole.
+//! Checkpoint files: small text files with one entry per line, which are always replaced as a
+//! whole.
 //!
-//! Each begins with a version and the number of entries. A corrupt file is treated as empty.
+//! Each file starts with a version and the number of entries. A corrupt file is treated as empty.
 
 use std::fmt::Write as _;
 
@@ -32,7 +33,7 @@ pub(super) fn parse_lines<T>(text: &[u8], parse: impl Fn(&str) -> Option<T>) -> 
     (entries.len() == count).then_some(entries)
 }
 
-/// The content of an offset checkpoint, `topic partition offset`. Written for thousands of
+/// Formats an offset checkpoint as `topic partition offset` lines. This runs for thousands of
 /// partitions every few seconds, so it avoids the overhead of `format!`.
 pub(super) fn format_offsets(offsets: &[(TopicPartition, Offset)]) -> Bytes {
     let mut text = format!("{VERSION}\n{}\n", offsets.len());
@@ -61,8 +62,8 @@ pub(super) fn parse_offsets(text: &[u8]) -> Vec<(TopicPartition, Offset)> {
     parse_lines(text, parse_entry).unwrap_or_default()
 }
 
-/// A file that is replaced repeatedly. While a replacement is in progress, only the latest of the
-/// following contents is kept.
+/// A file that is replaced repeatedly. While a replacement is in progress, only the most recent
+/// pending content is kept.
 #[derive(Clone, Debug)]
 pub(super) struct CheckpointFile {
     path: String,
@@ -87,7 +88,7 @@ impl CheckpointFile {
         self.advance(None, cx)
     }
 
-    /// Handles an input, which may be the disk response it is waiting for.
+    /// Handles an input, which may be the disk response that the replacement is waiting for.
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         self.advance(Some(input), cx)
     }
@@ -96,7 +97,7 @@ impl CheckpointFile {
         self.in_progress.is_none() && self.queued.is_none()
     }
 
-    /// The ticket of the disk response it is waiting for.
+    /// The ticket of the disk operation that the replacement is waiting for.
     pub fn ticket(&self) -> Option<Ticket> {
         match self.in_progress.as_ref()?.0.state() {
             AtomicWriteState::Blocked(ticket)
@@ -158,7 +159,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_damaged_checkpoint_is_empty(text in "[ 0-9a-z\n]{0,40}") {
+        fn a_corrupt_checkpoint_is_treated_as_empty(text in "[ 0-9a-z\n]{0,40}") {
             let count = text.lines().count();
             let read = parse_offsets(text.as_bytes());
             prop_assert!(read.is_empty() || read.len() == count - 2);

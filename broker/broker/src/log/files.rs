@@ -1,5 +1,5 @@
-//! The files of a log directory: their names, and small operations on them. Every operation can be
-//! repeated after `WouldBlock`.
+//! File names and small file operations for a log directory. Every operation can be retried after
+//! `WouldBlock`.
 
 use bytes::Bytes;
 use kafka_wire::id::{Offset, TopicPartition};
@@ -12,11 +12,11 @@ const DELETE_DIR_SUFFIX: &str = "-delete";
 /// The suffix of a deleted file.
 pub(super) const DELETED_FILE_SUFFIX: &str = ".deleted";
 pub(super) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
-/// Holds the id of the topic (KIP-516).
+/// The file that holds the topic id (KIP-516).
 pub(super) const PARTITION_METADATA: &str = "partition.metadata";
-/// Not a file of Kafka: how many of its partition's old bytes a replica has.
+/// Not a Kafka file. Records how many bytes of the partition's pre-existing data the replica has.
 pub(super) const OLD_BYTES_FILE: &str = "old-bytes";
-/// Exists after a clean shutdown.
+/// The marker file that a clean shutdown leaves behind.
 pub(super) const CLEAN_SHUTDOWN_FILE: &str = ".kafka_cleanshutdown";
 /// Marks the directory of a deleted replica until all files have been moved into it. Kafka renames
 /// the whole directory; here its files are renamed one by one.
@@ -24,12 +24,12 @@ pub(super) const UNFINISHED_RENAME_FILE: &str = ".unfinished";
 
 const MAX_FILE_NAME_LENGTH: usize = 255;
 
-/// `DIR/00000000000000001024.log`
+/// Builds a path such as `DIR/00000000000000001024.log`.
 pub(super) fn segment_path(dir: &str, base: Offset, extension: &str) -> String {
     [dir, "/", &base.file_name_prefix(), ".", extension].concat()
 }
 
-/// The base offset and the extension in the name of a segment's file.
+/// Parses the base offset and extension from a segment file name.
 pub(super) fn parse_segment_file(name: &str) -> Option<(Offset, &str)> {
     let (digits, extension) = name.split_once('.')?;
     let is_number = digits.len() == 20 && digits.bytes().all(|digit| digit.is_ascii_digit());
@@ -37,7 +37,7 @@ pub(super) fn parse_segment_file(name: &str) -> Option<(Offset, &str)> {
     Some((Offset(base), extension))
 }
 
-/// The replica whose directory has this name, `topic-partition`.
+/// Parses a log directory name of the form `topic-partition`.
 pub(super) fn parse_log_dir(name: &str) -> Option<TopicPartition> {
     // The metadata log belongs to the Raft client.
     if name == "__cluster_metadata-0" {
@@ -46,7 +46,8 @@ pub(super) fn parse_log_dir(name: &str) -> Option<TopicPartition> {
     name.parse().ok()
 }
 
-/// The replica whose files are in this directory, `topic-partition.<32 hex digits>-delete`.
+/// Parses a deleted log's directory name, which has the form `topic-partition.<32 hex
+/// digits>-delete`.
 pub(super) fn parse_deleted_log_dir(name: &str) -> Option<TopicPartition> {
     let (name, unique) = name.strip_suffix(DELETE_DIR_SUFFIX)?.rsplit_once('.')?;
     let is_unique = unique.len() == 32 && unique.bytes().all(|digit| digit.is_ascii_hexdigit());
@@ -130,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn file_names_are_parsed_as_they_are_written() {
+    fn file_names_round_trip() {
         assert_eq!(parse_segment_file("00000000000000001024.log"), Some((Offset(1024), "log")));
         assert_eq!(parse_segment_file("1024.log"), None);
         let deleted = parse_segment_file("00000000000000001024.log.deleted");

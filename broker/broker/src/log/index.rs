@@ -13,7 +13,7 @@ use machine::DiskError;
 
 use crate::event::BrokerContext;
 
-/// An entry of an index. Offsets of 32 bits are relative to the segment's base offset.
+/// An index entry. 32-bit offsets are relative to the segment's base offset.
 pub(super) trait IndexEntry: Copy {
     /// The size of an entry in the file.
     const SIZE: usize;
@@ -44,7 +44,7 @@ pub(super) struct AbortedTxn {
     pub first_offset: Offset,
     /// The offset of the marker.
     pub last_offset: Offset,
-    /// No transaction that ends later begins before this offset.
+    /// The last stable offset: no transaction that ends later starts before this offset.
     pub last_stable_offset: Offset,
 }
 
@@ -110,9 +110,9 @@ pub(super) struct Index<E> {
     entries: Vec<E>,
     /// The number of entries in the file.
     entries_in_file: usize,
-    /// How many entries at the beginning of the file equal those in memory.
+    /// The number of leading entries in the file that match the entries in memory.
     entries_in_sync: usize,
-    /// Whether the file was read or written. That of a transaction index only exists then.
+    /// Whether the file has been read or written. A transaction index has no file until then.
     pub has_file: bool,
 }
 
@@ -160,7 +160,7 @@ impl<E: IndexEntry> Index<E> {
         self.entries.push(entry);
     }
 
-    /// Removes the entries from this offset on.
+    /// Removes the entries at or after this offset.
     pub fn truncate_to(&mut self, offset: i64) {
         let keep = self.entries.partition_point(|entry| entry.offset() < offset);
         self.entries.truncate(keep);
@@ -171,7 +171,7 @@ impl<E: IndexEntry> Index<E> {
         self.entries_in_sync == self.entries_in_file && self.entries_in_sync == self.entries.len()
     }
 
-    /// Writes the entries that the file lacks.
+    /// Writes the entries that are not yet in the file.
     pub fn write_to_file(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         if self.entries_in_file > self.entries_in_sync {
             cx.disk().truncate(&self.path, (self.entries_in_sync * E::SIZE) as u64)?;
@@ -200,7 +200,7 @@ impl<E: IndexEntry> Index<E> {
         (entries * E::SIZE) as u64
     }
 
-    /// How many entries fit into a file of this size.
+    /// The number of entries that fit in a file of this size.
     pub fn max_entries(max_bytes: u32) -> usize {
         max_bytes as usize / E::SIZE
     }
@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_have_the_format_of_kafka() {
+    fn entries_match_the_kafka_format() {
         let mut bytes = Vec::new();
         OffsetPosition { offset: 31, position: 16205 }.write(&mut bytes);
         OffsetPosition { offset: 47, position: 32410 }.write(&mut bytes);

@@ -42,8 +42,8 @@ impl LeaderEpochCache {
         self.entries.last().map(|(epoch, _)| *epoch)
     }
 
-    /// Adds an epoch with this start offset, unless it is already the latest. Returns whether the
-    /// cache has changed, as the methods below do.
+    /// Adds an epoch with this start offset, unless it is already the latest. Like the methods
+    /// below, returns whether the cache changed.
     pub fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> bool {
         if self.entries.last().is_some_and(|last| last.0 == epoch && last.1 <= start) {
             return false;
@@ -60,8 +60,8 @@ impl LeaderEpochCache {
         self.entries.len() != before
     }
 
-    /// Removes the epochs that end at or before the new log start offset. The first remaining one
-    /// starts there.
+    /// Removes the epochs that end at or before the new log start offset, and moves the start of
+    /// the first remaining epoch to that offset.
     pub fn truncate_from_start(&mut self, start: Offset) -> bool {
         let before = self.entries.partition_point(|entry| entry.1 <= start);
         if before == 0 || (before == 1 && self.entries[0].1 == start) {
@@ -105,7 +105,7 @@ impl LeaderEpochCache {
         self.file.replace(self.to_bytes(), None, cx)
     }
 
-    /// Continues to replace the file. The input may be the disk response it is waiting for.
+    /// Continues replacing the checkpoint file. The input may be the awaited disk response.
     pub fn continue_write(
         &mut self,
         input: &Input,
@@ -114,7 +114,7 @@ impl LeaderEpochCache {
         self.file.handle(input, cx)
     }
 
-    /// The ticket of the disk response that replacing the file is waiting for.
+    /// The ticket of the disk operation that the checkpoint write is waiting for.
     pub fn ticket(&self) -> Option<Ticket> {
         self.file.ticket()
     }

@@ -1,5 +1,5 @@
-//! Compaction (`LogCleaner`): of the records with the same key, only the latest one is kept, at its
-//! offset. Records of aborted transactions are removed, and so are old tombstones and markers.
+//! Log compaction (`LogCleaner`): only the latest record for each key is kept, at its original
+//! offset. Records of aborted transactions are removed, as are expired tombstones and markers.
 //!
 //! ```text
 //!   map the keys of the dirty part ─► for each group of segments that fit into one:
@@ -9,10 +9,10 @@
 //! loader rebuilds the indexes of that segment and deletes the segments that it overlaps.
 //!
 //! Differences from Kafka 2.5:
-//! - `delete.retention.ms` is counted by the timestamps of records; Kafka uses those of files.
-//! - How far a log is clean is not checkpointed: after a restart, all of it is dirty.
-//! - The last batch of a segment remains, if necessary without records, so that the loader can tell
-//!   a compacted segment from one that has lost its end.
+//! - `delete.retention.ms` is measured from record timestamps. Kafka uses file modification times.
+//! - The first dirty offset is not checkpointed, so the whole log is dirty after a restart.
+//! - The last batch of a segment is always retained, even if it becomes empty, so that the loader
+//!   can distinguish a compacted segment from one that lost its tail.
 
 use std::collections::BTreeMap;
 
@@ -28,22 +28,23 @@ use crate::event::{BrokerContext, BrokerEvent};
 
 /// The default of `log.cleaner.io.buffer.size`, half of which is for reading.
 const SLICE_BYTES: usize = 256 * 1024;
-/// The default of `log.cleaner.dedupe.buffer.size`, and what an entry needs besides its key.
+/// The default of `log.cleaner.dedupe.buffer.size`.
 const OFFSET_MAP_BYTES_MAX: usize = 128 << 20;
+/// The memory that an offset map entry needs in addition to its key.
 const OFFSET_MAP_ENTRY_BYTES: usize = 64;
 
-/// One pass over one log.
+/// One compaction pass over a log.
 pub(super) struct Cleaner {
-    /// In millionths.
+    /// The dirty ratio, in millionths.
     pub dirty_ratio: u64,
-    /// [`Log::removals`], as long as only this cleaner changes the log.
+    /// The expected value of [`Log::removals`], provided that only this cleaner modifies the log.
     removals: u64,
     /// The next offset to read.
     next: Offset,
     filter: RecordFilter,
-    /// The offset before which the current group of segments ends.
+    /// The exclusive end offset of the current segment group.
     group_end: Offset,
-    /// Their replacement.
+    /// The segment that will replace the current group.
     cleaned: LogSegment,
     rewritten: Vec<(Offset, u32, u32)>,
     step: Step,
@@ -61,16 +62,17 @@ enum Step {
     EndGroup,
 }
 
-/// Decides which records remain. It has to see all batches, in order.
+/// Decides which records are retained. The filter must see all batches, in order.
 #[derive(Default)]
 struct RecordFilter {
     /// The latest offset of each key between the first dirty offset and `end`.
     offset_map: BTreeMap<Box<[u8]>, Offset>,
     offset_map_bytes: usize,
     end: Offset,
-    /// Tombstones and markers up to this time are removed, if they were cleaned before.
+    /// Tombstones and markers with timestamps up to this time are removed, provided that an earlier
+    /// pass has already cleaned that part of the log.
     delete_horizon_ms: Option<i64>,
-    /// The producers of which a batch was retained since their last marker.
+    /// The producers that have had a batch retained since their last marker.
     retained_transactions: SortedSet<i64>,
 }
 
@@ -78,8 +80,9 @@ struct RecordFilter {
 type SourceBatch = (RecordBatchHeader, Bytes, bool);
 
 impl Cleaner {
-    /// `None` if the log is clean enough. The active segment is never cleaned, nor are those with
-    /// open transactions or within `min.compaction.lag.ms` (`LogCleanerManager.cleanableOffsets`).
+    /// Returns `None` if the log does not need cleaning. The active segment is never cleaned, nor
+    /// are segments with open transactions or within `min.compaction.lag.ms`
+    /// (`LogCleanerManager.cleanableOffsets`).
     pub fn for_log(log: &Log, now_ms: i64) -> Option<Box<Self>> {
         let config = Some(&log.config).filter(|config| config.compact)?;
         let first_dirty = log.first_dirty_offset.max(log.log_start_offset);
@@ -121,7 +124,7 @@ impl Cleaner {
         }))
     }
 
-    /// Returns whether the pass is over. `WouldBlock` also stands for a sync that it waits for.
+    /// Returns whether the pass is complete. Also returns `WouldBlock` while waiting for a sync.
     pub fn clean_slice(
         &mut self,
         log: &mut Log,
@@ -188,7 +191,7 @@ impl Cleaner {
             }
             Step::WriteIndexes => {
                 log.run_file_operations(cx)?;
-                // Of aborted transactions, no records are left.
+                // The cleaned segment contains no records of aborted transactions.
                 ignore_not_found(cx.disk().remove(self.cleaned.txn_index.path()))?;
                 let index = log.segment_index_of(self.cleaned.base_offset);
                 log.segments[index].replace_indexes(cx)?;
@@ -203,7 +206,7 @@ impl Cleaner {
         Ok(false)
     }
 
-    /// The next batches, all of one segment.
+    /// Reads the next batches, all from the same segment.
     fn read(
         &mut self,
         log: &Log,
@@ -220,11 +223,11 @@ impl Cleaner {
         }
         let aborted = log.collect_aborted_transactions(from, self.next);
         let batches = batches.into_iter().map(|(header, bytes)| {
-            let mut own = aborted.iter().filter(|it| it.producer_id == header.producer_id);
+            let mut own = aborted.iter().filter(|txn| txn.producer_id == header.producer_id);
             (
                 header,
                 bytes,
-                own.any(|it| (it.first_offset..it.last_offset).contains(&header.base_offset)),
+                own.any(|txn| (txn.first_offset..txn.last_offset).contains(&header.base_offset)),
             )
         });
         Ok(batches.collect())
@@ -250,7 +253,7 @@ impl Cleaner {
         Ok(())
     }
 
-    /// Returns what remains of the next batches.
+    /// Filters the next batches and returns the retained data.
     fn clean_batches(
         &mut self,
         log: &Log,
@@ -267,7 +270,8 @@ impl Cleaner {
             let is_needed = old.next_offset() == self.group_end
                 || log.producer_state_manager.is_last_batch(&old);
             let Some(bytes) = self.filter.apply(batch, is_needed, log)? else { continue };
-            let new = RecordBatchHeader::read(&bytes).expect("it has the header of a valid batch");
+            let new =
+                RecordBatchHeader::read(&bytes).expect("the cleaned batch has a valid header");
             if new.crc != old.crc {
                 self.rewritten.push((old.base_offset, old.crc, new.crc));
             }
@@ -314,7 +318,8 @@ impl RecordFilter {
         visited.map_err(|_| LogError::Corrupt)
     }
 
-    /// What remains of a batch (`Cleaner.cleanInto`). One that `is_needed` may become empty.
+    /// Returns the retained part of a batch (`Cleaner.cleanInto`). If `is_needed` is set, the batch
+    /// is retained even if it becomes empty.
     fn apply(
         &mut self,
         batch: SourceBatch,
@@ -350,7 +355,8 @@ impl RecordFilter {
         }
         let cleaned = with_records(&header, &bytes, &records, count);
         if cleaned.len() > bytes.len().max(log.config.message_bytes_max as usize) {
-            // The producer has compressed better, and followers would refuse this.
+            // Recompression made the batch larger than the producer's original, and followers would
+            // reject it.
             return Err(LogError::TooLarge);
         }
         Ok(Some(cleaned))

@@ -4,9 +4,9 @@
 //!   list files ─► delete leftovers ─► epochs ─► each segment ┬ trusted: load its indexes
 //!                     producers ◄────────────────────────────└ else: scan, truncate, reindex
 //! ```
-//! After a clean shutdown all segments are trusted, otherwise only those that end before the
-//! recovery point, even if they are corrupt. Unusable indexes are rebuilt. Every step can be
-//! repeated after `WouldBlock`.
+//! After a clean shutdown, all segments are trusted. Otherwise, only segments that end before the
+//! recovery point are trusted, even if they are corrupt. Unusable indexes are rebuilt. Every step
+//! can be retried after `WouldBlock`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use crate::event::{BrokerContext, RecoveredLog};
 /// How much of a segment is read in one slice.
 const SLICE_BYTES: usize = 1024 * 1024;
 
-/// What is known about a replica before its files are read.
+/// The checkpointed state of a replica, available before its files are read.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LogCheckpoints {
     pub recovery_point: Offset,
@@ -44,17 +44,18 @@ pub(super) struct LogLoader {
     config: Arc<TopicConfig>,
     checkpoints: LogCheckpoints,
     old_bytes: Option<Box<OldBytes>>,
-    /// Base offsets of all segments; those in `segments` are loaded.
+    /// The base offsets of all segments. The segments loaded so far are in `segments`.
     base_offsets: Vec<Offset>,
     segments: VecDeque<LogSegment>,
     producer_state_manager: ProducerStateManager,
-    /// All batches from this offset on were read, and none is of an idempotent producer.
+    /// All batches from this offset onwards were scanned, and none is from an idempotent producer.
     without_producers: Option<Offset>,
     /// Base offsets of the segments that have a transaction index.
     txn_indexes: Vec<Offset>,
     /// Base offsets of the segments that the cleaner was replacing.
     swapped: Vec<Offset>,
-    /// The first scanned segment with markers: from there on, transaction indexes are rebuilt.
+    /// The first scanned segment that contains markers. Transaction indexes are rebuilt from this
+    /// segment onwards.
     unindexed_markers: Option<Offset>,
     leader_epoch_cache: LeaderEpochCache,
     epochs_changed: bool,
@@ -121,12 +122,12 @@ impl LogLoader {
         }
     }
 
-    /// Whether records at the end were truncated.
+    /// Whether recovery truncated records from the end of the log.
     pub fn has_truncated(&self) -> bool {
         self.truncated_segment.is_some()
     }
 
-    /// Continues to the end of the next slice.
+    /// Loads the next slice.
     pub fn load_slice(&mut self, cx: &mut BrokerContext<'_>) -> Result<LogLoadProgress, DiskError> {
         loop {
             match &mut self.state {
@@ -143,7 +144,7 @@ impl LogLoader {
                         self.topic_id = id.unwrap_or_default();
                     }
                     if let Some(old_bytes) = &mut self.old_bytes {
-                        // The worst case: the active segment was full.
+                        // Assume the worst case, in which the active segment was full.
                         let is_clean = self.checkpoints.clean_shutdown;
                         let unflushed = if is_clean { 0 } else { self.config.segment_bytes };
                         old_bytes.load(unflushed.into(), cx)?;
@@ -197,8 +198,8 @@ impl LogLoader {
         }
     }
 
-    /// Records segments and producer snapshots. Returns the other files: deleted ones, incomplete
-    /// replacements, and indexes without a segment.
+    /// Collects the segments and producer snapshots. Returns the other files: those marked as
+    /// deleted, incomplete replacements, and indexes without a segment.
     fn classify_files(&mut self, names: &[String]) -> Vec<String> {
         let mut leftovers = Vec::new();
         let mut indexes = Vec::new();
@@ -240,7 +241,7 @@ impl LogLoader {
             let end = self.log_end_offset;
             self.state = LogLoaderState::LoadProducers;
             if self.segments.is_empty() || end < self.checkpoints.log_start_offset {
-                // All segments are before the first valid offset.
+                // No segment reaches the log start offset.
                 self.segments.clear();
                 self.state = LogLoaderState::CreateEmptySegment;
             }
@@ -295,7 +296,9 @@ impl LogLoader {
 
     fn finish_scan(&mut self) {
         let state = std::mem::replace(&mut self.state, LogLoaderState::OpenSegment);
-        let LogLoaderState::ScanSegment(scan) = state else { unreachable!("a scan has ended") };
+        let LogLoaderState::ScanSegment(scan) = state else {
+            unreachable!("expected a completed segment scan")
+        };
         self.log_end_offset = scan.next_offset;
         self.expected_next_base_offset = Some(scan.next_offset);
         if scan.has_producers {
@@ -311,7 +314,7 @@ impl LogLoader {
             }
             self.state = LogLoaderState::RepairSegment(scan);
         } else if scan.found_corruption() {
-            // The segment is unexpectedly corrupt: scan it as after a crash.
+            // The segment is unexpectedly corrupt, so scan it as in crash recovery.
             let LogSegment { base_offset, created_ms, roll_jitter_ms, .. } = scan.segment;
             let mut segment = LogSegment::new(&self.dir, base_offset, created_ms);
             segment.roll_jitter_ms = roll_jitter_ms;
@@ -327,7 +330,7 @@ impl LogLoader {
         let index = self.segments.len();
         let is_trusted = self.is_trusted(index);
         let LogLoaderState::RepairSegment(scan) = &mut self.state else {
-            unreachable!("a segment is being repaired")
+            unreachable!("expected a segment under repair")
         };
         if scan.found_corruption() {
             if !is_trusted {
@@ -372,7 +375,7 @@ impl LogLoader {
         segments.iter_mut().try_for_each(|segment| segment.txn_index.write_to_file(cx))
     }
 
-    /// The loaded log, and its state for the event.
+    /// Returns the loaded log, and its state for the `LogsLoaded` event.
     pub fn into_log(self, cx: &mut BrokerContext<'_>) -> (Log, RecoveredLog) {
         let Self { checkpoints, log_end_offset: end, truncated_segment, .. } = self;
         let active = self.segments.back().map_or(end, |active| active.base_offset);
@@ -381,7 +384,8 @@ impl LogLoader {
         log.topic_id = self.topic_id;
         log.old_bytes = self.old_bytes;
         if end > Offset::ZERO || log.latest_epoch().is_some() {
-            // Records come after the old bytes, even if the file that counts these is damaged.
+            // Records come after the pre-existing data, so that data is complete even if the
+            // `old-bytes` file is corrupt.
             log.old_bytes.iter_mut().for_each(|old_bytes| old_bytes.assume_complete());
         }
         log.log_start_offset = log.log_start_offset.max(checkpoints.log_start_offset);
@@ -473,7 +477,7 @@ fn load_indexes(
     Ok(true)
 }
 
-/// How the batches of a segment are validated.
+/// How a segment's batches are validated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ScanValidation {
     /// The segment is trusted: only find its end, and keep the indexes.
@@ -491,7 +495,7 @@ struct SegmentScan {
     position: u64,
     next_offset: Offset,
     epochs: Vec<(LeaderEpoch, Offset)>,
-    /// Whether there are batches of idempotent producers.
+    /// Whether the segment contains batches from idempotent producers.
     has_producers: bool,
     has_markers: bool,
     read_length: usize,
@@ -557,7 +561,7 @@ impl SegmentScan {
         Ok(reaches_end)
     }
 
-    /// Whether the offsets of a batch follow those before it.
+    /// Whether a batch's offsets follow those of the previous batch.
     fn has_valid_offsets(&self, header: &RecordBatchHeader) -> bool {
         let span = header.next_offset().0.checked_sub(self.segment.base_offset.0);
         header.last_offset_delta >= 0

@@ -4,13 +4,13 @@
 //! ```text
 //!   load   checkpoints ─► deleted logs ─► each log ─► .kafka_cleanshutdown removed, synced ─► open
 //!   close  each log closed ─► all synced ─► checkpoints replaced ─► .kafka_cleanshutdown ─► closed
-//!   Any disk call that fails for good stops the log manager.
+//!   Any permanent disk failure stops the log manager.
 //! ```
-//! Loading is done in slices, so that faults can occur in between. It waits for the disk in two
-//! places where Kafka does not. First, the removal of the clean shutdown marker is synced, because
-//! a power loss soon afterwards could restore it. Second, after a truncation the recovery points
-//! are replaced at once, because the truncated records could reappear in a segment that the old
-//! recovery point declares flushed.
+//! Logs are loaded in slices, so that faults can occur between slices. Loading waits for the disk
+//! in two places where Kafka does not. First, the removal of the clean shutdown file is synced,
+//! because a power loss soon afterwards could restore the file. Second, the recovery point
+//! checkpoint is replaced immediately after a truncation, because the truncated records could
+//! reappear in a segment that the old recovery point declares flushed.
 //!
 //! The simulated disk never removes directories, so a directory without files is treated as
 //! missing.
@@ -40,14 +40,14 @@ const INITIAL_TASK_DELAY: Duration = Duration::from_secs(30);
 /// How often expired producers are removed (`LogManager.ProducerIdExpirationCheckIntervalMs`).
 const PRODUCER_EXPIRATION_INTERVAL: Duration = Duration::from_secs(600);
 
-/// The checkpoints of offsets and their file names.
+/// The offset checkpoints and their file names.
 const CHECKPOINTS: [(CheckpointKind, &str); 3] = [
     (CheckpointKind::HighWatermark, "replication-offset-checkpoint"),
     (CheckpointKind::RecoveryPoint, "recovery-point-offset-checkpoint"),
     (CheckpointKind::LogStart, "log-start-offset-checkpoint"),
 ];
 
-/// Other files to create if they are missing. The checkpoint of the log cleaner stays empty.
+/// Other files to create if they are missing. The log cleaner checkpoint stays empty.
 const OTHER_FILES: [(&str, &[u8]); 2] = [(".lock", b""), ("cleaner-offset-checkpoint", b"0\n0\n")];
 
 const META_PROPERTIES: &str = "meta.properties";
@@ -56,19 +56,19 @@ const META_PROPERTIES: &str = "meta.properties";
 pub enum LogEvent {
     /// The logs can be used.
     Loaded,
-    /// Everything is synced after a clean shutdown.
+    /// A clean shutdown has completed, and everything is synced.
     Closed,
-    /// A disk call has failed, and the log directory is offline. Emitted once, even if the caller
-    /// has also received the error.
+    /// A disk operation failed and the log directory is offline. Emitted once, even if the caller
+    /// also received the error.
     Failed(DiskError),
 }
 
-/// Identifies a log within its manager. Not reused after the log was deleted.
+/// Identifies a log within its manager. Ids of deleted logs are not reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogId(usize);
 
 pub struct LogManager {
-    /// The last registration of the broker, for the marker of a clean shutdown.
+    /// The broker epoch of the latest registration, which is written to the clean shutdown file.
     pub broker_epoch: BrokerEpoch,
     /// See [`KafkaConfig::catch_up_time`].
     catch_up_time: Duration,
@@ -79,9 +79,11 @@ pub struct LogManager {
     state: LogManagerState,
     ids: PartitionMap<LogId>,
     logs: Vec<Option<Log>>,
-    /// The log that was last returned for changes. Its pending work is collected at the next call.
+    /// The log that was most recently borrowed mutably. Its pending work is collected on the next
+    /// call.
     borrowed: Option<LogId>,
-    /// The log that each disk response belongs to, by ticket. Most responses arrive in order.
+    /// The log that owns each outstanding disk operation, sorted by ticket. Most responses arrive
+    /// in order.
     ticket_owners: VecDeque<(Ticket, LogId)>,
     timers: Timers<BackgroundTask>,
     /// Tasks that are waiting for the disk.
@@ -89,7 +91,7 @@ pub struct LogManager {
     /// Files to delete, by time and sequence number.
     scheduled_deletions: SortedMap<(Instant, u64), String>,
     deletion_count: u64,
-    /// Deleted replicas that the checkpoints on the disk may still list.
+    /// Deleted replicas that the on-disk checkpoints may still list.
     still_checkpointed: Vec<TopicPartition>,
     /// The log that is being compacted.
     cleaner: Option<(LogId, Box<Cleaner>)>,
@@ -111,13 +113,14 @@ enum LogManagerState {
     Stopped,
 }
 
-/// Periodic tasks (`LogManager.startup`) and others, in the order in which they run if several are
+/// Periodic (`LogManager.startup`) and one-off tasks, in the order in which they run if several are
 /// due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum BackgroundTask {
     CheckpointHighWatermarks,
     CheckpointRecoveryPoints,
-    /// Replaces the checkpoint after a truncation, because it may be beyond the new log end.
+    /// Replaces the checkpoint after a truncation, because the checkpointed recovery point may be
+    /// beyond the new log end.
     CheckpointRecoveryPointsNow,
     CheckpointLogStartOffsets,
     CleanupLogs,
@@ -130,7 +133,8 @@ enum BackgroundTask {
 }
 
 impl LogManager {
-    /// For the directory `log.dirs`. Nothing is read before [`Self::load_logs`].
+    /// Creates a manager for the directory in `log.dirs`. Nothing is read before
+    /// [`Self::load_logs`].
     pub fn new(config: Arc<KafkaConfig>) -> Self {
         let log_dir = config.log_dir.trim_end_matches('/').to_owned();
         let file = |name: &str| CheckpointFile::new(format!("{log_dir}/{name}"));
@@ -169,17 +173,18 @@ impl LogManager {
         cx: &mut BrokerContext<'_>,
     ) {
         self.now = cx.now();
-        let topics = topics.iter().map(|(topic, it)| (topic.clone(), Arc::new(it.clone())));
+        let topics = topics.iter().map(|(topic, config)| (topic.clone(), Arc::new(config.clone())));
         let loader = LogDirLoader { topic_configs: topics.collect(), ..LogDirLoader::default() };
         self.state = LogManagerState::Loading(Box::new(loader));
     }
 
-    /// The first role of a broker begins the time in which its followers fetch nothing new.
+    /// Starts the catch-up period, during which the broker's followers fetch no new records. Called
+    /// when the broker is assigned its first role.
     pub fn begin_catching_up(&mut self, now: Instant) {
         self.catch_up_began_at.get_or_insert(now);
     }
 
-    /// Until when followers fetch nothing new, if that is later.
+    /// The end of the catch-up period, if it is still in the future.
     pub fn catches_up_until(&self, now: Instant) -> Option<Instant> {
         let until = self.catch_up_began_at? + self.catch_up_time;
         (until > now).then_some(until)
@@ -198,7 +203,7 @@ impl LogManager {
         self.state = LogManagerState::ShuttingDown(LogDirShutdown { step, blocked_on: None });
     }
 
-    /// Handles any input: disk responses, and wakes for the next slice or task.
+    /// Handles any input, including disk responses and wake-ups for the next slice or task.
     pub fn handle(
         &mut self,
         input: &Input,
@@ -229,7 +234,7 @@ impl LogManager {
         }
     }
 
-    /// When it needs the next input.
+    /// The time of the next wake-up.
     #[inline]
     pub fn wake_at(&self) -> Option<Instant> {
         let has_work = match &self.state {
@@ -252,8 +257,8 @@ impl LogManager {
         matches!(self.state, LogManagerState::ShuttingDown(_) | LogManagerState::Stopped)
     }
 
-    /// The registration in which the broker has last shut down cleanly, or `UNKNOWN` (KIP-966).
-    /// Loading the logs removes it. After `WouldBlock`, repeat the call.
+    /// Reads the broker epoch of the last clean shutdown, or `UNKNOWN` (KIP-966). Loading the logs
+    /// removes the file. Retry after `WouldBlock`.
     pub fn read_clean_shutdown_epoch(
         &self,
         cx: &mut BrokerContext<'_>,
@@ -284,7 +289,7 @@ impl LogManager {
 
     // -- logs
 
-    /// The bytes in the segments of each log.
+    /// The total segment size of each log, in bytes.
     pub fn log_sizes(&self) -> SortedMap<TopicPartition, u64> {
         let size = |log: &Log| log.segments.iter().map(|segment| segment.size).sum();
         self.logs.iter().flatten().map(|log| (log.partition.clone(), size(log))).collect()
@@ -299,22 +304,22 @@ impl LogManager {
     }
 
     /// # Panics
-    /// If the log was deleted.
+    /// Panics if the log was deleted.
     pub fn log(&self, id: LogId) -> &Log {
-        self.logs[id.0].as_ref().expect("only partitions use a log, and they are deleted with it")
+        self.logs[id.0].as_ref().expect("a log outlives the partition that uses it")
     }
 
     /// # Panics
-    /// If the log was deleted.
+    /// Panics if the log was deleted.
     pub fn log_mut(&mut self, id: LogId) -> &mut Log {
         if self.borrowed != Some(id) {
             self.collect_borrowed();
             self.borrowed = Some(id);
         }
-        self.logs[id.0].as_mut().expect("only partitions use a log, and they are deleted with it")
+        self.logs[id.0].as_mut().expect("a log outlives the partition that uses it")
     }
 
-    /// After `WouldBlock`, repeat the call.
+    /// Retry after `WouldBlock`.
     pub fn get_or_create_log(
         &mut self,
         partition: &TopicPartition,
@@ -398,7 +403,7 @@ impl LogManager {
         }
     }
 
-    /// Takes over the pending work of a log.
+    /// Collects a log's pending work.
     fn collect_manager_work(&mut self, id: LogId) {
         let Some(log) = &mut self.logs[id.0] else { return };
         if log.config.compact
@@ -431,8 +436,8 @@ impl LogManager {
 
     // -- disk
 
-    /// Records a failed disk call, so that [`LogEvent::Failed`] follows. After `WouldBlock`, the
-    /// caller must repeat the call.
+    /// Records a failed disk operation, which leads to [`LogEvent::Failed`]. After `WouldBlock`,
+    /// the caller must retry.
     fn check_disk_result<T>(&mut self, result: Result<T, DiskError>) -> Result<T, DiskError> {
         if let Err(error) = &result
             && !matches!(error, DiskError::WouldBlock(_))
@@ -458,7 +463,7 @@ impl LogManager {
             }
         }
         for (_, task) in self.blocked_tasks.extract_if(.., |(pending, _)| *pending == ticket) {
-            // The files of the cleaner may have been deleted with their log.
+            // The cleaner's files may have been deleted together with their log.
             if let Input::Synced { result: Err(error), .. } = input
                 && *error != DiskError::NotFound
             {
@@ -581,8 +586,8 @@ impl LogManager {
         Ok(())
     }
 
-    /// Continues with the log that is being compacted, and then with the one that has the largest
-    /// share of dirty bytes (`LogCleanerManager.grabFilthiestCompactedLog`).
+    /// Continues the current compaction, then picks the log with the highest dirty ratio
+    /// (`LogCleanerManager.grabFilthiestCompactedLog`).
     fn clean_logs(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         if let Some((id, cleaner)) = &mut self.cleaner {
             let id = *id;
@@ -630,9 +635,8 @@ impl LogManager {
 
     // -- deletion
 
-    /// Renames the directory of a replica to `T-P.<32 hex digits>-delete`, and deletes its files
-    /// after `file.delete.delay.ms`. After `WouldBlock`, repeat the call; the log must no longer be
-    /// used.
+    /// Renames a replica's directory to `T-P.<32 hex digits>-delete`, and deletes its files after
+    /// `file.delete.delay.ms`. Retry after `WouldBlock`. The log must not be used again.
     pub fn async_delete(
         &mut self,
         partition: &TopicPartition,
@@ -657,7 +661,7 @@ impl LogManager {
         partition: &TopicPartition,
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), DiskError> {
-        let log = self.logs[id.0].as_mut().expect("a log with a name exists");
+        let log = self.logs[id.0].as_mut().expect("every log in the name index exists");
         let new_name = || files::log_delete_dir_name(partition, cx.rng("deleted directory"));
         let name = log.deleted_dir_name.get_or_insert_with(new_name);
         let from = log.dir.clone();
@@ -723,10 +727,10 @@ fn create_log(
 struct LogDirLoader {
     topic_configs: SortedMap<String, Arc<TopicConfig>>,
     clean_shutdown: bool,
-    /// Whether records at the end of a log were truncated.
+    /// Whether recovery truncated any log.
     truncated: bool,
     checkpoints: SortedMap<TopicPartition, LogCheckpoints>,
-    /// Directories not yet processed, next one last.
+    /// Directories that have not been processed yet, in reverse order.
     deleted_dirs: Vec<String>,
     partition_dirs: Vec<String>,
     current_log: Option<Box<LogLoader>>,
@@ -752,7 +756,7 @@ enum LoadWait {
     NextSlice,
     DiskReady(Ticket),
     Sync(Ticket),
-    /// Waits until the checkpoint of the recovery points is replaced.
+    /// Waits until the recovery point checkpoint is replaced.
     RecoveryPoints,
 }
 
@@ -784,7 +788,7 @@ impl LogManager {
             Ok(false) => {}
             Ok(true) => {
                 let LogDirLoader { clean_shutdown, mut recovered, .. } = *loader;
-                recovered.sort_by(|one, other| one.partition.cmp(&other.partition));
+                recovered.sort_by(|left, right| left.partition.cmp(&right.partition));
                 cx.emit(BrokerEvent::LogsLoaded { clean_shutdown, replicas: recovered.into() });
                 self.start_background_tasks();
                 events.push(LogEvent::Loaded);
@@ -827,8 +831,8 @@ impl LogManager {
                     {
                         loader.truncated |= log.has_truncated();
                         let (log, recovered) = log.into_log(cx);
-                        // Add the log at once, because responses to its disk requests may arrive
-                        // before the next slice.
+                        // Add the log immediately, because responses to its disk requests may
+                        // arrive before the next slice.
                         self.add_log(log, cx);
                         loader.recovered.push(recovered);
                     }
@@ -854,7 +858,7 @@ impl LogManager {
         Ok(false)
     }
 
-    /// Creates the missing files of the log directory and reads the others. Can be repeated after
+    /// Creates the missing files of the log directory and reads the others. Can be retried after
     /// `WouldBlock`.
     fn read_log_dir_files(
         &mut self,
@@ -936,7 +940,7 @@ enum ShutdownStep {
 }
 
 impl LogDirShutdown {
-    /// Whether it can continue without waiting for a disk response.
+    /// Whether the shutdown can continue without waiting for a disk response.
     fn has_work(&self) -> bool {
         let waits =
             matches!(self.step, ShutdownStep::AwaitFlushes | ShutdownStep::AwaitCheckpoints);
@@ -976,7 +980,7 @@ impl LogManager {
         LogManagerState::ShuttingDown(shutdown)
     }
 
-    /// Returns the next step, `None` if this one is waiting for the disk.
+    /// Returns the next step, or `None` if the current step is waiting for the disk.
     fn shutdown_step(
         &mut self,
         step: ShutdownStep,

@@ -1,5 +1,4 @@
-//! A segment of a log: its file of record batches, its indexes, and the lookup of offsets
-//! (`LogSegment`).
+//! A log segment: a file of record batches, its indexes, and offset lookup (`LogSegment`).
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -15,10 +14,9 @@ use super::{LogAppendInfo, LogError};
 use crate::config::TopicConfig;
 use crate::event::BrokerContext;
 
-/// How many of the latest batches are cached with their positions. Readers that keep up find their
-/// offset in this cache.
+/// The number of recent batches whose positions are cached. Reads near the log end hit this cache.
 const MAX_RECENT_BATCHES: usize = 64;
-/// The number of bytes read at once when searching for a batch.
+/// The read size in bytes when searching for a batch.
 const SCAN_CHUNK_BYTES: usize = 64 * 1024;
 /// The minimum number of bytes to read, because the batch may be some distance after its index
 /// entry.
@@ -35,7 +33,7 @@ pub(super) struct LogSegment {
     pub offset_index: Index<OffsetPosition>,
     pub time_index: Index<TimestampOffset>,
     pub txn_index: Index<AbortedTxn>,
-    /// The largest timestamp (ms), and the offset in its future index entry.
+    /// The largest timestamp (ms), and the offset that its time index entry will have.
     pub max_timestamp_and_offset: (i64, Offset),
     /// The largest timestamp of the first batch, from which the segment's age is measured.
     pub rolling_based_timestamp: Option<i64>,
@@ -104,7 +102,7 @@ impl LogSegment {
     }
 
     /// Updates the segment after an append to the file, and adds index entries at the configured
-    /// interval. The first append never gets one.
+    /// interval. The first append is never indexed.
     pub fn record_append(&mut self, info: &LogAppendInfo, interval_bytes: u32) {
         if self.size == 0 {
             self.rolling_based_timestamp = Some(info.max_timestamp_and_offset.0);
@@ -122,7 +120,8 @@ impl LogSegment {
         self.size += info.bytes;
     }
 
-    /// The same for a single batch that is read or copied.
+    /// Like [`Self::record_append`], for a single batch that is being recovered or copied by the
+    /// cleaner.
     pub fn record_batch(&mut self, header: &RecordBatchHeader, interval_bytes: u32) {
         let info = LogAppendInfo {
             first_offset: header.base_offset,
@@ -161,7 +160,7 @@ impl LogSegment {
         self.write_indexes(cx)
     }
 
-    /// Replaces the index files after all batches were read again, which has rebuilt the indexes.
+    /// Replaces the index files after a full scan of the segment has rebuilt the indexes.
     pub fn replace_indexes(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         self.bytes_since_last_index_entry = 0;
         self.offset_index.replace_file(cx)?;
@@ -169,15 +168,16 @@ impl LogSegment {
         self.on_become_inactive_segment(cx)
     }
 
-    /// Writes the index entries that the files lack.
+    /// Writes the index entries that are not yet in the files.
     pub fn write_indexes(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         self.offset_index.write_to_file(cx)?;
         self.txn_index.write_to_file(cx)?;
         self.time_index.write_to_file(cx)
     }
 
-    /// Kafka maps the offset and time indexes into memory, and rebuilds those of the active segment
-    /// after a crash. So their files can wait for several entries, or until the segment is closed.
+    /// Kafka memory-maps the offset and time indexes, and rebuilds them for the active segment
+    /// after a crash. Writing these files can therefore be deferred until several entries have
+    /// accumulated or the segment is closed.
     pub fn are_index_files_due(&self) -> bool {
         !self.txn_index.is_written() || self.offset_index.unwritten_entries() >= 32
     }
@@ -209,16 +209,16 @@ impl LogSegment {
             let next = self.recent_batches.partition_point(|(base, _)| *base < offset);
             return self.recent_batches.get(next).map_or(self.size, |(_, at)| u64::from(*at));
         }
-        // An index entry has the last offset of an append, whose first offset may be lower.
+        // An index entry holds the last offset of an append, whose first offset may be lower.
         let relative = self.relative_offset(offset);
         let entries = self.offset_index.entries();
         let next = entries.partition_point(|entry| entry.offset < relative) + 1;
         entries.get(next).map_or(self.size, |entry| u64::from(entry.position))
     }
 
-    /// Calls `visit` for each batch from this position on, until it returns true. Returns `Corrupt`
-    /// for anything that is not a valid batch. The bytes begin with the batch, but only those of a
-    /// control batch are always complete.
+    /// Calls `visit` for each batch starting at this position, until it returns true. Returns
+    /// `Corrupt` for anything that is not a valid batch. The bytes passed to `visit` start at the
+    /// batch, but are only guaranteed to be complete for a control batch.
     pub fn scan_batches(
         &self,
         mut position: u64,
@@ -266,8 +266,8 @@ impl LogSegment {
         Ok(found)
     }
 
-    /// Complete batches, starting with the one that contains `from` or the next one, and ending at
-    /// `end`: at most `max_bytes`, but at least one batch. Empty if the segment has none.
+    /// Reads complete batches, from the first batch at or after `from` up to `end`. Returns at most
+    /// `max_bytes`, but at least one batch. The result is empty if the segment has no such batch.
     #[inline]
     pub fn read(
         &self,
@@ -318,7 +318,7 @@ impl LogSegment {
         Ok(largest)
     }
 
-    /// The last of these entries, with its absolute offset.
+    /// The timestamp and absolute offset of the last of these time index entries.
     pub fn indexed_timestamp(&self, entries: &[TimestampOffset]) -> (i64, Offset) {
         entries.last().map_or((NO_TIMESTAMP, self.base_offset), |last| {
             (last.timestamp, Offset(self.base_offset.0 + i64::from(last.offset)))

@@ -1,7 +1,7 @@
-//! Truncation of a log (`Log.truncateTo`, `Log.truncateFullyAndStartAt`).
+//! Log truncation (`Log.truncateTo`, `Log.truncateFullyAndStartAt`).
 //!
-//! Segments are deleted last one first, so that a crash in between leaves a prefix of the log.
-//! After `WouldBlock` the log is consistent and part of the work may be done; repeat the call to
+//! Segments are deleted newest first, so that a crash during truncation leaves a prefix of the log.
+//! After `WouldBlock`, the log is consistent but the truncation may be partial. Retry the call to
 //! complete it.
 
 use std::collections::VecDeque;
@@ -15,8 +15,8 @@ use super::{Log, LogError};
 use crate::event::{BrokerContext, BrokerEvent};
 
 impl Log {
-    /// Removes all records from `to` on, and their epochs. A batch that contains `to` is removed
-    /// completely.
+    /// Removes all records at or after `to`, and their epochs. A batch that contains `to` is
+    /// removed completely.
     pub fn truncate_to(&mut self, to: Offset, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         if to >= self.log_end_offset {
             return Ok(());
@@ -37,13 +37,13 @@ impl Log {
         self.check_disk_result(result)
     }
 
-    /// Forgets an epoch in which this replica has led without appending a record. If it fetched
-    /// with that epoch, its leader would answer for ever that the logs diverge.
+    /// Removes an epoch in which this replica was leader but appended no records. If the replica
+    /// fetched with that epoch, its leader would report a diverging log indefinitely.
     pub fn remove_empty_epoch(&mut self, cx: &mut BrokerContext<'_>) {
         self.truncate_leader_epochs(cx);
     }
 
-    /// Removes all records, and continues the log at this offset.
+    /// Removes all records and restarts the log at this offset.
     pub fn truncate_fully_and_start_at(
         &mut self,
         at: Offset,
@@ -127,7 +127,7 @@ impl Log {
         Ok(())
     }
 
-    /// Forgets the epochs that begin at the log end or later.
+    /// Removes the epochs that start at or after the log end offset.
     fn truncate_leader_epochs(&mut self, cx: &mut BrokerContext<'_>) {
         defect!(cx, KeepsEpochsOfTruncatedRecords => return);
         if self.leader_epoch_cache.truncate_from_end(self.log_end_offset) {
@@ -135,7 +135,8 @@ impl Log {
         }
     }
 
-    /// Updates everything that refers to removed records, if there are any.
+    /// Lowers the log end offset to `end`, if it is higher, and updates all state that refers to
+    /// the removed records.
     fn lower_log_end_offset(&mut self, end: Offset, cx: &mut BrokerContext<'_>) {
         let from = self.log_end_offset;
         let high_watermark = self.high_watermark;

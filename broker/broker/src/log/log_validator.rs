@@ -1,7 +1,8 @@
-//! Checks the batch of a client before a leader appends it, and gives it the timestamp type and the
-//! compression of its topic (`LogValidator`).
+//! Validates a client's batch before the leader appends it, and applies the topic's timestamp type
+//! and compression (`LogValidator`).
 //!
-//! Kafka does not look at the offsets of uncompressed records. Here, they must count from 0.
+//! Kafka ignores the offsets of uncompressed records. This validator requires them to be
+//! consecutive from 0.
 
 use bytes::Bytes;
 use kafka_wire::id::{Offset, TopicPartition};
@@ -12,14 +13,14 @@ use super::log_segment::NO_TIMESTAMP;
 use super::{LogError, record_timestamps};
 use crate::config::RecordConfig;
 
-/// How many records of a batch a response names. Kafka has no limit, but a few compressed bytes can
-/// hold millions.
+/// The maximum number of record errors in a response. Kafka has no limit, but a few compressed
+/// bytes can hold millions of records.
 const RECORD_ERRORS_MAX: usize = 1000;
 
-/// The records because of which a batch is rejected (`RecordValidationException`, KIP-467).
+/// The records that caused a batch to be rejected (`RecordValidationException`, KIP-467).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RejectedRecords {
-    /// With their positions in the batch.
+    /// Each record's index in the batch, with its error message.
     errors: Vec<(i32, String)>,
     count: usize,
     pub has_invalid_timestamp: bool,
@@ -60,14 +61,14 @@ impl RejectedRecords {
 }
 
 pub(super) struct ValidatedBatch {
-    /// `None` if the batch is appended as it came.
+    /// The rewritten batch, or `None` if the batch is appended unchanged.
     pub rewritten: Option<Bytes>,
-    /// The largest timestamp (ms), and the offset in its index entry, counted from the batch.
+    /// The largest timestamp (ms), and the offset for its index entry relative to the batch.
     pub max_timestamp_and_offset: (i64, Offset),
 }
 
 impl ValidatedBatch {
-    /// For a batch whose records need no closer look, which is much faster.
+    /// The fast path for a batch whose records need no validation.
     #[inline]
     pub fn unchanged(header: &RecordBatchHeader, batch: &[u8]) -> Result<Self, LogError> {
         let max_timestamp_and_offset = record_timestamps::max_timestamp_and_offset(batch, header)
@@ -79,14 +80,14 @@ impl ValidatedBatch {
 pub(super) struct LogValidator<'a> {
     pub partition: &'a TopicPartition,
     pub is_compacted: bool,
-    /// `None` if no batch may be changed.
+    /// `None` if batches must not be modified.
     pub config: Option<&'a RecordConfig>,
-    /// ms since 1970
+    /// Milliseconds since the Unix epoch.
     pub now: i64,
 }
 
 impl LogValidator<'_> {
-    /// The batch is complete, has the base offset 0, and its checksum is right.
+    /// The batch must be complete, with base offset 0 and a valid checksum.
     pub fn validate(
         &self,
         header: &RecordBatchHeader,

@@ -48,7 +48,8 @@ fn unescape(text: &str) -> String {
     unescaped
 }
 
-/// `EEE MMM dd HH:mm:ss zzz yyyy` in UTC, as in `Thu Jan 01 00:00:00 UTC 1970`.
+/// Formats a time as `EEE MMM dd HH:mm:ss zzz yyyy` in UTC, for example `Thu Jan 01 00:00:00 UTC
+/// 1970`.
 fn java_date(at: WallTime) -> String {
     const WEEKDAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
     const MONTHS: &str = "MarAprMayJunJulAugSepOctNovDecJanFeb";
@@ -77,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn meta_properties_have_the_format_of_java() {
+    fn meta_properties_match_the_java_format() {
         let at = |seconds: u64| WallTime::from_micros(seconds * 1_000_000);
         assert_eq!(java_date(at(0)), "Thu Jan 01 00:00:00 UTC 1970");
         assert_eq!(java_date(at(951_782_400 + 3_661)), "Tue Feb 29 01:01:01 UTC 2000");

@@ -9,12 +9,12 @@
 //! ```text
 //!   roll ─► flush up to the new base offset ─► all files synced ─► recovery point = base offset
 //! ```
-//! The recovery point advances only after the disk has confirmed the sync, because what is before
-//! it is not read again after a crash. Kafka 2.5 sets it to the log end offset when it loads a log,
-//! even if the records were only in the page cache of a killed process; later versions do not.
+//! The recovery point advances only after the disk confirms the sync, because data before it is not
+//! revalidated after a crash. Kafka 2.5 sets it to the log end offset when it loads a log, even if
+//! a killed process left the records only in the page cache. Later versions do not.
 //!
-//! A disk call that returns `WouldBlock` has no relevant effect, and its caller repeats it. Changes
-//! that no caller waits for (index files, renames, checkpoints) are repeated here.
+//! A disk operation that returns `WouldBlock` is safe to retry, and its caller does so. The log
+//! itself retries changes that no caller waits for (index files, renames, checkpoints).
 
 mod checkpoint_file;
 mod files;
@@ -56,41 +56,41 @@ pub use log_validator::RejectedRecords;
 pub use old_bytes::OldBytes;
 pub use producer_state_manager::{FirstBatch, ProducerStateManager, VerificationGuard};
 
-/// Why an append or a read has failed.
+/// An append or read error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LogError {
-    /// After `WouldBlock`, repeat the call on [`machine::Input::DiskReady`].
+    /// After `WouldBlock`, retry on [`machine::Input::DiskReady`].
     Disk(DiskError),
-    /// The bytes are not valid batches, or a checksum is wrong.
+    /// The bytes are not valid batches, or a checksum does not match.
     Corrupt,
     /// A batch exceeds `max.message.bytes`.
     TooLarge,
     /// The records of one append do not fit into a segment (`RecordBatchTooLargeException`).
     LargerThanSegment,
     OutOfRange,
-    /// The batch of a client has the right checksum, but breaks a rule of the format.
+    /// A client's batch has a valid checksum but violates the record format.
     InvalidRecord,
-    /// Its records cannot be decompressed.
+    /// The batch's records cannot be decompressed.
     InvalidCompression,
-    /// Some of its records lack a key, or have an invalid timestamp.
+    /// Some records in the batch have no key or an invalid timestamp.
     RejectedRecords(Box<RejectedRecords>),
-    /// A batch of an idempotent producer does not follow its last one.
+    /// An idempotent producer's batch does not continue its sequence.
     OutOfOrderSequence,
-    /// The producer has a newer epoch.
+    /// The producer's epoch is older than its current epoch in the log.
     InvalidProducerEpoch,
-    /// A batch continues a sequence of which no record is left.
+    /// A batch continues the sequence of a producer that has no records left in the log.
     UnknownProducerId,
-    /// A batch without a transaction, of a producer whose transaction is open.
+    /// A producer with an open transaction sent a non-transactional batch.
     InvalidTxnState,
-    /// A later coordinator has already written a marker for the producer.
+    /// A newer coordinator has already written a marker for the producer.
     CoordinatorFenced,
 }
 
-/// Who asks a leader to append a batch.
+/// The source of a batch that a leader appends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppendOrigin {
     Client,
-    /// May write markers, and has no sequence numbers.
+    /// A coordinator, which may write markers and uses no sequence numbers.
     Coordinator,
 }
 
@@ -108,13 +108,14 @@ pub struct LogAppendInfo {
     pub bytes: u64,
     /// The largest timestamp (ms), and the offset in its index entry.
     pub max_timestamp_and_offset: (i64, Offset),
-    /// The time (ms) that a leader has given to the records, if they do not keep their own.
+    /// The append time (ms) that the leader assigned to the records, unless they keep their own
+    /// timestamps.
     pub log_append_time: Option<i64>,
 }
 
 /// The log of one replica.
 pub struct Log {
-    /// `None` if the partition has begun empty.
+    /// The pre-existing data, or `None` if the partition started empty.
     pub(crate) old_bytes: Option<Box<OldBytes>>,
     partition: TopicPartition,
     /// `ZERO` before Kafka 2.8.
@@ -123,7 +124,7 @@ pub struct Log {
     config: Arc<TopicConfig>,
     /// See [`crate::config::KafkaConfig::applies_record_configs`].
     applies_record_config: bool,
-    /// By base offset. Never empty; the last segment is the active one.
+    /// The segments in base offset order. Never empty; the last segment is the active one.
     segments: VecDeque<LogSegment>,
     log_start_offset: Offset,
     log_end_offset: Offset,
@@ -132,7 +133,7 @@ pub struct Log {
     recovery_point: Offset,
     /// Everything before this offset is compacted.
     first_dirty_offset: Offset,
-    /// Increases when segments are truncated or deleted, which ends a cleaning in progress.
+    /// Incremented when segments are truncated or deleted, which aborts any compaction in progress.
     removals: u64,
     leader_epoch_cache: LeaderEpochCache,
     producer_state_manager: ProducerStateManager,
@@ -151,20 +152,21 @@ pub struct Log {
 #[derive(Clone, Debug)]
 struct PendingFlush {
     up_to_offset: Offset,
-    /// Later flushes have larger tickets.
+    /// The tickets of the outstanding syncs. Later flushes have larger tickets.
     pending_syncs: SortedSet<Ticket>,
     /// The sync of the last segment's records.
     last_segment_sync: Option<Ticket>,
 }
 
-/// Pending work for the [`LogManager`] after a change of this log.
+/// Pending work for the [`LogManager`] after a change to this log.
 #[derive(Clone, Debug, Default)]
 struct ManagerWork {
     /// The tickets of disk responses to forward to this log.
     tickets: Vec<Ticket>,
     /// Files to delete, and when.
     deletions: Vec<(Instant, String)>,
-    /// The checkpointed recovery point may be beyond the new log end: replace it at once.
+    /// The checkpointed recovery point may be beyond the new log end, so it must be replaced
+    /// immediately.
     truncated: bool,
     disk_error: Option<DiskError>,
 }
@@ -227,7 +229,8 @@ impl Log {
         }
     }
 
-    /// The first partition speaks for its topic. Simulated runs list such configs elsewhere.
+    /// Reports a topic's ignored configs, for its first partition only. Simulated runs list these
+    /// configs elsewhere.
     fn report_ignored_configs(&self, cx: &mut BrokerContext<'_>) {
         let ignored = &self.config.ignored;
         if self.applies_record_config && self.partition.partition == 0 && !ignored.is_empty() {
@@ -263,7 +266,7 @@ impl Log {
         }
     }
 
-    /// This offset, limited to the offsets of the log.
+    /// Clamps an offset to the log's offset range.
     pub fn clamp(&self, offset: Offset) -> Offset {
         offset.min(self.log_end_offset).max(self.log_start_offset)
     }
@@ -322,11 +325,13 @@ impl Log {
         invariant!(
             cx,
             start <= high_watermark && high_watermark <= end,
-            "{partition}: the high watermark {high_watermark} is outside the log from {start} to {end}"
+            "{partition}: the high watermark {high_watermark} is outside the log from {start} to \
+             {end}"
         );
     }
 
-    /// What holds after a truncation or a deletion, even if it has stopped at a disk error.
+    /// Asserts the conditions that hold after a truncation or deletion, even if a disk error
+    /// interrupted it.
     #[track_caller]
     fn assert_offsets(&self, cx: &BrokerContext<'_>) {
         self.assert_high_watermark(cx);
@@ -348,7 +353,7 @@ impl Log {
 
     // -- leader epochs
 
-    /// Adds an epoch of this leader that starts at the log end (`LeaderEpochFileCache.assign`).
+    /// Adds a new leader epoch that starts at the log end offset (`LeaderEpochFileCache.assign`).
     pub fn maybe_assign_epoch_start_offset(
         &mut self,
         epoch: LeaderEpoch,
@@ -370,7 +375,8 @@ impl Log {
         id == Uuid::ZERO || self.topic_id == id || self.topic_id == Uuid::ZERO
     }
 
-    /// Writes `partition.metadata`, unless the log has an id. After `WouldBlock`, repeat the call.
+    /// Writes `partition.metadata`, unless the log already has a topic id. Retry after
+    /// `WouldBlock`.
     pub fn assign_topic_id(
         &mut self,
         id: Uuid,
@@ -409,9 +415,10 @@ impl Log {
 
     // -- append
 
-    /// Appends a producer's batch with the next offsets and this epoch. Accepts exactly one batch,
-    /// as Kafka does since 0.11. Old formats are rejected as corrupt. If an idempotent producer
-    /// repeats a batch, nothing is appended, and the offsets are those of the first one.
+    /// Appends a producer's batch, assigning the next offsets and this leader epoch. Accepts
+    /// exactly one batch, as Kafka does since 0.11. Old message formats are rejected as corrupt. If
+    /// the batch is a duplicate from an idempotent producer, nothing is appended and the original
+    /// offsets are returned.
     pub fn append_as_leader(
         &mut self,
         records: &Bytes,
@@ -422,7 +429,8 @@ impl Log {
         let mut header = RecordBatchHeader::read(records).map_err(|_| LogError::Corrupt)?;
         let validated = self.validate(&header, records, origin, cx)?;
         if let Some(rewritten) = &validated.rewritten {
-            header = RecordBatchHeader::read(rewritten).expect("it was just built");
+            header =
+                RecordBatchHeader::read(rewritten).expect("the rewritten batch has a valid header");
             if header.size > self.config.message_bytes_max as usize {
                 return Err(LogError::TooLarge);
             }
@@ -476,7 +484,7 @@ impl Log {
         appended.map(|()| info)
     }
 
-    /// The state of the producers, which is loaded if necessary.
+    /// The producer state, loaded on demand.
     pub fn producers(
         &mut self,
         cx: &mut BrokerContext<'_>,
@@ -485,7 +493,7 @@ impl Log {
         Ok(&mut self.producer_state_manager)
     }
 
-    /// `UnifiedLog.analyzeAndValidateRecords`, and then the records.
+    /// Validates the batch (`UnifiedLog.analyzeAndValidateRecords`) and then its records.
     #[inline]
     fn validate(
         &self,
@@ -522,7 +530,7 @@ impl Log {
         validator.validate(header, records)
     }
 
-    /// The time that a leader has given to the batch at this offset, if it is still in the log.
+    /// The log append time of the batch at this offset, if the batch is still in the log.
     #[cold]
     fn append_time_of(
         &self,
@@ -668,7 +676,8 @@ impl Log {
                     base,
                     crc: header.crc,
                     producer: header.producer(),
-                    marker: EndTransactionMarker::read(&header, &batches[at..]).map(|it| it.result),
+                    marker: EndTransactionMarker::read(&header, &batches[at..])
+                        .map(|marker| marker.result),
                 });
             }
             at += header.size;
@@ -716,7 +725,7 @@ impl Log {
             || info.last_offset.0 - active.base_offset.0 > i64::from(i32::MAX)
     }
 
-    /// Starts a new segment with a producer snapshot, and flushes the old ones. Can be repeated
+    /// Rolls a new segment, takes a producer snapshot, and flushes the old segments. Can be retried
     /// after `WouldBlock`.
     fn roll(&mut self, base: Offset, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         self.load_producer_state(cx)?;
@@ -739,7 +748,7 @@ impl Log {
         self.segments.partition_point(|segment| segment.base_offset <= offset).saturating_sub(1)
     }
 
-    /// Deletes expired segments. Can be repeated after `WouldBlock`.
+    /// Deletes expired segments. Can be retried after `WouldBlock`.
     fn delete_old_segments(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         for rule in RetentionRule::ALL {
             let count = rule.count_expired(self, cx);
@@ -799,9 +808,9 @@ impl Log {
 
     // -- read
 
-    /// Complete batches, starting with the one that contains `from` and ending at `end`: at most
+    /// Reads complete batches, from the batch that contains `from` up to `end`. Returns at most
     /// `max_bytes`, but at least one batch. Does not verify checksums. As in Kafka, a read never
-    /// extends beyond one segment.
+    /// spans segments.
     pub fn read(
         &self,
         from: Offset,
@@ -834,7 +843,7 @@ impl Log {
     pub fn aborted_transactions(&self, from: Offset, end: Offset) -> Box<[(i64, Offset)]> {
         self.collect_aborted_transactions(from, end)
             .iter()
-            .map(|it| (it.producer_id, it.first_offset))
+            .map(|txn| (txn.producer_id, txn.first_offset))
             .collect()
     }
 
@@ -842,7 +851,7 @@ impl Log {
         let segments = self.segments.range(self.segment_index_of(from)..);
         let later = segments.flat_map(|segment| {
             let entries = segment.txn_index.entries();
-            &entries[entries.partition_point(|it| it.last_offset < from)..]
+            &entries[entries.partition_point(|txn| txn.last_offset < from)..]
         });
         let mut found = Vec::new();
         for aborted in later {
@@ -873,7 +882,9 @@ impl Log {
         cx: &mut BrokerContext<'_>,
     ) -> Result<Option<(i64, Offset)>, LogError> {
         let start = self.log_start_offset;
-        for segment in self.segments.iter().filter(|it| it.largest_timestamp() >= timestamp) {
+        for segment in
+            self.segments.iter().filter(|segment| segment.largest_timestamp() >= timestamp)
+        {
             let entries = segment.time_index.entries();
             let before = entries.partition_point(|entry| entry.timestamp < timestamp);
             let indexed = before.checked_sub(1).map_or(0, |index| i64::from(entries[index].offset));
@@ -936,7 +947,7 @@ impl Log {
         flush.last_segment_sync.filter(|sync| flush.pending_syncs.contains(sync))
     }
 
-    /// Handles a disk response to a request of this log.
+    /// Handles the response to one of this log's disk requests.
     fn handle_disk_response(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         if let Input::Synced { ticket, result } = input {
             self.complete_sync(*ticket, *result);
@@ -951,7 +962,7 @@ impl Log {
 
     fn complete_sync(&mut self, ticket: Ticket, result: Result<(), DiskError>) {
         // While the disk is slow, every new segment adds a flush of all segments since the recovery
-        // point, so there can be very many syncs.
+        // point, so the number of pending syncs can be very large.
         let is_before = |flush: &PendingFlush| flush.pending_syncs.last() < Some(&ticket);
         let index = self.pending_flushes.partition_point(is_before);
         let waits = |flush: &PendingFlush| flush.pending_syncs.contains(&ticket);
@@ -968,23 +979,23 @@ impl Log {
         }
     }
 
-    /// For a clean shutdown: completes all files, takes a producer snapshot at the log end, and
-    /// syncs everything. Can be repeated after `WouldBlock`.
+    /// Closes the log for a clean shutdown: completes all files, takes a producer snapshot at the
+    /// log end, and syncs everything. Can be retried after `WouldBlock`.
     fn close(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         self.load_producer_state(cx)?;
         self.run_file_operations(cx)?;
         self.active_segment_mut().on_become_inactive_segment(cx)?;
         self.take_producer_snapshot(cx);
         self.run_file_operations(cx)?;
-        // Sync even without new records, so that truncated ones do not reappear.
+        // Sync even without new records, so that truncated records do not reappear.
         self.sync_segments(self.segments.len(), self.log_end_offset, cx);
         Ok(())
     }
 
     // -- files
 
-    /// Reports a failed disk call to the log manager. After `WouldBlock`, the caller must repeat
-    /// the call.
+    /// Reports a failed disk operation to the log manager. After `WouldBlock`, the caller must
+    /// retry.
     fn check_disk_result<T>(&mut self, result: Result<T, DiskError>) -> Result<T, DiskError> {
         if let Err(error) = &result
             && !matches!(error, DiskError::WouldBlock(_))
@@ -994,7 +1005,7 @@ impl Log {
         result
     }
 
-    /// Executes an operation after all earlier ones, at once or when the disk is ready.
+    /// Executes an operation after all earlier ones, either immediately or when the disk is ready.
     fn add_file_operation(&mut self, operation: FileOperation, cx: &mut BrokerContext<'_>) {
         self.file_operations.push_back(operation);
         let done = self.run_file_operations(cx);
@@ -1016,7 +1027,7 @@ impl Log {
 
     // -- producers
 
-    /// Reads the batches that the state of the producers lacks since a truncation.
+    /// Rebuilds the producer state after a truncation by reading the missing batches.
     fn load_producer_state(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         if self.producer_state_manager.is_loaded(self.log_end_offset) {
             return Ok(());
@@ -1030,7 +1041,8 @@ impl Log {
         Ok(())
     }
 
-    /// With transactions, readers need the state as well, so it cannot wait for the next append.
+    /// With transactions, reads also need the producer state, so loading it cannot wait for the
+    /// next append.
     fn load_unknown_transactions(&mut self, cx: &mut BrokerContext<'_>) {
         if self.producer_state_manager.has_unknown_transactions {
             let loaded = self.load_producer_state(cx);
@@ -1044,14 +1056,15 @@ impl Log {
         files::segment_path(&self.dir, offset, "snapshot")
     }
 
-    /// Writes the state of the producers to a file with this offset.
+    /// Writes the producer state to a snapshot file for this offset.
     fn producer_snapshot(&mut self, offset: Offset) -> FileOperation {
         let content = self.producer_state_manager.to_snapshot();
         self.producer_state_manager.snapshots.insert(offset, content.len() as u64);
         FileOperation::WriteProducerSnapshot(self.producer_snapshot_path(offset), content)
     }
 
-    /// Takes a producer snapshot at the log end unless there is one, or the state is not loaded.
+    /// Takes a producer snapshot at the log end, unless one exists or the producer state is not
+    /// loaded.
     fn take_producer_snapshot(&mut self, cx: &mut BrokerContext<'_>) {
         let last = self.producer_state_manager.snapshots.last_key_value();
         let last = last.map_or(self.log_start_offset, |(offset, _)| *offset);

@@ -1,9 +1,11 @@
-//! The bytes that a partition already has when a simulation begins. They come before the first
-//! record and have no offsets and no content, but they keep disks and networks busy.
+//! Pre-existing data ("old bytes"): the data that a partition already holds when a simulation
+//! starts. It precedes the first record and has no offsets or content, but it consumes disk and
+//! network bandwidth.
 //!
-//! A follower copies them before any record. While it lacks `n` of them, it fetches at offset
-//! `-1 - n`, and the "records" of a response are the number of bytes that were sent. A small file
-//! holds the number that it has. After an unclean stop, one segment's worth of them is recovered.
+//! A follower replicates this data before any record. While `n` bytes are missing, it fetches at
+//! offset `-1 - n`, and the records field of the response encodes the number of bytes sent. A small
+//! file stores the number of bytes that the replica has. After an unclean shutdown, log recovery
+//! reads one segment's worth of the data.
 
 use bytes::Bytes;
 use kafka_wire::id::{Offset, TopicPartition};
@@ -12,10 +14,10 @@ use machine::{DiskAccess, DiskError};
 use super::files::{OLD_BYTES_FILE, read_whole_file};
 use crate::event::{BrokerContext, BrokerEvent};
 
-/// Other work gets the disk between the slices of a recovery.
+/// Recovery reads in slices of this size, so that other work can use the disk in between.
 const RECOVERY_SLICE_BYTES: u64 = 8 * 1024 * 1024;
 
-/// The old bytes of one replica.
+/// The pre-existing data of one replica.
 pub struct OldBytes {
     partition: TopicPartition,
     path: String,
@@ -25,13 +27,13 @@ pub struct OldBytes {
 }
 
 impl OldBytes {
-    /// For a replica that has none of them yet.
+    /// Creates the state for a replica that has none of the data yet.
     pub(super) fn new(partition: &TopicPartition, dir: &str, size: u64) -> Self {
         let path = format!("{dir}/{OLD_BYTES_FILE}");
         Self { partition: partition.clone(), path, size, missing: size, unrecovered: 0 }
     }
 
-    /// Reads how many there are. Up to `unflushed` of them have to be recovered.
+    /// Reads the stored byte count. Up to `unflushed` bytes need recovery.
     pub(super) fn load(
         &mut self,
         unflushed: u64,
@@ -43,7 +45,7 @@ impl OldBytes {
         Ok(())
     }
 
-    /// After `WouldBlock`, repeat the call.
+    /// Recovers the unflushed bytes. Retry after `WouldBlock`.
     pub(super) fn recover(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         while self.unrecovered > 0 {
             let count = self.unrecovered.min(RECOVERY_SLICE_BYTES);
@@ -59,22 +61,22 @@ impl OldBytes {
         self.missing = 0;
     }
 
-    /// The replica has all of them without copying.
+    /// Marks all of the data as present without replicating it.
     pub fn complete(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         if self.missing == 0 { Ok(()) } else { self.store(0, cx) }
     }
 
-    /// Where a follower fetches; `None` once it has all of them.
+    /// The follower's fetch offset, or `None` once it has all of the data.
     pub fn fetch_offset(&self) -> Option<Offset> {
         (self.missing > 0).then(|| Offset(-1 - self.missing.cast_signed()))
     }
 
-    /// How many a follower lacks that fetches at this offset.
+    /// The number of bytes that a follower fetching at this offset is missing.
     pub fn missing_at(offset: Offset) -> u64 {
         u64::try_from(-1 - offset.0).unwrap_or(0)
     }
 
-    /// Takes what the leader has sent. After `WouldBlock`, repeat the call.
+    /// Appends `count` bytes received from the leader. Retry after `WouldBlock`.
     pub fn append(&mut self, count: u64, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         cx.disk().transfer_unstored(DiskAccess::Write, count)?;
         self.store(self.missing.saturating_sub(count), cx)?;
@@ -96,12 +98,12 @@ impl OldBytes {
         Ok(())
     }
 
-    /// The number is written twice, so that damage is detected.
+    /// Encodes a byte count twice, so that corruption can be detected.
     pub fn encode(count: u64) -> Bytes {
         count.to_be_bytes().repeat(2).into()
     }
 
-    /// 0 if it is damaged.
+    /// Decodes a byte count. Returns 0 if it is corrupt.
     pub fn decode(bytes: &[u8]) -> u64 {
         match bytes.split_first_chunk::<8>() {
             Some((count, copy)) if count == copy => u64::from_be_bytes(*count),

@@ -1,11 +1,11 @@
-//! The idempotent producers of a log (`ProducerStateManager`, KIP-98): the epoch of each and its
-//! last batches. With them a leader recognises repeated and missing batches. Their open
-//! transactions determine the last stable offset.
+//! The idempotent producer state of a log (`ProducerStateManager`, KIP-98): each producer's epoch
+//! and most recent batches. A leader uses it to detect duplicate and missing batches. The
+//! producers' open transactions determine the last stable offset.
 //!
-//! The state follows from the batches in the log, so every replica has it. It is saved in
+//! The state is derived from the batches in the log, so every replica has it. It is saved in
 //! `<offset>.snapshot` files, which contain the last batch of each producer. After a restart, or a
-//! truncation that removed all known batches of a producer, the newest snapshot is loaded and the
-//! batches after it are read again. With transactions, this follows every truncation.
+//! truncation that removes all retained batches of a producer, the newest snapshot is loaded and
+//! the later batches are replayed. With transactions, this happens after every truncation.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -22,63 +22,65 @@ use super::log_segment::LogSegment;
 use super::{AppendOrigin, LogError};
 use crate::event::{BrokerContext, BrokerEvent};
 
-/// How many batches of a producer are known. Producers have at most as many requests in flight.
+/// The number of batches retained per producer, which is also a producer's limit on in-flight
+/// requests.
 const BATCHES_RETAINED: usize = 5;
-/// The maximum number of producers. Kafka has no limit, so that a client can exhaust its memory
-/// with invented producer ids.
+/// The maximum number of producers. Kafka has no limit, so a client can exhaust a real broker's
+/// memory with fabricated producer ids.
 const PRODUCERS_MAX: usize = 1 << 16;
 
 const SNAPSHOT_VERSION: i16 = 1;
-/// The version, the checksum and the number of entries.
+/// The size of the snapshot header: version, checksum and entry count.
 const SNAPSHOT_HEADER_BYTES: usize = 10;
 const SNAPSHOT_ENTRY_BYTES: usize = 46;
-/// The checksum covers everything from here on.
+/// The checksum covers everything from this position onwards.
 const SNAPSHOT_ENTRIES_OFFSET: usize = 6;
 
 pub struct ProducerStateManager {
-    /// By producer id.
+    /// Producer state, keyed by producer id.
     producers: SortedMap<i64, ProducerStateEntry>,
     /// The first offsets of the transactions that are open, or whose marker is not committed yet,
     /// each with the offset of that marker (`ongoingTxns`, `unreplicatedTxns`).
     unstable: SortedMap<Offset, Option<Offset>>,
-    /// Whether a truncation may have reopened transactions, until the state is loaded again.
+    /// Set when a truncation may have reopened transactions. Cleared when the state is reloaded.
     pub has_unknown_transactions: bool,
     /// The state includes all batches before this offset. `None`: the newest snapshot has to be
     /// loaded first.
     end: Option<Offset>,
-    /// The sizes of the snapshot files, by their offsets.
+    /// Snapshot file sizes, keyed by offset.
     pub snapshots: SortedMap<Offset, u64>,
-    /// Up to 2.3: a producer is forgotten with its last record, and an unknown one must begin with
-    /// sequence number 0. Since 2.4 (KAFKA-7190) it is remembered until it expires, and since 2.5
-    /// (KIP-360) an unknown one may begin with any number.
+    /// Whether a producer's state is dropped with its last record, and an unknown producer must
+    /// start at sequence number 0 (up to 2.3). Since 2.4 (KAFKA-7190) the state is kept until it
+    /// expires, and since 2.5 (KIP-360) an unknown producer may start at any sequence number.
     pub forgets_deleted: bool,
     /// Whether the first batch of a transaction needs a verification (KIP-890).
     pub requires_verification: bool,
-    /// By producer id.
+    /// Verification state, keyed by producer id.
     verifications: SortedMap<i64, VerificationStateEntry>,
     last_guard: u64,
 }
 
-/// Identifies a verification. A marker ends it, so that a batch whose transaction has ended while
-/// the coordinator was asked is refused.
+/// Identifies a verification. A marker invalidates the guard, so a batch is rejected if its
+/// transaction ended while the verification was in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VerificationGuard(u64);
 
-/// The batch with which a producer wants to begin a transaction in a partition.
+/// The first batch of a producer's transaction in a partition.
 #[derive(Clone, Copy, Debug)]
 pub struct FirstBatch {
     pub producer: ProducerIdAndEpoch,
     pub sequence: i32,
-    /// Version 2 of transactions.
+    /// True with transaction version 2, where each transaction has its own epoch.
     pub has_own_epoch: bool,
-    /// Whether its sequence number must be 0 if the producer has no batches here.
+    /// Whether the sequence number must be 0 if the producer has no batches in this log.
     pub must_be_first: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct VerificationStateEntry {
     guard: VerificationGuard,
-    /// The batch with the lowest sequence number in the latest epoch. No later one may overtake it.
+    /// The batch with the lowest sequence number in the latest epoch. Later batches must not
+    /// overtake it.
     first: FirstBatch,
     is_verified: bool,
 }
@@ -86,11 +88,11 @@ struct VerificationStateEntry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct ProducerStateEntry {
     epoch: i16,
-    /// Oldest first. Empty if there are only markers in this epoch.
+    /// The retained batches, oldest first. Empty if this epoch has only markers.
     batches: VecDeque<BatchMetadata>,
-    /// Of the last batch or marker, in ms since 1970.
+    /// The timestamp of the last batch or marker, in milliseconds since the Unix epoch.
     last_timestamp: i64,
-    /// Of the last marker, `UNKNOWN` if there is none.
+    /// The coordinator epoch of the last marker, or `UNKNOWN` if there is none.
     coordinator_epoch: LeaderEpoch,
     current_txn_first_offset: Option<Offset>,
 }
@@ -103,7 +105,7 @@ struct BatchMetadata {
 }
 
 impl BatchMetadata {
-    /// In a snapshot, for a producer without batches.
+    /// The snapshot placeholder for a producer without batches.
     const NONE: Self = Self { last_sequence: -1, last_offset: Offset::UNKNOWN, offset_delta: 0 };
 
     fn new(header: &RecordBatchHeader) -> Self {
@@ -115,13 +117,13 @@ impl BatchMetadata {
     }
 }
 
-/// After the largest sequence number follows 0 (`DefaultRecordBatch.incrementSequence`).
+/// Sequence numbers wrap around to 0 (`DefaultRecordBatch.incrementSequence`).
 fn add_to_sequence(sequence: i32, count: i32) -> i32 {
     sequence.wrapping_add(count) & i32::MAX
 }
 
 impl ProducerStateManager {
-    /// For an empty log that begins at `start`.
+    /// Creates the state for an empty log that starts at `start`.
     pub fn new(start: Offset) -> Self {
         Self {
             producers: SortedMap::new(),
@@ -136,7 +138,7 @@ impl ProducerStateManager {
         }
     }
 
-    /// For a log with these snapshot files, which `load` has to read.
+    /// Creates the state for a log with these snapshot files. Call `load` to read them.
     pub fn from_snapshots(snapshots: SortedMap<Offset, u64>) -> Self {
         Self { end: None, snapshots, ..Self::new(Offset::ZERO) }
     }
@@ -148,7 +150,7 @@ impl ProducerStateManager {
 
     // -- transactions
 
-    /// `UnifiedLog.maybeStartTransactionVerification`; `None` if the transaction is open already.
+    /// `UnifiedLog.maybeStartTransactionVerification`; `None` if the transaction is already open.
     pub fn start_verification(
         &mut self,
         batch: FirstBatch,
@@ -185,10 +187,12 @@ impl ProducerStateManager {
 
     pub fn has_ongoing_transaction(&self, producer: ProducerIdAndEpoch) -> bool {
         let known = self.producers.get(&producer.id);
-        known.is_some_and(|it| it.epoch == producer.epoch && it.current_txn_first_offset.is_some())
+        known.is_some_and(|entry| {
+            entry.epoch == producer.epoch && entry.current_txn_first_offset.is_some()
+        })
     }
 
-    /// For DescribeProducers.
+    /// Lists the active producers for DescribeProducers.
     pub fn active_producers(&self) -> Vec<ProducerState> {
         let described = self.producers.iter().map(|(id, known)| ProducerState {
             producer_id: (*id).into(),
@@ -201,7 +205,7 @@ impl ProducerStateManager {
         described.collect()
     }
 
-    /// What KIP-890 demands of a batch that begins a transaction.
+    /// Enforces the KIP-890 requirements on the first batch of a transaction.
     fn check_verification(
         &self,
         header: &RecordBatchHeader,
@@ -212,10 +216,10 @@ impl ProducerStateManager {
             return Ok(());
         }
         let entry = self.verifications.get(&producer.id);
-        if self.requires_verification && entry.is_none_or(|it| !it.is_verified) {
+        if self.requires_verification && entry.is_none_or(|entry| !entry.is_verified) {
             return Err(LogError::InvalidTxnState);
         }
-        let is_new = self.producers.get(&producer.id).is_none_or(|it| it.batches.is_empty());
+        let is_new = self.producers.get(&producer.id).is_none_or(|entry| entry.batches.is_empty());
         let is_too_early = entry.is_some_and(|VerificationStateEntry { first, .. }| {
             header.base_sequence > first.sequence
                 || first.must_be_first && is_new && header.base_sequence != 0
@@ -228,8 +232,8 @@ impl ProducerStateManager {
 
     // -- batches
 
-    /// Checks a batch before a leader appends it (`ProducerAppendInfo.append`). If it
-    /// repeats one of the producer's last batches, returns the first and last offset of that one.
+    /// Validates a batch before a leader appends it (`ProducerAppendInfo.append`). If it duplicates
+    /// one of the producer's retained batches, returns the first and last offset of the original.
     pub fn check_batch(
         &self,
         header: &RecordBatchHeader,
@@ -239,11 +243,11 @@ impl ProducerStateManager {
         if header.producer_id < 0 {
             return Ok(None);
         }
-        let repeated = self.check_producer(header, batch, origin)?;
-        if repeated.is_none() && header.is_transactional() {
+        let duplicate = self.check_producer(header, batch, origin)?;
+        if duplicate.is_none() && header.is_transactional() {
             self.check_verification(header, origin)?;
         }
-        Ok(repeated)
+        Ok(duplicate)
     }
 
     fn check_producer(
@@ -265,19 +269,20 @@ impl ProducerStateManager {
         }
         if origin == AppendOrigin::Coordinator {
             let marker = EndTransactionMarker::read(header, batch);
-            let is_fenced = marker.is_some_and(|it| it.coordinator_epoch < known.coordinator_epoch);
+            let is_fenced =
+                marker.is_some_and(|marker| marker.coordinator_epoch < known.coordinator_epoch);
             return if is_fenced { Err(LogError::CoordinatorFenced) } else { Ok(None) };
         }
         if known.current_txn_first_offset.is_some() && !header.is_transactional() {
             return Err(LogError::InvalidTxnState);
         }
         let new = BatchMetadata::new(header);
-        let is_repeated = |batch: &&BatchMetadata| {
+        let is_duplicate = |batch: &&BatchMetadata| {
             (batch.last_sequence, batch.offset_delta) == (new.last_sequence, new.offset_delta)
         };
         let next = match known.batches.back() {
             Some(last) if epoch == known.epoch => {
-                if let Some(batch) = known.batches.iter().find(is_repeated) {
+                if let Some(batch) = known.batches.iter().find(is_duplicate) {
                     let first = batch.last_offset.0 - i64::from(batch.offset_delta);
                     return Ok(Some((Offset(first), batch.last_offset)));
                 }
@@ -288,8 +293,8 @@ impl ProducerStateManager {
         if first == next { Ok(None) } else { Err(LogError::OutOfOrderSequence) }
     }
 
-    /// Adds a batch that was appended or read from the log, and with which `bytes` begin. Returns
-    /// the transaction that it aborts.
+    /// Updates the state with a batch that was appended or read from the log. `bytes` starts with
+    /// the batch. Returns the transaction that the batch aborts, if any.
     #[inline]
     pub(super) fn update(
         &mut self,
@@ -308,7 +313,7 @@ impl ProducerStateManager {
         if header.is_transactional()
             && let Some(VerificationStateEntry { first, .. }) = self.verifications.get(&producer_id)
         {
-            // With version 2, a marker has the epoch of the next transaction.
+            // With transaction version 2, a marker carries the next transaction's epoch.
             let is_for_next =
                 first.has_own_epoch && header.is_control() && first.producer.epoch == epoch;
             if !is_for_next {
@@ -318,7 +323,7 @@ impl ProducerStateManager {
         if self.producers.len() >= PRODUCERS_MAX
             && !self.producers.contains_key(&producer_id)
             && let Some((&idle, _)) =
-                self.producers.iter().find(|(_, it)| it.current_txn_first_offset.is_none())
+                self.producers.iter().find(|(_, entry)| entry.current_txn_first_offset.is_none())
         {
             self.producers.remove(&idle);
         }
@@ -356,8 +361,9 @@ impl ProducerStateManager {
         })
     }
 
-    /// Whether the state of a producer is rebuilt from this batch: it is its last one with records,
-    /// or a marker in an epoch without any (`Log.lastRecordsOfActiveProducers`).
+    /// Whether this batch is needed to rebuild its producer's state. That is true for the
+    /// producer's last data batch, and for a marker in an epoch without data batches
+    /// (`Log.lastRecordsOfActiveProducers`).
     pub fn is_last_batch(&self, header: &RecordBatchHeader) -> bool {
         self.producers.get(&header.producer_id).is_some_and(|known| match known.batches.back() {
             Some(last) => last.last_offset == header.last_offset(),
@@ -375,8 +381,8 @@ impl ProducerStateManager {
         self.unstable.retain(|_, marker| marker.is_none_or(|at| at >= high_watermark));
     }
 
-    /// Forgets producers whose last batch is older than `transactional.id.expiration.ms`, unless
-    /// their transaction is open.
+    /// Removes producers whose last batch is older than `transactional.id.expiration.ms`, unless
+    /// they have an open transaction.
     pub fn remove_expired(&mut self, now_ms: i64, expiration: Duration) {
         let expiration = i64::try_from(expiration.as_millis()).unwrap_or(i64::MAX);
         self.producers.retain(|_, producer| {
@@ -385,7 +391,7 @@ impl ProducerStateManager {
         });
     }
 
-    /// Whether a batch continues the sequence of a producer that is not known.
+    /// Whether a batch continues the sequence of an unknown producer.
     #[inline]
     pub fn continues_unknown_producer(&self, header: &RecordBatchHeader) -> bool {
         header.producer_id >= 0
@@ -393,7 +399,8 @@ impl ProducerStateManager {
             && !self.producers.contains_key(&header.producer_id)
     }
 
-    /// The records before this offset were deleted. Returns whether a producer was forgotten.
+    /// Handles the deletion of all records before this offset. Returns whether any producer was
+    /// removed.
     pub fn truncate_head(&mut self, log_start: Offset) -> bool {
         let known = self.producers.len();
         if self.forgets_deleted {
@@ -409,7 +416,7 @@ impl ProducerStateManager {
         self.producers.len() < known
     }
 
-    /// The records from this offset on were removed.
+    /// Handles the truncation of all records at or after this offset.
     pub fn truncate_to(&mut self, log_end: Offset) {
         if self.end.is_none_or(|end| end <= log_end) {
             return;
@@ -424,7 +431,7 @@ impl ProducerStateManager {
         self.end = (is_complete && !self.has_unknown_transactions).then_some(log_end);
     }
 
-    /// All records were removed, and the log continues at this offset.
+    /// Handles a full truncation, after which the log restarts at this offset.
     pub fn clear(&mut self, log_end: Offset) {
         self.producers.clear();
         self.unstable.clear();
@@ -434,10 +441,10 @@ impl ProducerStateManager {
 
     // -- load
 
-    /// Completes the state (`Log.loadProducerState`): loads the newest valid snapshot if necessary,
-    /// and reads the batches after it. There is no batch of an idempotent producer from
-    /// `without_producers` on. The transaction indexes are complete before `indexed`, and the rest
-    /// is added to them. After `WouldBlock`, repeat the call.
+    /// Rebuilds the state (`Log.loadProducerState`): loads the newest valid snapshot if necessary,
+    /// and replays the later batches. No batch at or after `without_producers` is from an
+    /// idempotent producer. The transaction indexes are complete before `indexed`, and later
+    /// aborted transactions are added to them. Retry after `WouldBlock`.
     pub(super) fn load(
         &mut self,
         partition: &TopicPartition,
@@ -472,8 +479,8 @@ impl ProducerStateManager {
                     false
                 });
                 let last = segment.txn_index.entries().last().map(|last| last.last_offset);
-                aborted.retain(|it| it.last_offset >= indexed && Some(it.last_offset) > last);
-                aborted.into_iter().for_each(|it| segment.txn_index.push(it));
+                aborted.retain(|txn| txn.last_offset >= indexed && Some(txn.last_offset) > last);
+                aborted.into_iter().for_each(|txn| segment.txn_index.push(txn));
                 if let Err(LogError::Disk(error)) = scanned {
                     return Err(error);
                 }
@@ -500,7 +507,7 @@ impl ProducerStateManager {
             let path = segment_path(dir.map_or("", |(dir, _)| dir), offset, "snapshot");
             let bytes = read_whole_file(&path, cx)?;
             if let Some(producers) = bytes.and_then(parse_snapshot) {
-                let open = producers.values().filter_map(|it| it.current_txn_first_offset);
+                let open = producers.values().filter_map(|entry| entry.current_txn_first_offset);
                 self.unstable = open.map(|first| (first, None)).collect();
                 self.producers = producers;
                 return Ok(Some(offset));

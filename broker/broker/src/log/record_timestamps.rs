@@ -1,5 +1,4 @@
-//! The timestamps of the records in a batch, read without decoding the records where speed
-//! matters.
+//! Reads record timestamps from a batch. Hot paths avoid fully decoding the records.
 
 use bytes::Bytes;
 use kafka_wire::id::Offset;
@@ -9,7 +8,7 @@ use kafka_wire::varint::read_varlong;
 /// Skips a record, and returns its timestamp delta and its offset delta; `None` if it is malformed.
 #[inline(always)]
 fn read_deltas(records: &mut &[u8]) -> Option<(i64, i64)> {
-    // Most records are shorter than 8 kB, and both deltas are small and not negative.
+    // Fast path: most records are shorter than 8 kB, and both deltas are small and non-negative.
     if let [low @ 0x80..=0xff, high @ 1..0x80, _, time, offset, ..] = **records
         && (time | offset) & 0x81 == 0
         && low & 1 == 0
@@ -27,7 +26,7 @@ fn read_deltas(records: &mut &[u8]) -> Option<(i64, i64)> {
 #[inline(always)]
 fn read_varint(bytes: &mut &[u8]) -> Option<i64> {
     match *bytes {
-        // Most numbers have one or two bytes.
+        // Most varints are one or two bytes long.
         [byte @ ..0x80, rest @ ..] => {
             *bytes = rest;
             Some(i64::from(*byte >> 1) ^ -i64::from(*byte & 1))
@@ -46,9 +45,9 @@ fn read_varint(bytes: &mut &[u8]) -> Option<i64> {
     }
 }
 
-/// The largest timestamp in a batch, with the offset that a leader indexes for it: that of the
-/// first record with this timestamp, or of the last record in a compressed batch. `None` if the
-/// records are malformed.
+/// The largest timestamp in a batch, and the offset that a leader indexes for it. This is the
+/// offset of the first record with that timestamp or, in a compressed batch, of the last record.
+/// Returns `None` if the records are malformed.
 pub(super) fn max_timestamp_and_offset(
     batch: &[u8],
     header: &RecordBatchHeader,
@@ -69,7 +68,7 @@ pub(super) fn max_timestamp_and_offset(
     (records.is_empty() || header.record_count <= 0).then_some(largest)
 }
 
-/// The first record from this offset on with at least this timestamp. A batch that cannot be
+/// The first record at or after this offset with at least this timestamp. A batch that cannot be
 /// decompressed is treated as one record.
 pub(super) fn first_record_since(
     batch: &Bytes,

@@ -10,11 +10,11 @@ use crate::event::BrokerContext;
 /// Why a segment expires. The rules are applied in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RetentionRule {
-    /// Older than `retention.ms`.
+    /// The segment is older than `retention.ms`.
     Time,
-    /// Without it, the log still has at least `retention.bytes`.
+    /// The log would still hold at least `retention.bytes` without the segment.
     Size,
-    /// It ends before the log start offset.
+    /// The segment ends before the log start offset.
     LogStart,
 }
 

@@ -1,7 +1,8 @@
-//! DeleteRecords requests (KIP-107), after the leader has advanced its log start offsets.
+//! DeleteRecords requests (KIP-107) that are waiting after the leader advanced its log start
+//! offsets.
 //!
-//! A request is answered when, for each of its partitions, the logs of all live replicas start at
-//! the requested offset or this broker is no longer the leader; or else after its timeout
+//! A request completes when it times out, or when for each partition either all live replicas have
+//! reached the requested log start offset or this broker is no longer the leader
 //! (`DelayedDeleteRecords`).
 
 use kafka_wire::error;
@@ -17,14 +18,15 @@ use super::hosted_partitions::LocalReplicas;
 pub(super) struct DelayedDeleteRecords {
     pub id: RequestId,
     pub deadline: Instant,
-    /// Pending partitions have REQUEST_TIMED_OUT.
+    /// The response so far. Pending partitions have the error REQUEST_TIMED_OUT.
     pub response: m::DeleteRecordsResponse,
-    /// The positions of their topics and of themselves in the response, and the requested offsets.
+    /// For each pending partition, its topic index and partition index in the response, and the
+    /// requested offset.
     pending: Vec<(usize, usize, Offset)>,
 }
 
 impl DelayedDeleteRecords {
-    /// `delete` advances the start of a local log, and returns the offset or an error code.
+    /// `delete` advances a local log's start offset, and returns the new offset or an error code.
     pub fn new(
         id: RequestId,
         request: &m::DeleteRecordsRequest,
@@ -53,7 +55,7 @@ impl DelayedDeleteRecords {
         Self { id, deadline, response, pending }
     }
 
-    /// Returns whether the response is to be sent.
+    /// Returns whether the response is ready to send.
     pub fn try_complete(&mut self, replicas: LocalReplicas<'_>, now: Instant) -> bool {
         while let Some(&(topic, partition, required)) = self.pending.last() {
             let topic = &mut self.response.topics[topic];

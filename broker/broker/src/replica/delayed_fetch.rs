@@ -1,11 +1,11 @@
-//! Fetch requests of followers and consumers.
+//! Fetch requests from followers and consumers.
 //!
 //! A delayed request can be completed if one of the following holds (`DelayedFetch.tryComplete`):
 //! - Its partitions have at least `min_bytes` of records.
 //! - A partition has an error, or (Kafka 2.4 and 2.5) there is a new high watermark that the
 //!   follower has not received yet.
 //! - The follower's log diverges from the leader's.
-//! - A consumer is to read from another replica.
+//! - A consumer is redirected to another replica.
 //! - `max_wait_ms` has passed.
 
 use bytes::Bytes;
@@ -28,9 +28,9 @@ use crate::mechanism::{FetchFencing, HighWatermarkPropagation};
 #[derive(Debug)]
 pub(super) struct DelayedFetch {
     pub id: RequestId,
-    /// The key of its session.
+    /// The key of the request's fetch session.
     pub session: u64,
-    /// The epoch of the session until the next request.
+    /// The session epoch, which stays valid until the next request.
     pub session_epoch: i32,
     pub timed_out: bool,
     /// The follower that sent the request, `NONE` for a consumer.
@@ -38,21 +38,21 @@ pub(super) struct DelayedFetch {
     pub replica_epoch: BrokerEpoch,
     pub fetch_time: WallTime,
     pub max_wait: Duration,
-    /// Whether the state of the follower has already been updated.
+    /// Whether the follower's fetch state has already been updated.
     pub follower_state_updated: bool,
     /// The partitions whose ISR this request has tried to expand.
     pub expanded_partitions: Vec<PartitionIndex>,
-    /// Whether a request handler is blocked while it tries to complete this fetch. Others do not
-    /// wait for it (`DelayedOperation.maybeTryComplete`).
+    /// Whether a request handler is blocked while trying to complete this fetch. Other handlers do
+    /// not wait for the lock (`DelayedOperation.maybeTryComplete`).
     pub is_locked: bool,
     /// Whether the expected leader epochs are checked.
     checks_leader_epoch: bool,
     /// Whether the response also contains unchanged partitions.
     full_response: bool,
     read_committed: bool,
-    /// Whether a follower may answer (KIP-392).
+    /// Whether a follower may serve the fetch (KIP-392).
     accepts_follower: bool,
-    /// The rack of a consumer, if this broker selects replicas by rack.
+    /// The consumer's rack, if this broker selects replicas by rack.
     rack: Option<StrBytes>,
     min_bytes: usize,
     max_bytes: usize,
@@ -64,16 +64,17 @@ pub(super) struct DelayedFetch {
 pub(super) struct LogReadResults {
     pub partitions: Vec<LogReadResult>,
     total_bytes: usize,
-    /// How many of these count for the leader's throttle, and how many are [`OldBytes`].
+    /// The bytes that count towards the leader throttle.
     pub throttled_bytes: usize,
+    /// The number of bytes of pre-existing data ([`OldBytes`]).
     pub old_bytes: usize,
-    /// The request can be completed, however few records there are.
+    /// Whether the request can be completed regardless of how many bytes were read.
     respond_immediately: bool,
     pub disk_error: Option<DiskError>,
 }
 
 impl LogReadResults {
-    /// Keeps the memory for the next fetch.
+    /// Clears the results, keeping the allocation for the next fetch.
     pub fn clear(&mut self) {
         self.partitions.clear();
         self.total_bytes = 0;
@@ -89,7 +90,7 @@ pub(super) struct LogReadResult {
     /// The partition's entry in the session.
     pub entry: u32,
     pub index: Option<PartitionIndex>,
-    /// Whether the session already learns of changes of the partition.
+    /// Whether the session is already subscribed to changes to the partition.
     pub is_watched: bool,
     pub error: i16,
     pub high_watermark: Offset,
@@ -99,18 +100,18 @@ pub(super) struct LogReadResult {
     diverging_epoch: Option<Box<(LeaderEpoch, Offset)>>,
     preferred_read_replica: Option<BrokerId>,
     records: Option<Bytes>,
-    /// For how many [`OldBytes`] the records stand, if any.
+    /// The number of bytes of pre-existing data ([`OldBytes`]) that the records represent, if any.
     old_bytes: usize,
     /// Whether a follower reads a replica in `leader.replication.throttled.replicas`.
     is_throttled: bool,
     /// The next fetch must read the partition again, because there are more records or an error.
     pub keep_queued: bool,
-    /// The follower must receive this high watermark at once.
+    /// Whether the follower must be sent this high watermark immediately.
     has_new_high_watermark: bool,
 }
 
 impl LogReadResult {
-    /// Before the partition is read.
+    /// Creates an empty result for a partition that has not been read yet.
     fn new(entry: u32, index: Option<PartitionIndex>) -> Self {
         Self {
             entry,
@@ -138,7 +139,8 @@ impl LogReadResult {
         self.log_start_offset = log.log_start_offset();
     }
 
-    /// The disk is charged for them when the response is sent, because a read may be repeated.
+    /// Reads pre-existing data. The disk I/O is charged when the response is sent, because a read
+    /// may be retried.
     #[cold]
     fn read_old_bytes(
         &mut self,
@@ -155,7 +157,7 @@ impl LogReadResult {
         Ok(())
     }
 
-    /// Whether the leader's log continues the reader's at the fetch offset.
+    /// Whether the fetch offset is valid and the fetcher's log does not diverge from the leader's.
     pub fn is_valid_position(&self) -> bool {
         self.error == error::NONE && self.diverging_epoch.is_none()
     }
@@ -242,7 +244,7 @@ impl DelayedFetch {
                 min_one_batch: results.total_bytes == 0,
             };
             results.partitions.extend(std::iter::once_with(|| LogReadResult::new(entry, index)));
-            let result = results.partitions.last_mut().expect("it was just added");
+            let result = results.partitions.last_mut().expect("the result was just added");
             match self.read_partition(result, partition, limit, replicas, cx) {
                 Ok(()) => {}
                 Err(RequestError::Blocked(blocked_on)) => return Err(blocked_on),
@@ -334,7 +336,8 @@ impl DelayedFetch {
         result.is_throttled = follower.is_some()
             && log.config().leader_throttled.contains(cached.partition, partition.leader_id());
         // `ReplicaManager.shouldLeaderThrottle`
-        let mut is_out_of_sync = leader.is_some_and(|it| !it.isr.contains(&self.replica_id));
+        let mut is_out_of_sync =
+            leader.is_some_and(|leader| !leader.isr.contains(&self.replica_id));
         defect!(cx, ThrottlesInSyncReplicas => is_out_of_sync = true);
         if result.is_throttled
             && cached.fetch_offset < log.log_end_offset()
@@ -358,7 +361,8 @@ impl DelayedFetch {
             cx,
         )?;
         if self.read_committed {
-            let batches = records.as_ref().and_then(|it| record_batch::split_batches(it).ok());
+            let batches =
+                records.as_ref().and_then(|records| record_batch::split_batches(records).ok());
             let end = batches.and_then(|batches| Some(batches.last()?.0.next_offset()));
             let mut aborted = end.map(|end| log.aborted_transactions(cached.fetch_offset, end));
             defect!(cx, ServesAbortedTransactions => aborted = None);
@@ -369,18 +373,21 @@ impl DelayedFetch {
             result.aborted_transactions = Some(aborted.unwrap_or_default());
         }
         result.set_offsets(log);
-        // Any fetch of a follower outside the ISR may add it to the ISR.
+        // Any fetch from a follower outside the ISR may expand the ISR.
         result.keep_queued = records.is_some()
-            || leader.zip(follower).is_some_and(|(leader, it)| !leader.isr.contains(&it.id));
+            || leader
+                .zip(follower)
+                .is_some_and(|(leader, follower)| !leader.isr.contains(&follower.id));
         result.has_new_high_watermark = self.high_watermark_propagation
             == HighWatermarkPropagation::Immediate
-            && follower.is_some_and(|it| it.last_sent_high_watermark < result.high_watermark);
+            && follower
+                .is_some_and(|follower| follower.last_sent_high_watermark < result.high_watermark);
         result.records = records.filter(|records| !records.is_empty());
         Ok(())
     }
 
-    /// Called when the fetch of a follower has committed records after it has read. A response
-    /// that is already complete keeps what it has read, and the next one has the change.
+    /// Called when a follower's fetch advances the high watermark after the read. A response that
+    /// is already complete keeps the values it read, and the next response carries the change.
     pub fn update_high_watermarks(
         &self,
         results: &mut LogReadResults,
@@ -389,7 +396,10 @@ impl DelayedFetch {
         let is_complete = self.is_complete(results);
         for result in &mut results.partitions {
             let partition = result.index.and_then(|index| replicas.partitions.get(index));
-            let Some(log) = partition.map(|it| replicas.log_manager.log(it.log)) else { continue };
+            let Some(log) = partition.map(|partition| replicas.log_manager.log(partition.log))
+            else {
+                continue;
+            };
             if is_complete {
                 result.keep_queued |= result.high_watermark < log.high_watermark();
                 continue;
@@ -414,8 +424,7 @@ impl DelayedFetch {
         }
     }
 
-    /// Builds the response. Records what it contains in the session and in the state of the
-    /// follower.
+    /// Builds the response, and records what was sent in the session and in the follower's state.
     pub fn fill_response(
         &self,
         response: &mut FetchResponse,

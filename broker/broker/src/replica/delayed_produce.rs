@@ -1,12 +1,13 @@
-//! Produce requests. Records are appended and then acknowledged: at once, or with acks=all when all
-//! in-sync replicas have them.
+//! Produce requests. Records are appended and then acknowledged, either immediately or, with
+//! acks=all, once all in-sync replicas have them.
 //!
 //! A delayed request can be completed if one of the following holds for each of its partitions
 //! (`DelayedProduce.tryComplete`):
-//! - This broker is no longer the leader: error 6; the records may or may not be committed.
-//! - The high watermark has reached the end of the records: no error, or error 20 if there are now
-//!   too few in-sync replicas.
-//! - `timeout.ms` has passed: error 7; the records may still be committed.
+//! - This broker is no longer the leader: NOT_LEADER_OR_FOLLOWER. The records may or may not be
+//!   committed.
+//! - The high watermark has reached the end of the records: no error, or
+//!   NOT_ENOUGH_REPLICAS_AFTER_APPEND if there are now too few in-sync replicas.
+//! - `timeout.ms` has passed: REQUEST_TIMED_OUT. The records may still be committed.
 
 use bytes::Bytes;
 use kafka_wire::id::{Offset, Uuid};
@@ -24,7 +25,7 @@ use crate::event::{BrokerContext, BrokerEvent};
 use crate::log::{LogAppendInfo, LogError, LogManager};
 use crate::metadata_cache::MetadataCache;
 
-/// The high watermark of this partition has reached this offset.
+/// A partition and the high watermark that a delayed produce request is waiting for.
 pub(super) type ProduceWatchKey = (PartitionIndex, Offset);
 
 #[derive(Debug)]
@@ -33,20 +34,20 @@ pub(super) struct DelayedProduce {
     pub acks: i16,
     pub timeout: Duration,
     partitions: Vec<ProducePartitionStatus>,
-    /// The number of partitions whose records were appended or have failed.
+    /// The number of partitions whose append has succeeded or failed.
     processed: usize,
 }
 
 /// The records for one partition, and their status.
 #[derive(Debug)]
 pub(super) struct ProducePartitionStatus {
-    /// Empty if the request has only an id, which is unknown.
+    /// Empty if the request identifies the topic by an unknown id.
     pub topic: TopicName,
     pub topic_id: Uuid,
     pub partition: i32,
-    /// Empty once they are appended.
+    /// The records to append. Empty once they have been appended.
     pub records: Bytes,
-    /// Set once they are appended.
+    /// Set once the records have been appended.
     pub index: Option<PartitionIndex>,
     pub error: i16,
     base_offset: Offset,
@@ -73,7 +74,7 @@ impl ProducePartitionStatus {
         self.log_append_time_ms = info.log_append_time.unwrap_or(-1);
     }
 
-    /// Adds what the response says about invalid records, besides its code.
+    /// Adds the details of rejected records, beyond the error code, to the response.
     #[cold]
     pub fn describe_rejection(&mut self, error: &LogError, log_start_offset: Offset) {
         match error {
@@ -126,8 +127,8 @@ impl DelayedProduce {
         }
     }
 
-    /// Fails partitions before anything is appended. The codes are in the order of the request.
-    pub fn refuse(&mut self, codes: &[i16]) {
+    /// Fails partitions before anything is appended. `codes` is in request order.
+    pub fn reject(&mut self, codes: &[i16]) {
         for (status, code) in self.partitions.iter_mut().zip(codes) {
             if *code != error::NONE {
                 status.error = *code;
@@ -135,7 +136,7 @@ impl DelayedProduce {
         }
     }
 
-    /// The next partition whose records are to be appended.
+    /// The next partition whose records need appending.
     pub fn next_partition(&mut self) -> Option<&mut ProducePartitionStatus> {
         self.partitions.get_mut(self.processed)
     }
@@ -168,8 +169,8 @@ impl DelayedProduce {
         keys
     }
 
-    /// Handles a watched key that was reached or has failed. Returns whether the request can be
-    /// completed.
+    /// Completes a partition with this error code, once its records are committed or this leader
+    /// can no longer commit them. Returns whether the request can be completed.
     pub fn complete_partition(&mut self, key: ProduceWatchKey, error: i16) -> bool {
         let (index, offset) = key;
         for status in &mut self.partitions {

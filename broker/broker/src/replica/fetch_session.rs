@@ -1,9 +1,9 @@
-//! Incremental fetch sessions (KIP-227): they store the partitions that a follower or consumer
-//! fetches, so that its next requests contain only differences, and the responses only changes.
+//! Incremental fetch sessions (KIP-227). A session caches the partitions that a follower or
+//! consumer fetches, so that later requests and responses contain only changes.
 //!
-//! Every fetch has a session while it is processed; without an incremental session, it ends with
-//! the response. A session has a queue of the partitions that may have something to return. A fetch
-//! reads only these, however many partitions the session has.
+//! Every fetch has a session while it is processed. A non-incremental session ends with the
+//! response. Each session has a queue of the partitions that may have data to return, and a fetch
+//! reads only those, regardless of the session's size.
 
 use std::collections::VecDeque;
 
@@ -26,13 +26,12 @@ const CACHE_SLOTS: usize = 1_000;
 /// A session that has not been used for this long may be evicted (`FetchSession.evictionMs`).
 const EVICTION_AGE: Duration = Duration::from_secs(120);
 
-/// The first key of sessions for a single request. Smaller keys are the ids of incremental
-/// sessions.
+/// The first key for single-request sessions. Smaller keys are incremental session ids.
 const FIRST_SESSIONLESS_KEY: u64 = 1 << 32;
 
 #[derive(Clone, Debug)]
 pub(super) struct CachedPartition {
-    /// Empty while this broker does not know the id of the topic.
+    /// Empty while this broker cannot resolve the topic id.
     pub topic_name: TopicName,
     pub partition: i32,
     /// Set once the partition exists on this broker.
@@ -41,9 +40,9 @@ pub(super) struct CachedPartition {
     pub leader_epoch: LeaderEpoch,
     pub fetch_offset: Offset,
     pub last_fetched_epoch: LeaderEpoch,
-    /// `ZERO` if the client has not named it.
+    /// `ZERO` if the client did not send a topic id.
     pub topic_id: Uuid,
-    /// Of the follower's own log.
+    /// The follower's log start offset.
     pub log_start_offset: Offset,
     pub max_bytes: usize,
     /// The value that the client last received in this session, `UNKNOWN` if it must be sent.
@@ -56,29 +55,31 @@ pub(super) struct CachedPartition {
 
 #[derive(Debug)]
 pub(super) struct FetchSession {
-    /// 0 for a session for a single request.
+    /// The session id, or 0 for a single-request session.
     pub id: i32,
     /// The expected epoch of the next request.
     pub epoch: i32,
     /// The follower that owns the session, `NONE` for a consumer.
     pub replica_id: BrokerId,
-    /// In its last request.
+    /// The follower's broker epoch in its last request.
     replica_epoch: BrokerEpoch,
     partitions: Vec<CachedPartition>,
     /// Partitions that may have something to return. Those that last returned records are at the
     /// end.
     queue: Vec<u32>,
-    /// The time at which all partitions outside the queue were caught up.
+    /// The time of the last fetch, at which the follower was caught up on all partitions that are
+    /// not queued.
     pub last_fetch_time: WallTime,
     last_used: Instant,
-    /// The delayed request of this session.
+    /// The session's delayed fetch, if any.
     pub delayed_fetch: Option<RequestId>,
     retry_scheduled: bool,
     partition_count: usize,
     free_entries: Vec<u32>,
-    /// Whether its requests have the ids of topics instead of their names.
+    /// Whether the session's requests identify topics by id rather than by name.
     uses_topic_ids: bool,
-    /// The entries of partitions, in the one of these that the requests use.
+    /// Partition entries by topic name. Only this index or the index by id is used, depending on
+    /// the request version.
     by_name: SortedMap<StrBytes, SortedMap<i32, u32>>,
     by_id: SortedMap<(Uuid, i32), u32>,
 }
@@ -135,13 +136,16 @@ impl FetchSession {
         self.queue.iter().map(|entry| (*entry, self.partition(*entry)))
     }
 
-    /// Adds a partition, or updates its position. Returns a new entry.
+    /// Adds a partition or updates its position. Returns the entry if it is new.
     fn add_or_update(&mut self, requested: &FetchPartition) -> Option<u32> {
         let FetchPartition { topic, topic_id, partition, .. } = requested;
         let known = if self.uses_topic_ids {
             self.by_id.get(&(*topic_id, *partition)).copied()
         } else {
-            self.by_name.get(&topic.0).and_then(|of_topic| of_topic.get(partition)).copied()
+            self.by_name
+                .get(&topic.0)
+                .and_then(|topic_entries| topic_entries.get(partition))
+                .copied()
         };
         let entry = known.unwrap_or_else(|| self.add(topic, *topic_id, *partition));
         let partition = self.partition_mut(entry);
@@ -177,7 +181,8 @@ impl FetchSession {
             entry
         } else {
             self.partitions.push(cached);
-            u32::try_from(self.partitions.len() - 1).expect("a request names fewer partitions")
+            u32::try_from(self.partitions.len() - 1)
+                .expect("the partition count fits in the entry index")
         };
         if self.is_incremental() && self.uses_topic_ids {
             self.by_id.insert((topic_id, partition), entry);
@@ -193,16 +198,16 @@ impl FetchSession {
         let entry = if self.uses_topic_ids {
             self.by_id.remove(&(*topic_id, *partition))?
         } else {
-            let of_topic = self.by_name.get_mut(&topic.0)?;
-            let entry = of_topic.remove(partition)?;
-            if of_topic.is_empty() {
+            let topic_entries = self.by_name.get_mut(&topic.0)?;
+            let entry = topic_entries.remove(partition)?;
+            if topic_entries.is_empty() {
                 self.by_name.remove(&topic.0);
             }
             entry
         };
         let cached = self.partition_mut(entry);
         cached.requested = false;
-        // An entry that is still in the queue is reused only after it has been removed from there.
+        // A queued entry is only reused after it has been dequeued.
         if !cached.queued {
             self.free_entries.push(entry);
         }
@@ -210,15 +215,16 @@ impl FetchSession {
         Some(entry)
     }
 
-    /// In a migration, a follower gets another epoch without a restart. Its idle partitions must
-    /// learn of that, too.
+    /// During a migration, a follower's broker epoch changes without a restart. The new epoch must
+    /// also be recorded for its idle partitions.
     fn set_replica_epoch(&mut self, epoch: BrokerEpoch) {
         if std::mem::replace(&mut self.replica_epoch, epoch) != epoch {
             (0..).take(self.partitions.len()).for_each(|entry| self.enqueue(entry));
         }
     }
 
-    /// Finds the names for ids. A partition without one has an error, and so stays in the queue.
+    /// Resolves topic ids to names. A partition with an unknown id has an error, so it stays in the
+    /// queue.
     fn resolve_topic_names(&mut self, metadata: &MetadataCache) {
         for &entry in &self.queue {
             let partition = &mut self.partitions[entry as usize];
@@ -262,17 +268,17 @@ struct FetchWatcher {
     replica: BrokerId,
 }
 
-/// A change of a partition.
+/// A change to a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PartitionChange {
     Appended,
     HighWatermark,
     Isr,
     LogStart,
-    /// This broker leads it in a new epoch. Fetches that expect another epoch fail when they
-    /// expire, not at once (`Partition.makeLeader`).
+    /// This broker leads the partition in a new epoch. Fetches that expect another epoch fail when
+    /// they expire, not immediately (`Partition.makeLeader`).
     LeaderEpoch,
-    /// This broker no longer leads it, it was deleted, or it is no longer blocked.
+    /// This broker no longer leads the partition, or the partition was deleted or unblocked.
     Role,
 }
 
@@ -297,9 +303,9 @@ impl FetchSessionCache {
         self.sessions.get_mut(&key)
     }
 
-    /// Finds or creates the session of a request, and updates its partitions
-    /// (`FetchManager.newContext`). Returns its key or an error code. Delayed fetches that this
-    /// ends are added to `aborted`, with their error codes.
+    /// Finds or creates a request's session and updates its partitions (`FetchManager.newContext`).
+    /// Returns the session key or an error code. Delayed fetches that must be aborted as a result
+    /// are added to `aborted`, with their error codes.
     pub fn find_or_create(
         &mut self,
         request: &FetchRequest,
@@ -333,7 +339,7 @@ impl FetchSessionCache {
                 }
             }
         } else {
-            let session = self.sessions.get_mut(&id_key).filter(|it| it.is_incremental());
+            let session = self.sessions.get_mut(&id_key).filter(|session| session.is_incremental());
             let session = session.ok_or(error::FETCH_SESSION_ID_NOT_FOUND)?;
             if session.epoch != request.session_epoch {
                 return Err(error::INVALID_FETCH_SESSION_EPOCH);
@@ -349,26 +355,28 @@ impl FetchSessionCache {
             id_key
         };
         for forgotten in &request.forgotten {
-            let session = self.sessions.get_mut(&key).expect("the session of this request");
+            let session = self.sessions.get_mut(&key).expect("the request's session exists");
             if let Some(entry) = session.forget(forgotten) {
                 let index = session.partition_mut(entry).index.take();
                 self.unwatch(key, entry, index);
             }
         }
         for requested in &request.partitions {
-            let session = self.sessions.get_mut(&key).expect("the session of this request");
+            let session = self.sessions.get_mut(&key).expect("the request's session exists");
             let Some(entry) = session.add_or_update(requested) else { continue };
             let name = if uses_topic_ids {
                 metadata.topic_name(requested.topic_id)
             } else {
                 Some(&requested.topic)
             };
-            if let Some(index) = name.and_then(|it| partitions.index_of(it, requested.partition)) {
+            if let Some(index) =
+                name.and_then(|name| partitions.index_of(name, requested.partition))
+            {
                 self.watch(key, entry, index);
             }
         }
         if uses_topic_ids {
-            let session = self.sessions.get_mut(&key).expect("the session of this request");
+            let session = self.sessions.get_mut(&key).expect("the request's session exists");
             session.resolve_topic_names(metadata);
         }
         Ok(key)
@@ -388,13 +396,14 @@ impl FetchSessionCache {
         }
     }
 
-    /// The session to evict for a new one: the previous session of the same follower, or if the
-    /// cache is full, an unused session or (only for a follower) a consumer's. `Ok(None)` if there
-    /// is room, an error if no session may be evicted.
+    /// Selects a session to evict in favour of a new one. This is the same follower's previous
+    /// session or, if the cache is full, an idle session or (only for a follower) a consumer's
+    /// session. Returns `Ok(None)` if there is room, and an error if no session can be evicted.
     #[inline(never)]
     fn session_to_evict(&self, replica: BrokerId, now: Instant) -> Result<Option<u64>, ()> {
         let incremental = || self.sessions.iter().filter(|(_, session)| session.is_incremental());
-        let mut own = incremental().filter(|(_, it)| replica.is_some() && it.replica_id == replica);
+        let mut own =
+            incremental().filter(|(_, session)| replica.is_some() && session.replica_id == replica);
         if let Some((key, _)) = own.next() {
             return Ok(Some(*key));
         }
@@ -402,7 +411,8 @@ impl FetchSessionCache {
             return Ok(None);
         }
         let oldest = incremental().min_by_key(|(_, session)| session.last_used);
-        let unused = oldest.filter(|(_, it)| now.duration_since(it.last_used) > EVICTION_AGE);
+        let unused =
+            oldest.filter(|(_, session)| now.duration_since(session.last_used) > EVICTION_AGE);
         let of_consumers = || incremental().filter(|(_, session)| !session.replica_id.is_some());
         let smallest = || of_consumers().min_by_key(|(_, session)| session.partition_count);
         let evicted = unused.or_else(|| replica.is_some().then(smallest).flatten());
@@ -421,7 +431,7 @@ impl FetchSessionCache {
 
     // -- watched partitions
 
-    /// From now on, notifies a session of changes of this partition.
+    /// Subscribes a session to changes to this partition.
     pub fn watch(&mut self, key: u64, entry: u32, index: PartitionIndex) {
         let Some(session) = self.sessions.get_mut(&key) else { return };
         session.partition_mut(entry).index = Some(index);
@@ -454,8 +464,8 @@ impl FetchSessionCache {
         self.watchers_of(index).iter().any(|watcher| watcher.session == key)
     }
 
-    /// The followers whose last fetch did not read this partition because it had nothing new, with
-    /// the times of these fetches.
+    /// The followers whose last fetch did not read this partition because it had nothing new, each
+    /// with the time of that fetch.
     pub fn idle_followers(
         &self,
         index: PartitionIndex,

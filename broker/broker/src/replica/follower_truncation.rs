@@ -1,5 +1,5 @@
-//! Decides how a follower truncates its log before it fetches, with one of Kafka's three
-//! mechanisms. The decisions have no side effects.
+//! Decides how a follower truncates its log before fetching, using one of Kafka's three truncation
+//! mechanisms. These functions have no side effects.
 //!
 //! ```text
 //!   start ─┬─► truncate (no epoch known, or by high watermark) ──────────────────────► fetch
@@ -24,11 +24,12 @@ pub(super) enum TruncationStart {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct OffsetTruncationState {
     pub offset: Offset,
-    /// If false, the follower sends another request, for its then latest epoch.
+    /// If false, the follower sends another request for the latest epoch that remains after
+    /// truncating.
     pub truncation_completed: bool,
 }
 
-/// The first step of a follower with the latest epoch `latest`.
+/// The first truncation step for a follower whose latest epoch is `latest`.
 pub(super) fn start_truncation(
     mechanism: Truncation,
     latest: Option<LeaderEpoch>,
@@ -67,10 +68,11 @@ pub(super) fn offset_truncation_state(
     OffsetTruncationState { offset: offset.min(log_end), truncation_completed }
 }
 
-/// The offset at which a follower continues after OFFSET_OUT_OF_RANGE, given the current start and
-/// end of the leader's log (`AbstractFetcherThread.fetchOffsetAndTruncate`): the leader's end if it
-/// is before the follower's end, or the leader's start if it is after the follower's end. Otherwise
-/// the leader has appended records in the meantime, and the follower keeps its log (KAFKA-2143).
+/// The offset at which a follower resumes after OFFSET_OUT_OF_RANGE, given the leader's current log
+/// start and end offsets (`AbstractFetcherThread.fetchOffsetAndTruncate`). This is the leader's end
+/// offset if it is before the follower's end offset, or the leader's start offset if it is after
+/// the follower's end offset. Otherwise, the leader has appended records in the meantime and the
+/// follower keeps its log (KAFKA-2143).
 pub(super) fn offset_after_out_of_range(
     own_end: Offset,
     leader_start: Offset,
@@ -189,10 +191,10 @@ mod tests {
         }
     }
 
-    /// KIP-279 (KAFKA-6361): each replica has been leader without the other, then the first one
+    /// KIP-279 (KAFKA-6361): each replica leads while the other is offline, then the first replica
     /// leads again.
     #[test]
-    fn after_fast_leader_changes_one_request_is_not_enough() {
+    fn fast_leader_changes_need_multiple_epoch_requests() {
         for mechanism in ALL {
             let mut leader = Log::new(&[(0, 1), (1, 2)]);
             leader.begin_epoch(3);
@@ -202,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn after_out_of_range_a_follower_keeps_what_the_leader_may_still_have() {
+    fn out_of_range_keeps_records_that_the_leader_may_still_have() {
         for (own_end, start, end, continues_at) in
             [(10, 0, 7, 7), (10, 12, 20, 12), (10, 0, 20, 10), (10, 10, 10, 10)]
         {
@@ -212,7 +214,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whether the elections are clean or unclean.
+        /// The property holds for both clean and unclean elections.
         #[test]
         fn repeated_requests_leave_no_divergence(
             epochs in prop::collection::vec((0_usize..3, 0_u32..4, 0_usize..3, 0_usize..5), 1..12),

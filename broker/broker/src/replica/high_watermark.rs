@@ -8,7 +8,7 @@ use super::isr::{FollowerState, LeaderState};
 
 /// The lowest log end offset of the leader, the ISR, and eligible followers that were caught up
 /// within `max_lag` and may therefore be about to join the ISR (`Partition.maybeIncrementLeaderHW`,
-/// KAFKA-4485). Also returns the follower outside the ISR that has decided it, if one has.
+/// KAFKA-4485). Also returns the follower outside the ISR that determined the offset, if any.
 pub(super) fn committed_offset(
     leader: &LeaderState,
     log_end: Offset,

@@ -10,7 +10,7 @@ use crate::log::{Log, LogManager};
 use crate::metadata_cache::MetadataCache;
 
 /// The index of a partition on this broker. Sessions, fetchers and delayed requests use it to find
-/// the partition without comparing names. It is not reused after the partition was deleted.
+/// the partition without comparing names. Indexes of deleted partitions are not reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct PartitionIndex(u32);
 
@@ -37,7 +37,7 @@ impl HostedPartitions {
         self.index_by_name.get_by_name(topic, partition).copied()
     }
 
-    /// A partition's name that shares the topic's allocation with other partitions.
+    /// Builds a partition name that shares the topic name's allocation with other partitions.
     pub fn topic_partition(&self, topic: &str, partition: i32) -> TopicPartition {
         self.index_by_name.topic_partition(topic, partition)
     }
@@ -51,7 +51,8 @@ impl HostedPartitions {
     }
 
     pub fn insert(&mut self, partition: Partition) -> PartitionIndex {
-        let count = u32::try_from(self.partitions.len()).expect("fewer partitions than 2^32");
+        let count =
+            u32::try_from(self.partitions.len()).expect("a broker has fewer than 2^32 partitions");
         self.index_by_name.insert(&partition.id, PartitionIndex(count));
         self.partitions.push(Some(Box::new(partition)));
         PartitionIndex(count)
@@ -80,7 +81,7 @@ impl HostedPartitions {
     }
 }
 
-/// The partitions of this broker, with their logs, for reading.
+/// A read-only view of this broker's partitions and their logs.
 #[derive(Clone, Copy)]
 pub(super) struct LocalReplicas<'a> {
     pub partitions: &'a HostedPartitions,

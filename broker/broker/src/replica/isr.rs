@@ -1,5 +1,5 @@
-//! The in-sync replicas of a partition: the leader's state of its followers, and which of them
-//! leave or join the ISR.
+//! A partition's in-sync replicas: the leader's view of its followers, and the rules for shrinking
+//! and expanding the ISR.
 //!
 //! A leader proposes a new ISR to its control plane. Until the result is known, records are
 //! committed only when the members of both ISRs have them. Before Kafka 2.7, the partition is
@@ -15,26 +15,27 @@ use crate::mechanism::IsrExpand;
 /// The state that only the leader of a partition has.
 #[derive(Debug)]
 pub(super) struct LeaderState {
-    /// As last confirmed by the control plane, in the same order.
+    /// The ISR as last confirmed by the control plane, in the same order.
     pub isr: Vec<BrokerId>,
     /// The log end offset when this epoch began.
     pub epoch_start_offset: Offset,
-    /// In the order of the assignment.
+    /// The followers, in assignment order.
     pub followers: Vec<FollowerState>,
     pub isr_update: Option<IsrUpdate>,
-    /// The partition epoch in which an update was last rejected. Each one is reported once.
+    /// The partition epoch in which an update was last rejected, so that each rejection is reported
+    /// once.
     pub rejected_partition_epoch: Option<i32>,
 }
 
-/// A pending change of the ISR.
+/// A pending ISR change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct IsrUpdate {
     pub isr: Vec<BrokerId>,
-    /// The number of its proposal; 0 if no answer is expected.
+    /// The proposal number, or 0 if no response is expected.
     pub number: u64,
 }
 
-/// A new ISR, and the state that it is to replace (`AlterPartitionItem`).
+/// A proposed ISR, and the partition state that it replaces (`AlterPartitionItem`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IsrProposal {
     pub(super) number: u64,
@@ -44,7 +45,7 @@ pub struct IsrProposal {
     pub leader_epoch: LeaderEpoch,
     pub partition_epoch: i32,
     pub old_isr: Vec<BrokerId>,
-    /// Each member with the registration in which it has last fetched, or `UNKNOWN` (KIP-903).
+    /// Each member with the broker epoch of its last fetch, or `UNKNOWN` (KIP-903).
     pub isr: Vec<(BrokerId, BrokerEpoch)>,
 }
 
@@ -53,26 +54,27 @@ pub enum IsrUpdateResult {
     Committed {
         partition_epoch: i32,
     },
-    /// The old ISR is still in force.
+    /// The old ISR remains in effect.
     NotApplied,
-    /// There is a later state, which the leader does not know yet.
+    /// A newer partition state exists, which the leader has not received yet.
     Rejected,
-    /// It was accepted as a part of a later leader epoch.
+    /// The proposal was accepted as part of a later leader epoch.
     Superseded,
-    /// Nobody knows, and a blocked partition continues with the old ISR.
+    /// The outcome is unknown. A blocked partition continues with the old ISR.
     Abandoned,
 }
 
-/// The leader's state of a follower, updated by its fetches (`kafka.cluster.Replica`).
+/// The leader's view of a follower, updated by the follower's fetches (`kafka.cluster.Replica`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct FollowerState {
     pub id: BrokerId,
-    /// The registration in which it has last fetched.
+    /// The broker epoch of the follower's last fetch.
     pub broker_epoch: BrokerEpoch,
-    /// The offset of its last fetch, `UNKNOWN` before the first, less while it copies old bytes.
+    /// The follower's last fetch offset. `UNKNOWN` before the first fetch, and below `UNKNOWN`
+    /// while the follower replicates pre-existing data.
     pub log_end_offset: Offset,
     pub log_start_offset: Offset,
-    /// When it last had all records of the leader.
+    /// When the follower was last fully caught up with the leader.
     last_caught_up_time: WallTime,
     last_fetch_time: WallTime,
     last_fetch_leader_log_end_offset: Offset,
@@ -94,8 +96,9 @@ impl FollowerState {
     }
 
     /// Updates the state after a fetch (`Replica.updateFetchState`). A follower that is always
-    /// slightly behind is considered caught up if it has reached the leader's log end offset at its
-    /// previous fetch (KAFKA-4485). Returns whether the follower's log end offset has changed.
+    /// slightly behind is considered caught up if it has reached the log end offset that the leader
+    /// had at the time of the previous fetch (KAFKA-4485). Returns whether the follower's log end
+    /// offset has changed.
     pub fn update_fetch_state(&mut self, from: Offset, at: WallTime, leader_end: Offset) -> bool {
         if from >= leader_end {
             self.last_caught_up_time = self.last_caught_up_time.max(at);
@@ -132,8 +135,8 @@ impl FollowerState {
         self.last_caught_up_time = if in_sync { now } else { WallTime::default() };
     }
 
-    /// Whether it was last caught up more than `max_lag` ago. Never true because the clock was set
-    /// back.
+    /// Whether the follower was last caught up more than `max_lag` ago. Setting the clock back
+    /// never makes this true.
     pub fn exceeds_max_lag(&self, now: WallTime, max_lag: Duration) -> bool {
         let lag = now.as_micros().saturating_sub(self.last_caught_up_time.as_micros());
         lag > max_lag.as_micros()
@@ -149,14 +152,15 @@ impl LeaderState {
         self.followers.iter_mut().find(|follower| follower.id == id)
     }
 
-    /// Whether records are committed only once this replica has them: it is in the ISR or about to
-    /// join it.
+    /// Whether this replica must have a record before the record is committed, because it is in the
+    /// ISR or about to join.
     pub fn is_in_maximal_isr(&self, id: BrokerId) -> bool {
         let is_joining = |update: &IsrUpdate| update.isr.contains(&id);
         self.isr.contains(&id) || self.isr_update.as_ref().is_some_and(is_joining)
     }
 
-    /// Lists when the in-sync followers that lack records begin to lag.
+    /// Lists the times at which in-sync followers that are missing records will exceed the maximum
+    /// lag.
     pub fn list_countdowns(&self, log_end: Offset, max_lag: Duration, countdowns: &mut Countdowns) {
         for follower in &self.followers {
             if follower.log_end_offset != log_end && self.isr.contains(&follower.id) {

@@ -1,5 +1,4 @@
-//! The control requests LeaderAndIsr and StopReplica, and the epochs that protect against outdated
-//! ones.
+//! The LeaderAndIsr and StopReplica control requests, and the epochs that fence stale requests.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -32,7 +31,7 @@ pub struct LeaderAndIsrPartition {
     pub replicas: Vec<BrokerId>,
     /// Whether the replica keeps its role if the new leader is not in the metadata cache.
     pub needs_live_leader: bool,
-    /// Whether a transaction coordinator loads its partition again if it stays the leader in a new
+    /// Whether a transaction coordinator reloads its partition when it remains leader in a new
     /// epoch (`BrokerMetadataPublisher.updateCoordinator`).
     pub reloads_transactions: bool,
 }
@@ -53,7 +52,7 @@ impl LeaderAndIsrPartition {
     }
 }
 
-/// The command of a control request for one partition.
+/// The action that a control request specifies for one partition.
 #[derive(Debug)]
 pub enum PartitionCommand {
     /// The topic config is used for a new log.
@@ -63,14 +62,14 @@ pub enum PartitionCommand {
     },
 }
 
-/// The sender of a control request, and the broker registration for which it is meant.
+/// A control request's sender, and the broker epoch that the request is addressed to.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ControlRequestHeader {
     api: &'static str,
     controller: BrokerId,
     controller_epoch: ControllerEpoch,
     broker_epoch: BrokerEpoch,
-    /// Whether the controller is that of a quorum to which the cluster migrates.
+    /// Whether the request comes from a KRaft controller during a migration.
     is_from_quorum: bool,
 }
 
@@ -105,9 +104,9 @@ impl ControlRequestHeader {
 /// A control request in progress.
 #[derive(Debug)]
 pub(super) struct ControlRequest {
-    /// `None` for commands that need neither a check nor a response.
+    /// `None` for commands that need neither an epoch check nor a response.
     pub sender: Option<(RequestId, ControlRequestHeader)>,
-    /// Only if the response names topics by their ids.
+    /// Only set if the response identifies topics by id.
     topic_ids: Option<SortedMap<m::TopicName, Uuid>>,
     pub epochs_checked: bool,
     pub remaining: VecDeque<(m::TopicName, i32, PartitionCommand)>,
@@ -152,7 +151,8 @@ impl ControlRequest {
             request.broker_epoch,
             request.is_k_raft_controller,
         );
-        let ids = request.topic_states.iter().map(|it| (it.topic_name.clone(), it.topic_id));
+        let ids =
+            request.topic_states.iter().map(|topic| (topic.topic_name.clone(), topic.topic_id));
         let ids: SortedMap<_, Uuid> = ids.collect();
         let ungrouped = request.ungrouped_partition_states.into_iter();
         let ungrouped = ungrouped.map(|state| (state.topic_name.clone(), state));
@@ -194,8 +194,9 @@ impl ControlRequest {
         });
         let by_state = request.topic_states.into_iter().flat_map(|topic| {
             let states = topic.partition_states.into_iter();
-            states
-                .map(move |it| (topic.topic_name.clone(), it.partition_index, it.delete_partition))
+            states.map(move |partition| {
+                (topic.topic_name.clone(), partition.partition_index, partition.delete_partition)
+            })
         });
         let stopped = ungrouped.chain(by_number).chain(by_state);
         let commands = stopped.map(|(topic, number, delete)| {
@@ -204,15 +205,16 @@ impl ControlRequest {
         Self::new(Some((id, header)), commands)
     }
 
-    /// Removes partitions with outdated epochs and those that are not assigned to this broker. The
-    /// partitions that this broker leads come first (`ReplicaManager.becomeLeaderOrFollower`).
+    /// Removes partitions with stale epochs and partitions that are not assigned to this broker.
+    /// Moves the partitions that this broker leads to the front
+    /// (`ReplicaManager.becomeLeaderOrFollower`).
     pub fn filter_and_sort(
         &mut self,
         own_id: BrokerId,
         current_epoch: impl Fn(&str, i32) -> LeaderEpoch,
         matches_topic_id: impl Fn(&str, i32, Uuid) -> bool,
     ) {
-        // A quorum also sends changes of the ISR within an epoch.
+        // A KRaft controller also sends ISR changes within the same leader epoch.
         let accepts_same_epoch = self.sender.is_some_and(|(_, header)| header.is_from_quorum);
         let errors = &mut self.partition_errors;
         self.remaining.retain(|(topic, partition, command)| {
@@ -276,21 +278,21 @@ impl ControlRequest {
     }
 }
 
-/// The epochs that protect a broker against outdated control requests.
+/// The epochs with which a broker fences stale control requests.
 #[derive(Debug)]
 pub(super) struct ControlRequestFence {
-    /// The current registration of this broker.
+    /// This broker's current broker epoch.
     pub broker_epoch: BrokerEpoch,
-    /// In a migration: its second registration, and whether that one counts now
-    /// (`ZkBrokerEpochManager`).
+    /// During a migration, the broker epoch of the KRaft registration.
     pub migration_epoch: BrokerEpoch,
+    /// Whether `migration_epoch` is in effect (`ZkBrokerEpochManager`).
     pub has_quorum_controller: bool,
     /// The epoch of the latest controller whose requests were applied.
     pub controller_epoch: ControllerEpoch,
 }
 
 impl ControlRequestFence {
-    /// The epoch by which the present controller knows this broker.
+    /// The broker epoch under which the current controller knows this broker.
     pub fn current_epoch(&self) -> BrokerEpoch {
         self.epoch_for(self.has_quorum_controller)
     }
@@ -299,8 +301,8 @@ impl ControlRequestFence {
         if is_quorum { self.migration_epoch } else { self.broker_epoch }
     }
 
-    /// Whether a request may be applied: it must be meant for this registration, and come from the
-    /// latest controller. Returns the error code otherwise.
+    /// Checks that a request is addressed to the current broker epoch and comes from the latest
+    /// controller. Returns an error code otherwise.
     pub fn check(
         &mut self,
         request: &ControlRequestHeader,

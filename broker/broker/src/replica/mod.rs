@@ -1,14 +1,15 @@
-//! The replicas on a broker: leaders and followers of partitions, the ISR, produce and fetch
+//! The replicas on a broker: partition leaders and followers, the ISR, and produce and fetch
 //! requests.
 //!
 //! ```text
-//!   replica_manager               coordinates the rest: requests in, responses out
-//!   leader_and_isr, delayed_*, offset_lookup       one kind of request each
-//!   fetch_session, replica_fetcher_manager, replica_fetcher     know what others have, and copy it
-//!   hosted_partitions, partition, isr, high_watermark, follower_truncation     replication itself
-//!   purgatory                     waiting requests of any type
+//!   replica_manager                                          request dispatch and completion
+//!   leader_and_isr, delayed_*, offset_lookup                 one request type each
+//!   fetch_session, replica_fetcher_manager, replica_fetcher  fetch sessions and fetchers
+//!   hosted_partitions, partition, isr,                       replication state and rules
+//!     high_watermark, follower_truncation
+//!   purgatory                                                waiting requests of any type
 //! ```
-//! Imports go down. Records are stored by [`crate::log`].
+//! Each module imports only from modules listed below it. Records are stored by [`crate::log`].
 
 mod delayed_delete_records;
 mod delayed_fetch;
@@ -49,7 +50,8 @@ pub use replica_manager::ReplicaManager;
 pub struct RequestId(pub u64);
 
 impl RequestId {
-    /// The first id of requests that the broker sends to itself, to append for a coordinator.
+    /// The first id for internal requests, which the broker sends to itself to append records for a
+    /// coordinator.
     const FIRST_INTERNAL: u64 = 1 << 63;
 
     pub fn internal(sender: InternalSender, number: u64) -> Self {
@@ -71,22 +73,23 @@ impl RequestId {
     }
 }
 
-/// The parts of the broker that send it produce requests.
+/// The broker components that send internal produce requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InternalSender {
     Groups = 0,
     Transactions = 1,
     Markers = 2,
-    /// Their records are appended however small the ISR is (`CoordinatorPartitionWriter`).
+    /// Consumer group records are appended regardless of the ISR size
+    /// (`CoordinatorPartitionWriter`).
     ConsumerGroups = 3,
 }
 
 /// An output of a [`ReplicaManager`] for the broker.
 ///
-/// Each request ends with exactly one `Response`, `NoResponse` or `CloseConnection`. It may be
-/// `Delayed` once before that: then it waits in a purgatory and releases its request handler. A
-/// request that is neither completed nor delayed keeps its handler, because it is waiting for the
-/// disk, or for a partition whose ISR is being written to ZooKeeper.
+/// Each request ends with exactly one `Response`, `NoResponse` or `CloseConnection`. Before that,
+/// it may be `Delayed` once, in which case it waits in a purgatory and releases its request
+/// handler. A request that is neither completed nor delayed keeps its handler, because it is
+/// waiting for the disk or for a partition whose ISR is being written to ZooKeeper.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ReplicaEvent {
     Response(RequestId, Response),
@@ -96,11 +99,12 @@ pub enum ReplicaEvent {
     /// client.
     CloseConnection(RequestId),
     Delayed(RequestId),
-    /// The response that follows stands for this many [`crate::log::OldBytes`].
+    /// The response that follows represents this many bytes of pre-existing data
+    /// ([`crate::log::OldBytes`]).
     SendOldBytes(RequestId, u64),
-    /// Answered with [`ReplicaManager::complete_isr_update`].
+    /// The control plane replies by calling [`ReplicaManager::complete_isr_update`].
     ProposeIsr(IsrProposal),
-    /// This broker has become the leader of a partition of an internal topic, or no longer is.
+    /// This broker gained or lost leadership of an internal topic partition.
     InternalLeadershipChanged {
         partition: TopicPartition,
         is_leader: bool,
@@ -119,10 +123,10 @@ enum BlockedOn {
     Disk(Ticket),
 }
 
-/// Why the operation of a request on a partition has failed.
+/// Why a request failed for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RequestError {
-    /// The operation is blocked: repeat it later.
+    /// The operation is blocked and must be retried later.
     Blocked(BlockedOn),
     LogDirFailed(DiskError),
     Code(i16),
@@ -146,7 +150,7 @@ impl From<LogError> for RequestError {
             LogError::InvalidRecord | LogError::RejectedRecords(_) => {
                 Self::Code(error::INVALID_RECORD)
             }
-            // Kafka has no code for the exceptions of its codecs.
+            // Kafka has no error code for compression codec exceptions.
             LogError::InvalidCompression => Self::Code(error::UNKNOWN_SERVER_ERROR),
             LogError::TooLarge => Self::Code(error::MESSAGE_TOO_LARGE),
             LogError::LargerThanSegment => Self::Code(error::RECORD_LIST_TOO_LARGE),

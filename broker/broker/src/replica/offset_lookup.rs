@@ -24,9 +24,10 @@ use crate::log::Log;
 pub(super) const LATEST_TIMESTAMP: i64 = -1;
 /// The special timestamp for the first offset.
 pub(super) const EARLIEST_TIMESTAMP: i64 = -2;
-/// For the record with the largest timestamp (KIP-734).
+/// The special timestamp for the record with the largest timestamp (KIP-734).
 const MAX_TIMESTAMP: i64 = -3;
-/// These are about tiered storage (KIP-405, KIP-1005, KIP-1023). Without it, all records are local.
+/// Special timestamps for tiered storage (KIP-405, KIP-1005, KIP-1023). Without tiered storage, all
+/// records are local.
 const EARLIEST_LOCAL_TIMESTAMP: i64 = -4;
 const LATEST_TIERED_TIMESTAMP: i64 = -5;
 const EARLIEST_PENDING_UPLOAD_TIMESTAMP: i64 = -6;
@@ -67,12 +68,12 @@ impl OffsetLookup {
                         *counts.entry(requested.partition_index).or_default() += 1;
                     }
                     let partitions = topic.partitions.iter().map(|requested| {
-                        let refused =
+                        let rejected =
                             |code| Ok(self.partition_offset(requested.partition_index, Err(code)));
                         if counts[&requested.partition_index] > 1 && self.version > 0 {
-                            return refused(error::INVALID_REQUEST);
+                            return rejected(error::INVALID_REQUEST);
                         } else if !is_supported(requested.timestamp, self.version) {
-                            return refused(error::UNSUPPORTED_VERSION);
+                            return rejected(error::UNSUPPORTED_VERSION);
                         }
                         let found = find_offset(
                             &topic.name,
@@ -124,10 +125,14 @@ impl OffsetLookup {
             }
             Err(code) => response.with_error_code(code),
             Ok(None) => response,
-            Ok(Some(it)) if self.version == 0 => response.with_old_style_offsets(vec![it.offset.0]),
-            Ok(Some(it)) => {
-                let epoch = if self.version >= 4 { it.leader_epoch } else { LeaderEpoch::UNKNOWN };
-                let response = response.with_timestamp(it.timestamp).with_offset(it.offset.0);
+            Ok(Some(lookup)) if self.version == 0 => {
+                response.with_old_style_offsets(vec![lookup.offset.0])
+            }
+            Ok(Some(lookup)) => {
+                let epoch =
+                    if self.version >= 4 { lookup.leader_epoch } else { LeaderEpoch::UNKNOWN };
+                let response =
+                    response.with_timestamp(lookup.timestamp).with_offset(lookup.offset.0);
                 response.with_leader_epoch(epoch.0)
             }
         }
@@ -149,8 +154,9 @@ impl OffsetLookup {
     }
 }
 
-/// Whether a request of this version may have this timestamp (KAFKA-17331). Brokers before 3.9
-/// search for an unknown one as if it were a time, and their wrong answer is not simulated.
+/// Whether this request version supports the timestamp (KAFKA-17331). Brokers before 3.9 treat an
+/// unknown special timestamp as an ordinary time. The resulting incorrect response is not
+/// simulated.
 fn is_supported(timestamp: i64, version: i16) -> bool {
     match timestamp {
         EARLIEST_TIMESTAMP.. => true,
@@ -162,7 +168,7 @@ fn is_supported(timestamp: i64, version: i16) -> bool {
     }
 }
 
-/// Separates error codes for the response from operations that are blocked.
+/// Distinguishes an error code for the response from a blocked operation, which must be retried.
 fn code_or_blocked<T>(result: Result<T, RequestError>) -> Result<Result<T, i16>, BlockedOn> {
     match result {
         Ok(found) => Ok(Ok(found)),

@@ -1,5 +1,5 @@
-//! A partition of which this broker is a replica (`kafka.cluster.Partition`): its role, epochs, ISR
-//! and high watermark.
+//! A partition that this broker hosts a replica of (`kafka.cluster.Partition`): its role, epochs,
+//! ISR and high watermark.
 //!
 //! ```text
 //!               leader = this broker            leader = another live broker
@@ -9,7 +9,7 @@
 //! A LeaderAndIsr request whose leader is not alive in this broker's metadata does not change the
 //! role, as in Kafka 2.x. The replica then waits for the next LeaderAndIsr request.
 //!
-//! Methods change the partition and its log, and return the consequences; [`super::ReplicaManager`]
+//! Methods update the partition and its log and return the effects. [`super::ReplicaManager`]
 //! completes the waiting requests.
 
 use std::sync::Arc;
@@ -32,7 +32,7 @@ use crate::log::{AppendOrigin, Log, LogAppendInfo, LogError, LogId};
 use crate::mechanism::{EmptyEpoch, FetchFencing, HighWatermarkUnderMinIsr, IsrExpand, IsrWrite};
 use crate::metadata_cache::MetadataCache;
 
-/// How much a fetch may read.
+/// The size limit for a fetch.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FetchLimit {
     pub max_bytes: usize,
@@ -43,7 +43,7 @@ pub(super) struct FetchLimit {
 #[derive(Debug)]
 pub(super) struct Partition {
     pub id: TopicPartition,
-    /// The topic name for responses, which share its allocation.
+    /// The topic name, stored here so that responses can share its allocation.
     pub topic_name: TopicName,
     pub log: LogId,
     pub min_insync_replicas: u32,
@@ -65,7 +65,7 @@ enum Role {
     Leader(LeaderState),
 }
 
-/// The consequence of a step of an ISR update.
+/// The result of one step of an ISR update.
 pub(super) enum IsrUpdateStep {
     /// Send [`Partition::isr_proposal`] to the control plane.
     Propose,
@@ -168,7 +168,11 @@ impl Partition {
         log: &mut Log,
         cx: &mut BrokerContext<'_>,
     ) {
-        assert_eq!(decision.leader, self.config.id, "{}: another broker is to lead", self.id);
+        assert_eq!(
+            decision.leader, self.config.id,
+            "{}: cannot become leader, because the state names another broker",
+            self.id
+        );
         let epoch_start_offset = log.log_end_offset();
         let now = cx.wall_time();
         log.maybe_assign_epoch_start_offset(decision.leader_epoch, cx);
@@ -204,8 +208,8 @@ impl Partition {
         });
     }
 
-    /// Makes this broker a follower. Returns whether the replica must start again with its leader:
-    /// first truncate its log, then fetch.
+    /// Makes this broker a follower. Returns whether the fetcher must be restarted, which truncates
+    /// the log before fetching.
     pub fn make_follower(
         &mut self,
         decision: &LeaderAndIsrPartition,
@@ -229,8 +233,8 @@ impl Partition {
         !is_same || self.config.mechanisms.fetch_fencing != FetchFencing::Off
     }
 
-    /// Takes over the ISR and the replicas of a later state in the same leader epoch (KAFKA-15021).
-    /// Returns whether this broker leads the partition and did not know that state.
+    /// Adopts the ISR and replicas of a newer partition state within the same leader epoch
+    /// (KAFKA-15021). Returns whether this broker leads the partition and the state was new to it.
     pub fn update_assignment_and_isr(
         &mut self,
         decision: &LeaderAndIsrPartition,
@@ -257,7 +261,7 @@ impl Partition {
         invariant!(
             self.config.mechanisms,
             decision.leader_epoch > self.leader_epoch,
-            "{}: a role in leader epoch {} follows one in epoch {}",
+            "{}: role change to leader epoch {} after epoch {}",
             self.id,
             decision.leader_epoch,
             self.leader_epoch
@@ -274,7 +278,7 @@ impl Partition {
         self.leader().ok_or(error::NOT_LEADER_OR_FOLLOWER)
     }
 
-    /// The same for a request that a follower may answer, too.
+    /// Checks only the leader epoch, for requests that a follower may also serve.
     #[inline]
     pub fn check_leader_epoch(&self, expected: LeaderEpoch) -> Result<(), i16> {
         if self.config.mechanisms.fetch_fencing != FetchFencing::Off {
@@ -288,8 +292,9 @@ impl Partition {
         Ok(())
     }
 
-    /// Where the log of a follower with this last epoch and end offset leaves the leader's, if it
-    /// does (`Partition.readRecords`). Returns the error code if that is not known.
+    /// The point at which the log of a follower with this last epoch and end offset diverges from
+    /// the leader's log, if it does (`Partition.readRecords`). Returns an error code if this cannot
+    /// be determined.
     #[inline]
     pub fn diverging_epoch(
         &self,
@@ -337,14 +342,14 @@ impl Partition {
         invariant!(
             cx,
             self.leader().is_some(),
-            "{}: only the leader appends the records of clients",
+            "{}: only the leader may append client records",
             self.id
         );
         log.append_as_leader(records, self.leader_epoch, origin, cx)
     }
 
-    /// The error code for committed records, because the ISR may have shrunk since they were
-    /// appended.
+    /// The error code to return once records are committed. It is not always NONE, because the ISR
+    /// may have shrunk since they were appended.
     pub fn error_after_commit(&self) -> i16 {
         if self.is_under_min_isr() { error::NOT_ENOUGH_REPLICAS_AFTER_APPEND } else { error::NONE }
     }
@@ -408,13 +413,13 @@ impl Partition {
         Ok(Some(records))
     }
 
-    /// The offset before which consumers may read.
+    /// The exclusive upper bound of the offsets that consumers may read.
     pub fn last_fetchable_offset(&self, log: &Log, read_committed: bool) -> Offset {
         defect!(self.config.mechanisms, ServesOpenTransactions => return log.high_watermark());
         if read_committed { log.last_stable_offset() } else { log.high_watermark() }
     }
 
-    /// Advances the log start offset to `to`, or for -1 to the high watermark
+    /// Advances the log start offset to `to`, or to the high watermark if `to` is -1
     /// (`Partition.deleteRecordsOnLeader`). Returns that offset or the error code.
     pub fn delete_records_on_leader(
         &self,
@@ -458,21 +463,21 @@ impl Partition {
 
     /// See [`FollowerState::record_idle_fetch`].
     pub fn record_idle_fetch(&mut self, replica: BrokerId, at: WallTime, log_end: Offset) {
-        if let Some(follower) = self.leader_mut().and_then(|it| it.follower_mut(replica)) {
+        if let Some(follower) = self.leader_mut().and_then(|leader| leader.follower_mut(replica)) {
             follower.record_idle_fetch(at, log_end);
         }
     }
 
     pub fn set_sent_high_watermark(&mut self, replica: BrokerId, high_watermark: Offset) {
-        if let Some(follower) = self.leader_mut().and_then(|it| it.follower_mut(replica)) {
+        if let Some(follower) = self.leader_mut().and_then(|leader| leader.follower_mut(replica)) {
             follower.last_sent_high_watermark = high_watermark;
         }
     }
 
     // -- high watermark
 
-    /// Advances the high watermark if all relevant replicas have more records. Returns whether it
-    /// has changed.
+    /// Advances the high watermark if all replicas that it depends on have records beyond it.
+    /// Returns whether it has changed.
     pub fn maybe_increment_leader_hw(
         &self,
         log: &mut Log,
@@ -507,13 +512,13 @@ impl Partition {
             has_changed |= (Offset::ZERO..current).contains(&committed);
         });
         if has_changed {
-            let lacks_records = |it: &FollowerState| {
-                it.log_end_offset < committed && leader.is_in_maximal_isr(it.id)
+            let lacks_records = |follower: &FollowerState| {
+                follower.log_end_offset < committed && leader.is_in_maximal_isr(follower.id)
             };
             invariant!(
                 cx,
                 !leader.followers.iter().any(lacks_records),
-                "{}: offset {committed} is committed before all of the ISR have it",
+                "{}: offset {committed} was committed before all in-sync replicas had it",
                 self.id
             );
             self.update_high_watermark(committed, log, cx);
@@ -526,7 +531,7 @@ impl Partition {
         invariant!(
             cx,
             self.leader().is_none(),
-            "{}: the leader fetches from another broker",
+            "{}: the leader must not fetch from another broker",
             self.id
         );
         let known = log.clamp(leaders);
@@ -543,15 +548,20 @@ impl Partition {
         cx.emit(BrokerEvent::HighWatermarkUpdated { partition, offset, as_leader });
     }
 
-    /// Removes all records from `to` on. If `to` is outside the log, the log becomes empty and
-    /// continues there. The high watermark is kept within the log (KAFKA-9491).
+    /// Removes all records at or after `to`. If `to` is outside the log, the log is emptied and
+    /// restarts at `to`. The high watermark is kept within the log (KAFKA-9491).
     pub fn truncate_to(
         &self,
         to: Offset,
         log: &mut Log,
         cx: &mut BrokerContext<'_>,
     ) -> Result<(), DiskError> {
-        invariant!(cx, self.leader().is_none(), "{}: the leader truncates its log", self.id);
+        invariant!(
+            cx,
+            self.leader().is_none(),
+            "{}: the leader must not truncate its log",
+            self.id
+        );
         let before = log.high_watermark();
         if to == log.log_end_offset() && self.config.mechanisms.empty_epoch == EmptyEpoch::Removed {
             log.remove_empty_epoch(cx);
@@ -624,34 +634,34 @@ impl Partition {
             isr: isr.as_slice().into(),
             partition_epoch: self.partition_epoch,
         });
-        self.leader_mut().expect("only leaders propose").isr_update =
+        self.leader_mut().expect("only leaders propose an ISR").isr_update =
             Some(IsrUpdate { isr, number: 0 });
         Some(IsrUpdateStep::Propose)
     }
 
-    /// The current ISR is what a controller has sent, so only the change is judged.
+    /// Validates only the change, because the current ISR came from a controller.
     fn assert_valid_proposal(&self, isr: &[BrokerId]) {
         let id = &self.id;
         let mechanisms = &self.config.mechanisms;
-        let leader = self.leader().expect("only leaders propose");
+        let leader = self.leader().expect("only leaders propose an ISR");
         invariant!(
             mechanisms,
             leader.isr_update.is_none(),
-            "{id}: a second change of the ISR begins"
+            "{id}: an ISR update is already pending"
         );
         invariant!(
             mechanisms,
             isr.contains(&self.config.id) == leader.isr.contains(&self.config.id),
-            "{id}: the leader leaves its own ISR"
+            "{id}: the proposed ISR does not contain the leader"
         );
         invariant!(
             mechanisms,
-            isr.iter().all(|it| leader.isr.contains(it) || leader.follower(*it).is_some()),
-            "{id}: a broker that is no replica joins the ISR"
+            isr.iter().all(|id| leader.isr.contains(id) || leader.follower(*id).is_some()),
+            "{id}: the proposed ISR adds a broker that is not a replica"
         );
     }
 
-    /// Gives the pending update a number, by which its result is recognised.
+    /// Assigns the pending update a proposal number, which identifies its result.
     pub fn isr_proposal(
         &mut self,
         number: u64,
@@ -660,8 +670,9 @@ impl Partition {
     ) -> Option<IsrProposal> {
         self.leader_mut()?.isr_update.as_mut()?.number = number;
         let leader = self.leader()?;
-        let with_epoch =
-            |id: &BrokerId| (*id, leader.follower(*id).map_or(own_epoch, |it| it.broker_epoch));
+        let with_epoch = |id: &BrokerId| {
+            (*id, leader.follower(*id).map_or(own_epoch, |follower| follower.broker_epoch))
+        };
         Some(IsrProposal {
             number,
             partition: self.id.clone(),
@@ -688,8 +699,8 @@ impl Partition {
             IsrUpdateResult::Committed { partition_epoch } => {
                 self.update_isr(update.isr, partition_epoch, cx)
             }
-            // The later state may have a follower that was to join: it counts until that state
-            // arrives (KIP-497).
+            // The newer state may include the joining follower, so the follower stays in the
+            // maximal ISR until that state arrives (KIP-497).
             IsrUpdateResult::Rejected | IsrUpdateResult::Superseded if !is_blocked => {
                 self.leader_mut()?.isr_update = Some(IsrUpdate { number: 0, ..update });
             }
@@ -712,7 +723,7 @@ impl Partition {
         }
     }
 
-    /// Reports that the partition epoch is outdated, once per epoch.
+    /// Reports a stale partition epoch, once per epoch.
     fn report_rejected_isr(&mut self, cx: &mut BrokerContext<'_>) {
         let partition = self.id.clone();
         let partition_epoch = self.partition_epoch;

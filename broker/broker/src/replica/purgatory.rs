@@ -12,7 +12,7 @@ use super::{BlockedOn, RequestId};
 #[derive(Debug)]
 pub(super) struct Purgatory<K, T> {
     requests: SortedMap<RequestId, DelayedRequest<K, T>>,
-    /// No request expires before this time. Most are completed earlier, and that does not move it.
+    /// No request expires before this time. Completing a request early does not update it.
     next_deadline: Instant,
     watchers: SortedSet<(K, RequestId)>,
 }
@@ -76,7 +76,7 @@ impl<K: Ord + Copy, T> Purgatory<K, T> {
             return None;
         }
         self.next_deadline = Instant::NEVER;
-        let (id, first) = self.requests.iter_mut().min_by_key(|(_, it)| it.deadline)?;
+        let (id, first) = self.requests.iter_mut().min_by_key(|(_, request)| request.deadline)?;
         self.next_deadline = first.deadline;
         (first.deadline <= now).then(|| {
             first.deadline = Instant::NEVER;

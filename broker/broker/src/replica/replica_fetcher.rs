@@ -43,12 +43,13 @@ use crate::mechanism::{EmptyEpoch, FetchFencing, Truncation};
 
 const MAX_RESPONSE_BYTES: usize = 100 * 1024 * 1024;
 
-/// What a fetcher can use while it handles an input.
+/// The broker state that a fetcher can use while it handles an input.
 pub(super) struct FetcherContext<'a, 'c> {
     pub broker_epoch: BrokerEpoch,
     pub partitions: &'a HostedPartitions,
     pub log_manager: &'a mut LogManager,
-    /// Consumers may wait for the high watermark of a follower.
+    /// The fetch sessions, in which consumers may be waiting for a follower's high watermark to
+    /// advance.
     pub fetch_sessions: &'a mut FetchSessionCache,
     pub quota: &'a mut ReplicationQuotaManager,
     pub dynamic_config: &'a DynamicBrokerConfig,
@@ -64,16 +65,17 @@ pub(super) struct ReplicaFetcher {
     versions: FetcherApiVersions,
     truncates_on_fetch: bool,
     correlation_id: i32,
-    /// The next response is decoded over it.
+    /// The previous response, whose allocations are reused to decode the next one.
     last_response: Option<Box<Response>>,
     connection: Option<LeaderConnection>,
     partition_states: SortedMap<PartitionIndex, PartitionFetchState>,
-    /// The partitions in these phases, and the delayed ones. All others are in the phase
-    /// `Fetching`.
+    /// The partitions in the `Truncating` phase. Partitions that are neither in this set nor in
+    /// `out_of_range` are in the `Fetching` phase.
     truncating: SortedSet<PartitionIndex>,
     out_of_range: SortedSet<PartitionIndex>,
     delayed: SortedSet<(Instant, PartitionIndex)>,
-    /// Those whose last fetch has not reached the high watermark, or that have had none.
+    /// Partitions whose last fetch did not reach the high watermark, or that have not been fetched
+    /// yet.
     lagging: SortedSet<PartitionIndex>,
     session: FetchSessionHandler,
     /// The remaining partitions of a response that is being processed.
@@ -110,7 +112,7 @@ struct SessionPartition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct FetchPosition {
     leader_epoch: LeaderEpoch,
-    /// Initially the high watermark, until the log is truncated.
+    /// The next offset to fetch. Until the log has been truncated, this is the high watermark.
     fetch_offset: Offset,
     /// `UNKNOWN` unless the log is truncated on fetch.
     last_fetched_epoch: LeaderEpoch,
@@ -128,7 +130,7 @@ struct PartitionFetchState {
 enum FetchPhase {
     Truncating,
     Fetching,
-    /// The leader does not have the offset. Contains the end offset of the leader's log once it is
+    /// The fetch offset is out of range on the leader. Holds the leader's log end offset once it is
     /// known.
     OutOfRange(Option<Offset>),
 }
@@ -224,7 +226,7 @@ impl ReplicaFetcher {
     }
 
     pub fn remove_partition(&mut self, index: PartitionIndex) {
-        // Removes the partition from the sets.
+        // Remove the partition from the phase sets.
         self.update_partition(index, |state| {
             state.phase = FetchPhase::Fetching;
             state.delayed_until = None;
@@ -312,7 +314,7 @@ impl ReplicaFetcher {
         deadline.unwrap_or(Instant::NEVER).min(delay.unwrap_or(Instant::NEVER))
     }
 
-    /// Handles an input of the connection.
+    /// Handles an input from the leader connection.
     pub fn handle(&mut self, input: &Input, fx: &mut FetcherContext<'_, '_>) {
         match (input, &mut self.connection) {
             (Input::Opened { .. }, Some(connection)) => connection.deadline = None,
@@ -347,8 +349,8 @@ impl ReplicaFetcher {
         self.do_work(fx);
     }
 
-    /// The connection was closed or could not be opened: delays the partitions that were waiting
-    /// for it. After a failed fetch, Kafka's thread sleeps, and then delays every partition again
+    /// Handles a closed or failed connection by delaying the partitions that were waiting for it.
+    /// After a failed fetch, Kafka's fetcher thread sleeps, and then delays every partition again
     /// for the same time.
     fn handle_disconnect(&mut self, fx: &FetcherContext<'_, '_>) {
         self.session.epoch = 0;
@@ -376,10 +378,11 @@ impl ReplicaFetcher {
 
     // -- requests
 
-    /// Does everything that is possible now: processes fetched records, truncates logs, and sends
-    /// the next request.
+    /// Makes as much progress as possible: processes fetched records, truncates logs, and sends the
+    /// next request.
     fn do_work(&mut self, fx: &mut FetcherContext<'_, '_>) {
-        let is_waiting = self.connection.as_ref().is_some_and(|it| it.deadline.is_some());
+        let is_waiting =
+            self.connection.as_ref().is_some_and(|connection| connection.deadline.is_some());
         if is_waiting || self.blocked_on.is_some() {
             return;
         }
@@ -414,8 +417,8 @@ impl ReplicaFetcher {
         self.send_request(body, request, fx.cx);
     }
 
-    /// `RemoteLeaderEndPoint.shouldFollowerThrottle`. Kafka asks again for each request, and only
-    /// backs off if nothing else is left to fetch.
+    /// `RemoteLeaderEndPoint.shouldFollowerThrottle`. Kafka re-evaluates this for each request, and
+    /// only backs off if there is nothing else to fetch.
     #[inline(never)]
     fn delay_throttled_partitions(&mut self, fx: &mut FetcherContext<'_, '_>) {
         if !fx.quota.is_quota_exceeded(fx.dynamic_config, fx.cx.now()) {
@@ -464,8 +467,8 @@ impl ReplicaFetcher {
         }
     }
 
-    /// Truncates the logs for which no request to the leader is needed. Returns the latest epochs
-    /// of the others.
+    /// Truncates the logs that can be truncated without asking the leader. Returns the latest epoch
+    /// of each remaining log.
     fn maybe_truncate(
         &mut self,
         fx: &mut FetcherContext<'_, '_>,
@@ -526,7 +529,8 @@ impl ReplicaFetcher {
         (body.into(), FetcherRequest::OffsetForLeaderEpoch(leader_epochs))
     }
 
-    /// Requests the end offsets of the leader's logs, or the start offsets once the ends are known.
+    /// Requests the end offsets of the leader's logs, or the start offsets once the end offsets are
+    /// known.
     fn build_list_offsets_request(&self, fx: &FetcherContext<'_, '_>) -> (Request, FetcherRequest) {
         let needs_end = |index: &&PartitionIndex| {
             self.partition_states[*index].phase == FetchPhase::OutOfRange(None)
@@ -576,7 +580,7 @@ impl ReplicaFetcher {
                 });
             }
         }
-        // Keeps the allocated memory.
+        // Reuse the allocation.
         changed.clear();
         self.session.changed_partitions = changed;
         let config = &self.config;
@@ -655,13 +659,13 @@ impl ReplicaFetcher {
                 Ok(None) => return,
                 frame => frame.ok().flatten(),
             };
-            let answered = frame.and_then(|frame| {
+            let received = frame.and_then(|frame| {
                 let id = kafka_wire::correlation_id(&frame)?;
                 let (_, request) = in_flight.take_if(|(expected, _)| *expected == id)?;
                 *deadline = None;
                 Some((frame, request))
             });
-            if let Some((frame, request)) = answered
+            if let Some((frame, request)) = received
                 && let (api, version) = self.api_and_version(&request)
                 && let mut response = self.last_response.take().unwrap_or_default()
                 && kafka_wire::read_response(&frame, api, version, &mut response).is_ok()
@@ -692,7 +696,7 @@ impl ReplicaFetcher {
                 Response::ListOffsets(body),
                 FetcherRequest::ListOffsets { latest, leader_epochs },
             ) => self.handle_list_offsets_response(body, latest, leader_epochs, fx),
-            _ => unreachable!("a response is decoded as its request"),
+            _ => unreachable!("the response type always matches the request"),
         }
     }
 
@@ -718,7 +722,7 @@ impl ReplicaFetcher {
                 }
             }
         }
-        self.delay_unanswered(pending, fx);
+        self.delay_missing_partitions(pending, fx);
     }
 
     fn truncate_to_epoch_end_offset(
@@ -745,8 +749,8 @@ impl ReplicaFetcher {
         }
     }
 
-    /// Truncates the log of a partition and continues there. Returns false if the disk call would
-    /// block or has failed.
+    /// Truncates a partition's log and resumes fetching from there. Returns false if the disk
+    /// operation would block or failed.
     fn truncate(
         &mut self,
         index: PartitionIndex,
@@ -790,7 +794,7 @@ impl ReplicaFetcher {
                 }
             }
         }
-        self.delay_unanswered(pending, fx);
+        self.delay_missing_partitions(pending, fx);
     }
 
     fn handle_leader_end_offset(
@@ -855,7 +859,7 @@ impl ReplicaFetcher {
         }
     }
 
-    /// Appends fetched records until a disk call would block.
+    /// Appends fetched records until a disk operation would block.
     fn process_fetched_partitions(&mut self, fx: &mut FetcherContext<'_, '_>) {
         while self.blocked_on.is_none()
             && let Some((index, data)) = self.unprocessed.pop_front()
@@ -866,14 +870,15 @@ impl ReplicaFetcher {
         }
     }
 
-    /// Returns false if it has to be repeated when the disk is ready.
+    /// Returns false if the call must be retried when the disk is ready.
     fn process_if_expected(
         &mut self,
         index: PartitionIndex,
         data: &PartitionData,
         fx: &mut FetcherContext<'_, '_>,
     ) -> bool {
-        let requested = self.session.partitions.get(&index).map(|it| it.position.fetch_offset);
+        let requested =
+            self.session.partitions.get(&index).map(|partition| partition.position.fetch_offset);
         // The partition may have been truncated, or removed and added again, since the request
         // was sent.
         let position = self.fetch_position(index);
@@ -897,7 +902,8 @@ impl ReplicaFetcher {
         }
         if data.error_code != error::NONE {
             let requested = self.session.partitions.get(&index);
-            let epoch = requested.map_or(LeaderEpoch::UNKNOWN, |it| it.position.leader_epoch);
+            let epoch =
+                requested.map_or(LeaderEpoch::UNKNOWN, |partition| partition.position.leader_epoch);
             self.handle_partition_error(index, data.error_code, epoch, fx);
             return Ok(());
         }
@@ -924,7 +930,7 @@ impl ReplicaFetcher {
                     }
                 }
                 Err(LogError::Disk(DiskError::WouldBlock(ticket))) => return Err(ticket),
-                // Corrupted in transit: fetch them again.
+                // The records were corrupted in transit, so fetch them again.
                 Err(LogError::Corrupt | LogError::TooLarge | LogError::LargerThanSegment) => {
                     self.delay_partition(index, self.backoff(fx));
                     return Ok(());
@@ -984,7 +990,7 @@ impl ReplicaFetcher {
     }
 
     /// Delays partitions that are missing from a response.
-    fn delay_unanswered(
+    fn delay_missing_partitions(
         &mut self,
         pending: SortedMap<PartitionIndex, LeaderEpoch>,
         fx: &FetcherContext<'_, '_>,
@@ -999,10 +1005,13 @@ impl ReplicaFetcher {
 
 #[inline]
 fn next_fetch_offset(log: &Log) -> Offset {
-    log.old_bytes.as_ref().and_then(|it| it.fetch_offset()).unwrap_or(log.log_end_offset())
+    log.old_bytes
+        .as_ref()
+        .and_then(|old_bytes| old_bytes.fetch_offset())
+        .unwrap_or(log.log_end_offset())
 }
 
-/// Removes a partition from the pending ones of a request.
+/// Removes a partition from a request's pending set.
 fn take_pending(
     pending: &mut SortedMap<PartitionIndex, LeaderEpoch>,
     index: Option<PartitionIndex>,

@@ -12,7 +12,7 @@ use crate::event::BrokerContext;
 
 pub(super) struct ReplicaFetcherManager {
     config: Arc<KafkaConfig>,
-    /// By leader.
+    /// The fetchers, keyed by leader id.
     fetchers: SortedMap<BrokerId, ReplicaFetcher>,
 }
 
@@ -25,14 +25,16 @@ impl ReplicaFetcherManager {
         self.fetchers.values().any(|fetcher| fetcher.conn() == Some(conn))
     }
 
-    /// `NEVER` without a deadline.
+    /// The next wake-up time, or `NEVER` if there is no deadline.
     pub fn wake_at(&self) -> Instant {
         self.fetchers.values().map(ReplicaFetcher::wake_at).fold(Instant::NEVER, Instant::min)
     }
 
-    /// Handles an input of a connection.
+    /// Handles an input from a fetcher's connection.
     pub fn handle(&mut self, conn: Conn, input: &Input, fx: &mut FetcherContext<'_, '_>) {
-        if let Some(fetcher) = self.fetchers.values_mut().find(|it| it.conn() == Some(conn)) {
+        if let Some(fetcher) =
+            self.fetchers.values_mut().find(|fetcher| fetcher.conn() == Some(conn))
+        {
             fetcher.handle(input, fx);
         }
     }

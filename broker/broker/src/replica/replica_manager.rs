@@ -2,9 +2,9 @@
 //! partitions, fetchers and the log manager, and completes the requests that were waiting for a
 //! change.
 //!
-//! A request is completed at once, or delayed in a purgatory without a request handler, or blocked
-//! and keeps its handler. It is blocked by the disk, or by a partition whose ISR is being written
-//! to ZooKeeper. Control requests are processed one at a time, as with Kafka's
+//! A request either completes immediately, is delayed in a purgatory without a request handler, or
+//! is blocked and keeps its handler. Requests block on the disk, or on a partition whose ISR is
+//! being written to ZooKeeper. Control requests are processed one at a time, as with Kafka's
 //! `replicaStateChangeLock`.
 
 use std::collections::VecDeque;
@@ -58,24 +58,25 @@ pub struct ReplicaManager {
     follower_quota: ReplicationQuotaManager,
     read_results: Option<Box<LogReadResults>>,
     delayed_produces: Purgatory<ProduceWatchKey, DelayedProduce>,
-    /// Without keys, because the fetch sessions watch the partitions.
+    /// Delayed fetches. They have no watch keys, because the fetch sessions watch the partitions.
     delayed_fetches: Purgatory<(), DelayedFetch>,
-    /// By deadline.
+    /// Delayed DeleteRecords requests, ordered by deadline.
     delayed_delete_records: Vec<DelayedDeleteRecords>,
     blocked_requests: BlockedRequests<BlockedRequest>,
     /// Sessions whose delayed fetch is waiting for the disk.
     sessions_awaiting_disk: SortedMap<Ticket, Vec<u64>>,
     fence: ControlRequestFence,
-    /// The first one is being processed.
+    /// Queued control requests. The first one is being processed.
     control_requests: VecDeque<ControlRequest>,
     control_request_blocked_on: Option<Ticket>,
     last_isr_proposal: u64,
     /// Partitions that are blocked until their ISR is written, and when to report it; `NEVER` if
     /// already reported.
     blocked_partitions: SortedMap<PartitionIndex, Instant>,
-    /// A partition is no longer blocked: retry the requests that were waiting for it.
+    /// Set when a partition is unblocked, so that the requests waiting for it are retried.
     partition_unblocked: bool,
-    /// The next partition for the ISR shrink task that is in progress, and the previous one.
+    /// The next partition that the running ISR shrink task checks. `last_shrunk_partition` is the
+    /// last one that it checked.
     isr_shrink_position: Option<PartitionIndex>,
     last_shrunk_partition: Option<PartitionIndex>,
     next_isr_shrink: Option<Instant>,
@@ -91,7 +92,7 @@ enum BlockedRequest {
     Lookup(OffsetLookup),
 }
 
-/// What the replica manager can use while it handles an input.
+/// The broker state that the replica manager can use while it handles an input.
 struct RequestContext<'a, 'c> {
     cx: &'a mut BrokerContext<'c>,
     metadata: &'a MetadataCache,
@@ -111,7 +112,8 @@ impl<'a, 'c> RequestContext<'a, 'c> {
         self.events.push(ReplicaEvent::Response(id, response.into()));
     }
 
-    /// Events are large: this one is written in its place instead of being copied there.
+    /// Emits `Delayed`. Events are large, so this one is constructed in place instead of being
+    /// copied.
     #[inline(always)]
     fn delay(&mut self, id: RequestId) {
         self.events.extend(once_with(|| ReplicaEvent::Delayed(id)));
@@ -157,13 +159,13 @@ impl ReplicaManager {
         }
     }
 
-    /// Sets the registration for which control requests must be meant.
+    /// Sets the broker epoch that control requests must carry.
     pub fn set_broker_epoch(&mut self, epoch: BrokerEpoch) {
         self.fence.broker_epoch = epoch;
         self.log_manager.broker_epoch = epoch;
     }
 
-    /// Whether this request of a quorum will be rejected.
+    /// Whether this request from a KRaft controller is stale and will be rejected.
     pub fn is_outdated(&self, request: &m::LeaderAndIsrRequest) -> bool {
         request.controller_epoch < self.fence.controller_epoch.0
             || request.broker_epoch < self.fence.migration_epoch.0
@@ -173,7 +175,7 @@ impl ReplicaManager {
         self.fence.migration_epoch = epoch;
     }
 
-    /// Whether the last UpdateMetadata came from the quorum to which the cluster migrates.
+    /// Whether the last UpdateMetadata request came from a KRaft controller during a migration.
     pub fn has_quorum_controller(&self) -> bool {
         self.fence.has_quorum_controller
     }
@@ -202,7 +204,7 @@ impl ReplicaManager {
         }
     }
 
-    /// When it needs the next input.
+    /// The time of the next wake-up.
     #[inline(always)]
     pub fn wake_at(&self) -> Option<Instant> {
         Instant::earliest([
@@ -212,12 +214,12 @@ impl ReplicaManager {
             self.delayed_fetches.next_deadline(),
             self.delayed_delete_records.first().map(|delayed| delayed.deadline),
             if self.isr_shrink_position.is_none() { self.next_isr_shrink } else { None },
-            // When to report them.
+            // The times at which blocked partitions are reported.
             self.blocked_partitions.values().min().copied(),
         ])
     }
 
-    /// Handles any input that concerns it: connections of fetchers, disk responses, timeouts.
+    /// Handles fetcher connection events, disk responses and timeouts.
     pub fn handle(
         &mut self,
         input: &Input,
@@ -241,19 +243,19 @@ impl ReplicaManager {
         self.complete_delayed_requests(ctx);
     }
 
-    /// `refusals` is empty, or has an error code for each partition of the request.
+    /// `rejections` is either empty or has an error code for each partition in the request.
     pub fn produce(
         &mut self,
         id: RequestId,
         request: &ProduceRequest,
-        refusals: &[i16],
+        rejections: &[i16],
         metadata: &MetadataCache,
         cx: &mut BrokerContext<'_>,
         events: &mut Vec<ReplicaEvent>,
     ) {
         let ctx = &mut RequestContext::new(metadata, cx, events);
         let mut produce = DelayedProduce::new(id, request, metadata);
-        produce.refuse(refusals);
+        produce.reject(rejections);
         self.append_records(produce, ctx);
         self.complete_delayed_requests(ctx);
     }
@@ -336,8 +338,8 @@ impl ReplicaManager {
             }
             let index = self.partitions.index_of(topic, number);
             self.local_replicas(ctx).find(index, topic, number)?;
-            let index = index.expect("it was found");
-            let partition = self.partitions.get(index).expect("it was found");
+            let index = index.expect("the partition was just found");
+            let partition = self.partitions.get(index).expect("the partition was just found");
             let to = partition.delete_records_on_leader(
                 to,
                 self.log_manager.log_mut(partition.log),
@@ -358,8 +360,8 @@ impl ReplicaManager {
         self.partitions.get(index).map(Partition::leader_epoch)
     }
 
-    /// The producers of a partition that this broker hosts, or the error code. `must_lead`: it has
-    /// to be the leader, too.
+    /// The producer state of a hosted partition, or an error code. If `must_lead` is set, this
+    /// broker must also be the leader.
     pub fn producers(
         &mut self,
         topic: &str,
@@ -373,14 +375,14 @@ impl ReplicaManager {
         let partition = index.and_then(|index| self.partitions.get(index));
         let partition = partition.filter(|partition| !must_lead || partition.leader().is_some());
         let partition = partition.ok_or(error::NOT_LEADER_OR_FOLLOWER)?;
-        // While the disk is being read, the client has to try again.
+        // The client must retry while the state is being read from disk.
         self.log_manager
             .log_mut(partition.log)
             .producers(cx)
             .map_err(|_| error::KAFKA_STORAGE_ERROR)
     }
 
-    /// The leader of a partition as this broker's replica knows it, or else its metadata
+    /// A partition's leader according to the local replica, falling back to the metadata cache
     /// (`KafkaApis.getCurrentLeader`).
     pub fn current_leader(
         &self,
@@ -393,7 +395,9 @@ impl ReplicaManager {
             return CurrentLeader { id: partition.leader_id(), epoch: partition.leader_epoch() };
         }
         let known = metadata.partition_metadata(topic, number);
-        known.map(|it| CurrentLeader { id: it.leader, epoch: it.epoch }).unwrap_or_default()
+        known
+            .map(|state| CurrentLeader { id: state.leader, epoch: state.epoch })
+            .unwrap_or_default()
     }
 
     /// Reads a partition of an internal topic that this broker leads, up to the log end. Returns
@@ -433,7 +437,10 @@ impl ReplicaManager {
     }
 
     /// `topic_config` returns the config for a new log.
-    #[expect(clippy::too_many_arguments, reason = "like the other requests, with one more source")]
+    #[expect(
+        clippy::too_many_arguments,
+        reason = "same arguments as the other handlers, plus configs"
+    )]
     pub fn leader_and_isr(
         &mut self,
         id: RequestId,
@@ -491,7 +498,7 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// Whether a control request waits for the disk, and holds `replicaStateChangeLock`.
+    /// Whether a control request is waiting for the disk while holding `replicaStateChangeLock`.
     pub fn is_changing_state(&self) -> bool {
         self.control_request_blocked_on.is_some()
     }
@@ -510,7 +517,7 @@ impl ReplicaManager {
         self.complete_delayed_requests(ctx);
     }
 
-    /// The partition that waits for the result of a proposal.
+    /// The partition that is waiting for the result of this ISR proposal.
     fn proposer(&self, proposal: &IsrProposal) -> Option<PartitionIndex> {
         let index =
             self.partitions.index_of(&proposal.partition.topic, proposal.partition.partition)?;
@@ -522,7 +529,7 @@ impl ReplicaManager {
         self.proposer(proposal).is_some()
     }
 
-    /// If this proposal blocks its partition, reports that at once.
+    /// If this proposal blocks its partition, reports the block immediately.
     pub fn expect_long_wait(&mut self, proposal: &IsrProposal, now: Instant) {
         if let Some(report_at) =
             self.proposer(proposal).and_then(|index| self.blocked_partitions.get_mut(&index))
@@ -544,7 +551,7 @@ impl ReplicaManager {
             && let Some(partition) = self.partitions.get_mut(index)
         {
             if result == IsrUpdateResult::Abandoned && self.last_shrunk_partition == Some(index) {
-                // The exception ends this run of the task.
+                // In Kafka, the exception ends the current run of the ISR shrink task.
                 self.isr_shrink_position = None;
             }
             let step = partition.complete_isr_update(result, ctx.cx);
@@ -560,7 +567,8 @@ impl ReplicaManager {
         cx: &mut BrokerContext<'_>,
     ) {
         self.log_manager.update_topic_config(topic, config, cx);
-        for (name, _, command) in self.control_requests.iter_mut().flat_map(|it| &mut it.remaining)
+        for (name, _, command) in
+            self.control_requests.iter_mut().flat_map(|request| &mut request.remaining)
         {
             if let PartitionCommand::LeaderAndIsr(_, queued) = command
                 && name.as_str() == topic
@@ -575,8 +583,8 @@ impl ReplicaManager {
         }
     }
 
-    /// From now on, the broker no longer fetches partitions that it becomes a follower of
-    /// (`KafkaServer.isShuttingDown`). Otherwise it would rejoin their ISRs.
+    /// From now on, no fetcher is started when the broker becomes a follower of a partition
+    /// (`KafkaServer.isShuttingDown`). Otherwise the broker would rejoin the ISR.
     pub fn begin_controlled_shutdown(&mut self) {
         self.shutting_down = true;
     }
@@ -598,7 +606,7 @@ impl ReplicaManager {
     }
 }
 
-/// Disk, timeouts, and the requests that wait for them.
+/// Disk responses, timeouts, and the requests that wait for them.
 impl ReplicaManager {
     #[inline(never)]
     fn handle_disk_or_timer(&mut self, input: &Input, ctx: &mut RequestContext<'_, '_>) {
@@ -607,7 +615,7 @@ impl ReplicaManager {
         if is_due(self.log_manager.wake_at()) || !matches!(input, Input::Woke) {
             self.handle_log_input(input, ctx);
         }
-        // After a failed sync, what has waited for it must not count as flushed.
+        // After a failed sync, the operations that waited for it must not be treated as flushed.
         if let Input::DiskReady { ticket } | Input::Synced { ticket, .. } = input
             && !self.log_dir_offline
         {
@@ -656,7 +664,7 @@ impl ReplicaManager {
         }
     }
 
-    /// After a disk failure, no partition can be used any more.
+    /// After a disk failure, all partitions are offline.
     fn handle_log_dir_failure(&mut self, error: DiskError, ctx: &mut RequestContext<'_, '_>) {
         if !std::mem::replace(&mut self.log_dir_offline, true) {
             ctx.events.push(ReplicaEvent::LogDirFailed(error));
@@ -711,7 +719,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Retries the requests that may now continue, until nothing changes any more.
+    /// Retries the requests that may now continue, until there is no further progress.
     #[inline]
     fn complete_delayed_requests(&mut self, ctx: &mut RequestContext<'_, '_>) {
         if self.partition_unblocked
@@ -818,7 +826,7 @@ impl ReplicaManager {
         ctx: &mut RequestContext<'_, '_>,
     ) -> Result<(), RequestError> {
         if status.index.is_some() || status.error != error::NONE {
-            // The records were already appended and are now flushed, or they were refused.
+            // The records were either appended earlier and are now flushed, or were rejected.
             return Ok(());
         }
         let topic = &status.topic;
@@ -842,7 +850,8 @@ impl ReplicaManager {
             return Err(error::KAFKA_STORAGE_ERROR.into());
         }
         if self.log_manager.is_closing() {
-            // It has waited for the disk until the shutdown. Kafka ends its request handlers first.
+            // The request was still waiting for the disk at shutdown. Kafka stops its request
+            // handlers first.
             return Err(error::NOT_LEADER_OR_FOLLOWER.into());
         }
         if let Err(code) = partition.check_append(acks) {
@@ -886,9 +895,9 @@ impl ReplicaManager {
         }
     }
 
-    /// After an append, the request handler tries to complete the delayed fetches of the partition.
-    /// `DelayedFetch.tryComplete` needs all partitions of the fetch, so the handler is blocked if
-    /// one of them is, whatever the acks are. Returns whether this is the case.
+    /// After an append, the request handler tries to complete the partition's delayed fetches.
+    /// `DelayedFetch.tryComplete` accesses all partitions of a fetch, so the handler blocks if any
+    /// of them is blocked, regardless of acks. Returns whether the handler is blocked.
     fn lock_blocked_fetch(&mut self, index: PartitionIndex) -> bool {
         if self.blocked_partitions.is_empty() {
             return false;
@@ -939,7 +948,7 @@ impl ReplicaManager {
         self.complete_produces((index, Offset::ZERO)..=(index, committed), error, ctx);
     }
 
-    /// No longer the leader: fail the pending produce requests.
+    /// Fails the pending produce requests after this broker loses leadership.
     fn fail_delayed_produces(&mut self, index: PartitionIndex, ctx: &mut RequestContext<'_, '_>) {
         let keys = (index, Offset::ZERO)..=(index, Offset(i64::MAX));
         self.complete_produces(keys, error::NOT_LEADER_OR_FOLLOWER, ctx);
@@ -953,7 +962,7 @@ impl ReplicaManager {
         self.with_read_results(|this, results| this.respond_or_delay(fetch, results, ctx));
     }
 
-    /// Lends empty results, whose memory all fetches share.
+    /// Calls `read` with an empty result buffer, which all fetches reuse.
     #[inline(always)]
     fn with_read_results(&mut self, read: impl FnOnce(&mut Self, &mut LogReadResults)) {
         let mut results = self.read_results.take().unwrap_or_default();
@@ -982,7 +991,8 @@ impl ReplicaManager {
         self.delayed_fetches.insert(fetch.id, deadline, Partitions::new(), fetch);
     }
 
-    /// Reads for a new request. A follower's fetch also updates its state, once.
+    /// Reads the logs for a new fetch. A follower's fetch also updates the follower's state,
+    /// exactly once.
     fn read_for_fetch(
         &mut self,
         fetch: &mut DelayedFetch,
@@ -995,11 +1005,11 @@ impl ReplicaManager {
         }
         let has_committed = self.update_follower_fetch_state(fetch, results, ctx);
         if self.is_session_blocked(fetch.session) {
-            // It continues with the remaining partitions when the ISR is written.
+            // The fetch continues with the remaining partitions once the ISR is written.
             return Err(BlockedOn::IsrUpdate);
         }
         fetch.follower_state_updated = true;
-        // If the fetch has advanced the high watermark, it must know that before it is delayed.
+        // If the fetch advanced the high watermark, update its results before it is delayed.
         if has_committed {
             fetch.update_high_watermarks(results, self.local_replicas(ctx));
         }
@@ -1021,8 +1031,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Whether a partition of the session is blocked. Then the whole request is, because Kafka's
-    /// request handler would wait at this partition.
+    /// Whether any partition in the session is blocked. That blocks the whole request, because
+    /// Kafka's request handler would wait on that partition.
     fn is_session_blocked(&self, key: u64) -> bool {
         self.blocked_partitions.keys().any(|index| self.fetch_sessions.watches(key, *index))
     }
@@ -1074,7 +1084,7 @@ impl ReplicaManager {
         has_committed
     }
 
-    /// Completes the delayed fetch of a changed session, if that is possible now.
+    /// Tries to complete a session's delayed fetch after one of its partitions has changed.
     fn try_complete_fetch(
         &mut self,
         key: u64,
@@ -1097,7 +1107,7 @@ impl ReplicaManager {
             Err(BlockedOn::Disk(ticket)) => {
                 self.sessions_awaiting_disk.entry(ticket).or_default().push(key);
             }
-            // It is retried when the partition is no longer blocked.
+            // The fetch is retried when the partition is unblocked.
             Err(BlockedOn::IsrUpdate) => {}
         }
     }
@@ -1135,13 +1145,13 @@ impl ReplicaManager {
         if let Some(ReplicaEvent::Response(_, Response::Fetch(response))) = ctx.events.last_mut() {
             fetch.fill_response(response, results, session, &mut self.partitions, ctx.cx);
         }
-        let is_over = !session.is_incremental() || session.is_empty();
-        if is_over && let Some((id, code)) = self.fetch_sessions.close(fetch.session) {
+        let is_finished = !session.is_incremental() || session.is_empty();
+        if is_finished && let Some((id, code)) = self.fetch_sessions.close(fetch.session) {
             self.abort_fetch(id, code, ctx);
         }
     }
 
-    /// The session of a delayed fetch was closed, or has a new epoch: responds with an error.
+    /// Responds with an error to a delayed fetch whose session was closed or has a new epoch.
     fn abort_fetch(&mut self, id: RequestId, code: i16, ctx: &mut RequestContext<'_, '_>) {
         self.delayed_fetches.remove(id);
         ctx.respond(id, failed_fetch(code));
@@ -1176,12 +1186,12 @@ impl ReplicaManager {
         self.fetch_sessions.partition_changed(index, change, &self.config.mechanisms);
     }
 
-    /// Starts or continues the task that removes lagging followers from ISRs. It has one thread,
-    /// which waits for ZooKeeper after each change, and for blocked partitions. So while ZooKeeper
-    /// is not available, it blocks only one partition.
+    /// Starts or continues the task that removes lagging followers from ISRs. The task is
+    /// single-threaded, and waits for ZooKeeper after each change and for blocked partitions. It
+    /// therefore blocks only one partition while ZooKeeper is unavailable.
     ///
-    /// The task runs at a fixed rate (`KafkaScheduler.schedule`): runs that were missed, because
-    /// the process was paused or ZooKeeper did not answer, follow immediately, one after the other.
+    /// The task runs at a fixed rate (`KafkaScheduler.schedule`). Runs that were missed because the
+    /// process was paused or ZooKeeper did not respond are executed back to back.
     fn maybe_shrink_isr(&mut self, ctx: &mut RequestContext<'_, '_>) {
         loop {
             let Some(position) = self.isr_shrink_position else {
@@ -1231,9 +1241,11 @@ impl ReplicaManager {
             }
             IsrUpdateStep::Complete => {
                 let id = partition.id.clone();
-                // Even if the ISR is unchanged: a follower that was about to join no longer counts.
+                // Needed even if the ISR is unchanged, because a follower that was about to join no
+                // longer counts.
                 self.maybe_increment_leader_hw(index, ctx);
-                // Followers of an idle partition can only rejoin if their fetches read it.
+                // Make the next fetch read the partition. Otherwise, followers of an idle partition
+                // could never rejoin the ISR.
                 self.partition_changed(index, PartitionChange::Isr);
                 if let Some(report_at) = self.blocked_partitions.remove(&index) {
                     self.partition_unblocked = true;
@@ -1247,7 +1259,7 @@ impl ReplicaManager {
     }
 }
 
-/// Requests of the controller.
+/// Control requests.
 impl ReplicaManager {
     /// Processes the queued control requests, until one is blocked.
     fn process_control_requests(&mut self, ctx: &mut RequestContext<'_, '_>) {
@@ -1308,7 +1320,7 @@ impl ReplicaManager {
             match command {
                 PartitionCommand::LeaderAndIsr(decision, config) => {
                     if !self.matches_topic_id(topic, *number, decision.topic_id) {
-                        // The topic was deleted and created again.
+                        // The topic was deleted and recreated.
                         self.stop_partition(topic, *number, true, ctx)?;
                     }
                     let index = self.get_or_create_partition(
@@ -1362,7 +1374,8 @@ impl ReplicaManager {
         Ok(self.partitions.insert(Partition::new(id, log_id, min_insync, config)))
     }
 
-    /// The first replicas of a partition have its old bytes, and so has every leader.
+    /// A partition's initial replicas start with its pre-existing data, and every leader has that
+    /// data.
     fn adopt_old_bytes(
         &mut self,
         index: PartitionIndex,
@@ -1394,7 +1407,7 @@ impl ReplicaManager {
             }
             return;
         }
-        // Only a rollback can lower it (`Partition.makeLeader`).
+        // Only a rollback can decrease the partition epoch (`Partition.makeLeader`).
         if self.config.migration.is_some() && decision.partition_epoch < partition.partition_epoch()
         {
             return;
@@ -1446,7 +1459,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Stops a replica, and deletes its log if requested. Can be repeated after `WouldBlock`.
+    /// Stops a replica, and deletes its log if requested. Can be retried after `WouldBlock`.
     fn stop_partition(
         &mut self,
         topic: &str,

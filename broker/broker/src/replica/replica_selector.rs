@@ -1,4 +1,4 @@
-//! Which replica a consumer is to read from (`RackAwareReplicaSelector`, KIP-392).
+//! Selects a consumer's preferred read replica (`RackAwareReplicaSelector`, KIP-392).
 
 use kafka_wire::id::{BrokerId, Offset};
 
@@ -13,15 +13,22 @@ pub(super) fn preferred_read_replica(
     leader: &LeaderState,
     metadata: &MetadataCache,
 ) -> Option<BrokerId> {
-    let is_in_rack =
-        |id: BrokerId| metadata.brokers.get(&id).is_some_and(|(_, it)| it.as_deref() == Some(rack));
+    let is_in_rack = |id: BrokerId| {
+        metadata
+            .brokers
+            .get(&id)
+            .is_some_and(|(_, broker_rack)| broker_rack.as_deref() == Some(rack))
+    };
     let is_leader = |id: &&BrokerId| leader.follower(**id).is_none();
     if leader.isr.iter().filter(is_leader).any(|id| is_in_rack(*id)) {
         return None;
     }
     let followers = leader.isr.iter().filter_map(|id| leader.follower(*id));
-    let candidates = followers.filter(|it| {
-        is_in_rack(it.id) && (it.log_start_offset..=it.log_end_offset).contains(&fetch_offset)
+    let candidates = followers.filter(|follower| {
+        is_in_rack(follower.id)
+            && (follower.log_start_offset..=follower.log_end_offset).contains(&fetch_offset)
     });
-    candidates.max_by_key(|it| (it.log_end_offset, it.id)).map(|it| it.id)
+    candidates
+        .max_by_key(|follower| (follower.log_end_offset, follower.id))
+        .map(|follower| follower.id)
 }

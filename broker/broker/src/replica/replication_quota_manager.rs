@@ -1,5 +1,6 @@
-//! Measures the throttled replication of a broker in one direction (`ReplicationQuotaManager`).
-//! The bytes of all listed replicas count, but only those that are not in sync are held back.
+//! Measures a broker's throttled replication traffic in one direction (`ReplicationQuotaManager`).
+//! Traffic from all throttled replicas counts towards the quota, but only out-of-sync replicas are
+//! delayed.
 
 use std::collections::VecDeque;
 
@@ -15,7 +16,7 @@ const SAMPLE_MS: u64 = 1_000;
 pub(super) struct ReplicationQuotaManager {
     /// The dynamic config with the limit, in bytes per second.
     rate_key: &'static str,
-    /// The start and the bytes of each, oldest first (`SampledStat`).
+    /// The start time and byte count of each sample, oldest first (`SampledStat`).
     samples: VecDeque<(Instant, u64)>,
 }
 

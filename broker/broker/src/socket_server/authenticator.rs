@@ -1,4 +1,5 @@
-//! The login of one connection (`SaslServerAuthenticator`; KIP-43, KIP-152). It never expires.
+//! SASL authentication for one connection (`SaslServerAuthenticator`; KIP-43, KIP-152). An
+//! authenticated session never expires.
 //!
 //! ```text
 //! ApiVersions ─► SaslHandshake ─► SaslAuthenticate, until the mechanism is complete
@@ -32,7 +33,7 @@ struct Exchange {
 
 /// What to do with a frame.
 pub(super) enum Step {
-    /// It is ApiVersions, which needs no login.
+    /// The frame is an ApiVersions request, which needs no authentication.
     Pass,
     Respond(Bytes),
     /// The connection is closed after the response, if there is one.
@@ -59,7 +60,7 @@ impl Authenticator {
         let DecodedRequest { version, correlation_id, body, .. } = match request {
             Ok(request) => request,
             Err(RequestError::ApiVersions { .. }) if self.exchange.is_none() => return Step::Pass,
-            Err(_) => return without_login("an invalid request"),
+            Err(_) => return reject_unauthenticated("an invalid request"),
         };
         let (response, failure) = match (body, &mut self.exchange) {
             (Request::ApiVersions(_), None) => return Step::Pass,
@@ -67,7 +68,7 @@ impl Authenticator {
             (Request::SaslAuthenticate(body), Some(exchange)) => {
                 exchange.handle_authenticate(&body.auth_bytes)
             }
-            (other, _) => return without_login(other.api().name()),
+            (other, _) => return reject_unauthenticated(other.api().name()),
         };
         let response = encode_response(&response, version, correlation_id);
         match failure {
@@ -76,14 +77,17 @@ impl Authenticator {
         }
     }
 
-    /// Returns the response, and why the login has failed.
+    /// Returns the response and, if authentication failed, the reason.
     fn handle_handshake(&mut self, mechanism: &str, version: i16) -> (Response, Option<String>) {
         let enabled = self.provider.mechanisms().iter().map(|name| (*name).into());
         let response = m::SaslHandshakeResponse::default().with_mechanisms(enabled.collect());
         let Some(server) = self.provider.create_server(mechanism) else {
             let response = response.with_error_code(error::UNSUPPORTED_SASL_MECHANISM);
             let enabled = self.provider.mechanisms().join(", ");
-            return (response.into(), Some(format!("its `sasl.mechanism` is none of {enabled}")));
+            return (
+                response.into(),
+                Some(format!("unsupported `sasl.mechanism` (enabled: {enabled})")),
+            );
         };
         let mechanism = mechanism.to_owned();
         self.exchange = Some(Exchange { mechanism, server, has_headers: version >= 1 });
@@ -91,8 +95,9 @@ impl Authenticator {
     }
 }
 
-fn without_login(what: &str) -> Step {
-    let reason = format!("it has sent {what} before logging in; see its `security.protocol`");
+fn reject_unauthenticated(what: &str) -> Step {
+    let reason =
+        format!("received {what} before authentication; check the client's `security.protocol`");
     Step::Fail { response: None, reason }
 }
 
@@ -107,7 +112,7 @@ impl Exchange {
         }
     }
 
-    /// Returns the response, and why the login has failed.
+    /// Returns the response and, if authentication failed, the reason.
     fn handle_authenticate(&mut self, token: &[u8]) -> (Response, Option<String>) {
         let response = m::SaslAuthenticateResponse::default();
         let error = match self.server.evaluate_response(token) {
@@ -133,12 +138,12 @@ impl Exchange {
             SaslError::Public(message) => message.as_str(),
             SaslError::Private(detail) => detail,
         };
-        format!("its login with {} has failed: {detail}", self.mechanism)
+        format!("{} authentication failed: {detail}", self.mechanism)
     }
 }
 
-/// The response to a request of SASL on a connection that has logged in, or needs no login
-/// (`KafkaApis.handleSaslHandshakeRequest`).
+/// The response to a SASL request on a connection that is already authenticated or needs no
+/// authentication (`KafkaApis.handleSaslHandshakeRequest`).
 pub fn illegal_sasl_state(api: Api) -> Response {
     let code = error::ILLEGAL_SASL_STATE;
     if api == Api::SaslHandshake {

@@ -1,12 +1,13 @@
-//! The memory that external clients hold in one server: requests that have not arrived completely,
-//! and responses that they have not read.
+//! Tracks the memory that external clients use in one server: partially received requests and
+//! unread responses.
 //!
-//! Kafka has no limit by default, and sends records from the page cache. Here, fetches get fewer
-//! records as the memory fills up, and beyond the limit the largest holder is disconnected.
+//! Kafka has no limit by default, and sends records directly from the page cache. This server
+//! returns fewer records per fetch as memory fills up, and disconnects the client that uses the
+//! most memory once the limit is exceeded.
 
 use machine::{Conn, SortedMap};
 
-/// What all connections may hold, besides one request of the largest size.
+/// The memory limit for all connections together, in addition to one maximum-size request.
 const SHARED_BYTES: usize = 64 << 20;
 
 /// A response of this size fits into the buffers of a socket.
@@ -30,11 +31,11 @@ impl ConnectionMemory {
         self.total = self.total + bytes - before.unwrap_or(0);
     }
 
-    /// The connection to close and its bytes, while the limit is exceeded. Those that have not
-    /// logged in go first.
+    /// If the limit is exceeded, returns the connection to close and its memory usage.
+    /// Unauthenticated connections are closed first.
     pub fn largest_beyond_limit(
         &self,
-        is_stranger: impl Fn(Conn) -> bool,
+        is_unauthenticated: impl Fn(Conn) -> bool,
     ) -> Option<(Conn, usize)> {
         if self.total <= self.limit {
             return None;
@@ -42,10 +43,10 @@ impl ConnectionMemory {
         self.held
             .iter()
             .map(|(conn, bytes)| (*conn, *bytes))
-            .max_by_key(|(conn, bytes)| (is_stranger(*conn), *bytes))
+            .max_by_key(|(conn, bytes)| (is_unauthenticated(*conn), *bytes))
     }
 
-    /// The limit for the records of the next fetch. It leaves room for others.
+    /// The record size limit for the next fetch, which leaves room for other connections.
     pub fn fetch_bytes_max(&self) -> i32 {
         let half = self.limit.saturating_sub(self.total) / 2;
         i32::try_from(half.max(FETCH_BYTES_MIN)).unwrap_or(i32::MAX)

@@ -1,31 +1,33 @@
-//! What an external client may not ask.
+//! Restrictions on requests from external clients.
 //!
-//! In Kafka, an authorizer protects the requests that nodes send to each other (`CLUSTER_ACTION`);
-//! here, only nodes may send them. And a short request must not have a huge response, because all
-//! nodes share the memory of one process.
+//! In Kafka, an authorizer protects inter-broker requests (`CLUSTER_ACTION`). In the simulator,
+//! only cluster nodes may send them. A small request must also not cause a huge response, because
+//! all nodes share the memory of one process.
 
 use kafka_wire::id::BrokerId;
 use kafka_wire::messages as m;
 use kafka_wire::{Api, Request};
 
-/// How often a request may name what it has named before. Kafka describes it again each time.
-const REPETITIONS_MAX: usize = 1000;
+/// The maximum number of duplicate entries in a request. Kafka describes each duplicate again.
+const DUPLICATES_MAX: usize = 1000;
 
-/// How many topics a request may create. A KRaft controller refuses more partitions than this.
+/// The maximum number of topics that a request may create. A KRaft controller also rejects a
+/// request that creates more partitions than this.
 const NEW_TOPICS_MAX: usize = 10_000;
 
-/// How long a fetch may wait. It stays in memory for so long, even if its client is gone.
+/// The maximum fetch wait time. A delayed fetch stays in memory until it expires, even if its
+/// client has disconnected.
 pub(super) const FETCH_WAIT_MS_MAX: i32 = 30_000;
 
-/// Why the connection of this request is closed, if it is.
-pub(super) fn refusal(request: &Request) -> Option<String> {
+/// Returns the reason for closing the connection if this request is not allowed.
+pub(super) fn rejection_reason(request: &Request) -> Option<String> {
     let name = request.api().name();
     if is_cluster_action(request) {
         Some(only_for_nodes(name))
-    } else if repetitions(request) > REPETITIONS_MAX {
-        Some(format!("its {name} repeats itself more than {REPETITIONS_MAX} times"))
+    } else if duplicate_entries(request) > DUPLICATES_MAX {
+        Some(format!("the {name} request has more than {DUPLICATES_MAX} duplicate entries"))
     } else if new_topics(request) > NEW_TOPICS_MAX {
-        Some(format!("its {name} may create more than {NEW_TOPICS_MAX} topics"))
+        Some(format!("the {name} request could create more than {NEW_TOPICS_MAX} topics"))
     } else {
         None
     }
@@ -41,25 +43,27 @@ fn new_topics(request: &Request) -> usize {
     }
 }
 
-/// The same for a request to the Raft client, of which only the key is known.
-pub(super) fn raft_refusal(key: i16) -> Option<String> {
+/// Returns the reason for closing the connection if this Raft request is not allowed. Only its API
+/// key is known.
+pub(super) fn raft_rejection_reason(key: i16) -> Option<String> {
     let is_for_tools = matches!(
         Api::of(key),
         Some(Api::DescribeQuorum | Api::AddRaftVoter | Api::RemoveRaftVoter)
     );
-    (!is_for_tools).then(|| only_for_nodes("requests of the quorum"))
+    (!is_for_tools).then(|| only_for_nodes("Raft requests"))
 }
 
 fn only_for_nodes(what: &str) -> String {
-    format!("only the nodes of the cluster may send {what}")
+    format!("only cluster nodes may send {what}")
 }
 
-/// Tools send WriteTxnMarkers too, to abort a transaction (KIP-664).
+/// Whether only cluster nodes may send the request. WriteTxnMarkers is allowed, because tools send
+/// it to abort a transaction (KIP-664).
 fn is_cluster_action(request: &Request) -> bool {
     match request {
-        // The fetch of a follower moves the high watermark.
+        // A follower's fetch advances the high watermark.
         Request::Fetch(fetch) => fetch.replica_id >= BrokerId(0),
-        // The form in which leaders verify and add partitions (KIP-890).
+        // The batched form, which leaders use to verify and add partitions (KIP-890).
         Request::AddPartitionsToTxn(add) => !add.transactions.is_empty(),
         Request::LeaderAndIsr(_)
         | Request::StopReplica(_)
@@ -69,45 +73,50 @@ fn is_cluster_action(request: &Request) -> bool {
     }
 }
 
-/// Only of requests whose entries can have long answers.
-fn repetitions(request: &Request) -> usize {
-    /// `ConfigResource.Type`. The names of other resources have many spellings, or need not exist.
+/// Counts duplicate entries, but only for requests whose entries can produce large responses.
+fn duplicate_entries(request: &Request) -> usize {
+    /// `ConfigResource.Type`. Names of other resource types have many equivalent spellings, or need
+    /// not refer to an existing resource.
     const TOPIC: i8 = 2;
     match request {
-        Request::Produce(body) => {
-            count_repeated(body.partitions.iter().map(|it| (&it.topic, it.topic_id, it.partition)))
-        }
-        Request::Fetch(body) => {
-            count_repeated(body.partitions.iter().map(|it| (&it.topic, it.topic_id, it.partition)))
-        }
+        Request::Produce(body) => count_duplicates(
+            body.partitions.iter().map(|entry| (&entry.topic, entry.topic_id, entry.partition)),
+        ),
+        Request::Fetch(body) => count_duplicates(
+            body.partitions.iter().map(|entry| (&entry.topic, entry.topic_id, entry.partition)),
+        ),
         Request::DescribeConfigs(body) => {
             let resources = body.resources.iter();
-            count_repeated(
-                resources.map(|it| (it.resource_type == TOPIC).then_some(&it.resource_name)),
-            )
+            count_duplicates(resources.map(|resource| {
+                (resource.resource_type == TOPIC).then_some(&resource.resource_name)
+            }))
         }
-        Request::DescribeGroups(body) => count_repeated(&body.groups),
-        Request::ConsumerGroupDescribe(body) => count_repeated(&body.group_ids),
-        Request::DescribeTransactions(body) => count_repeated(&body.transactional_ids),
+        Request::DescribeGroups(body) => count_duplicates(&body.groups),
+        Request::ConsumerGroupDescribe(body) => count_duplicates(&body.group_ids),
+        Request::DescribeTransactions(body) => count_duplicates(&body.transactional_ids),
         Request::DescribeProducers(body) => {
             let topics = body.topics.iter();
-            count_repeated(topics.flat_map(|it| with_topic(&it.name, &it.partition_indexes)))
+            count_duplicates(
+                topics.flat_map(|topic| with_topic(&topic.name, &topic.partition_indexes)),
+            )
         }
-        Request::OffsetFetch(body) => offset_fetch_repetitions(body),
+        Request::OffsetFetch(body) => offset_fetch_duplicates(body),
         _ => 0,
     }
 }
 
-fn offset_fetch_repetitions(request: &m::OffsetFetchRequest) -> usize {
+fn offset_fetch_duplicates(request: &m::OffsetFetchRequest) -> usize {
     let topics = request.topics.iter().flatten();
-    let mut count =
-        count_repeated(topics.flat_map(|it| with_topic(&it.name, &it.partition_indexes)));
-    count += count_repeated(request.groups.iter().map(|group| &group.group_id));
+    let mut count = count_duplicates(
+        topics.flat_map(|topic| with_topic(&topic.name, &topic.partition_indexes)),
+    );
+    count += count_duplicates(request.groups.iter().map(|group| &group.group_id));
     for group in &request.groups {
         let topics = group.topics.iter().flatten();
-        count += count_repeated(
-            topics.flat_map(|it| with_topic((&it.name, it.topic_id), &it.partition_indexes)),
-        );
+        count +=
+            count_duplicates(topics.flat_map(|topic| {
+                with_topic((&topic.name, topic.topic_id), &topic.partition_indexes)
+            }));
     }
     count
 }
@@ -116,7 +125,7 @@ fn with_topic<T: Copy>(topic: T, partitions: &[i32]) -> impl Iterator<Item = (T,
     partitions.iter().map(move |partition| (topic, *partition))
 }
 
-fn count_repeated<T: Ord>(items: impl IntoIterator<Item = T>) -> usize {
+fn count_duplicates<T: Ord>(items: impl IntoIterator<Item = T>) -> usize {
     let mut items: Vec<T> = items.into_iter().collect();
     items.sort_unstable();
     items.windows(2).filter(|pair| pair[0] == pair[1]).count()

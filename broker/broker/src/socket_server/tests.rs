@@ -11,8 +11,8 @@ use machine::{CloseReason, Instant, Machine, Ticket};
 use super::*;
 use crate::mechanism::Mechanisms;
 
-/// A machine with only a socket server. `DiskReady` with one of these tickets is a command, most of
-/// them for the oldest active request.
+/// A machine with only a socket server. Tests send commands as `DiskReady` inputs with special
+/// tickets. Most commands apply to the oldest active request.
 struct Probe {
     server: SocketServer,
     active: VecDeque<RequestId>,
@@ -117,7 +117,7 @@ fn request(correlation_id: i32) -> Bytes {
 }
 
 #[test]
-fn requests_of_one_connection_are_processed_one_after_the_other() {
+fn requests_on_one_connection_are_processed_sequentially() {
     let mut harness = Harness::new();
     let conn = harness.connect();
     harness.0.receive(conn, [request(1), request(2), request(3)].concat());
@@ -151,7 +151,7 @@ fn without_a_free_handler_requests_wait_in_their_order() {
 }
 
 #[test]
-fn a_request_keeps_its_handler_although_its_connection_is_gone() {
+fn a_request_keeps_its_handler_after_its_connection_closes() {
     let mut harness = Harness::started();
     let [a, b, c] = [(); 3].map(|()| harness.connect());
     harness.0.receive(a, request(1)).receive(b, request(2)).closed(a, CloseReason::Reset);
@@ -182,7 +182,7 @@ fn invalid_requests_close_the_connection() {
 }
 
 #[test]
-fn a_client_that_is_too_new_is_told_which_versions_there_are() {
+fn a_newer_client_receives_the_supported_versions() {
     let mut harness = Harness::started();
     let conn = harness.connect();
     let newer = [0, 0, 0, 12, 0, 18, 0, 99, 0, 0, 0, 7, 0xff, 0xff, 0, 0];
@@ -222,7 +222,7 @@ fn a_broker_that_stops_closes_listeners_and_connections() {
 }
 
 #[test]
-fn a_client_that_sends_far_ahead_is_slowed_down() {
+fn a_pipelining_client_gets_backpressure() {
     let mut harness = Harness::started();
     let conn = harness.connect();
     harness.0.receive(conn, request(1));

@@ -1,6 +1,7 @@
 //! Sends the broker's requests to ZooKeeper (`KafkaZkClient.retryRequestsUntilConnected`). A
-//! request that fails because the connection is lost is retried on the next connection of the same
-//! session. So a write may be executed twice, and callers wait as long as ZooKeeper is unavailable.
+//! request that fails with a connection loss is retried on the next connection of the same session.
+//! A write may therefore be executed twice, and callers wait for as long as ZooKeeper is
+//! unavailable.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,25 +14,25 @@ use zookeeper::wire::client::{Request, Response};
 
 use crate::event::{BrokerContext, BrokerEvent};
 
-/// The component for which a reply is meant, with the component's own request number.
+/// The component that sent a request, with the component's own request number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RequestOwner {
     /// Startup, registration and shutdown.
     Server(u64),
     Controller(u64),
-    /// Updates of ISRs.
+    /// ISR updates.
     ReplicaManager(u64),
     /// Client requests that read or write ZooKeeper.
     Admin(u64),
     DynamicConfig,
 }
 
-/// Why a request has no response.
+/// Why a ZooKeeper request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ZkError {
     /// One of [`zookeeper::error_code`].
     ErrorCode(i32),
-    /// Requests are not retried in the next session.
+    /// The session expired. Requests are not retried in the next session.
     SessionExpired,
 }
 
@@ -50,8 +51,8 @@ pub enum ZkClientEvent {
     Connected {
         new_session: bool,
     },
-    /// The session has expired. All its requests then fail with [`ZkError::SessionExpired`]. A new
-    /// session begins at once, and requests made before it is `Connected` wait for it.
+    /// The session expired, and all its requests fail with [`ZkError::SessionExpired`]. A new
+    /// session starts immediately, and new requests wait until it is `Connected`.
     Expired,
     /// Replies arrive in the order of the requests.
     Reply {
@@ -73,9 +74,10 @@ pub enum ZkClientEvent {
 pub struct KafkaZkClient {
     session: ClientCnxn,
     max_in_flight_requests: usize,
-    /// Unanswered requests, oldest first.
+    /// Outstanding requests, oldest first.
     pending: VecDeque<(RequestOwner, Request)>,
-    /// How many of them, from the oldest, were sent on the current connection.
+    /// The number of pending requests, starting with the oldest, that were sent on the current
+    /// connection.
     in_flight: usize,
     /// When the session was closed by [`Self::close`].
     closed_at: Option<Instant>,
@@ -120,7 +122,7 @@ impl KafkaZkClient {
         self.session.is_connected()
     }
 
-    /// `NONE` without a session.
+    /// The session id, or `NONE` if there is no session.
     pub fn session(&self) -> SessionId {
         self.session.session_id()
     }
@@ -184,7 +186,7 @@ impl KafkaZkClient {
                     // All requests of the session have already failed.
                     Err(ClientError::SessionExpired) => return,
                 };
-                assert!(self.in_flight > 0, "a reply belongs to a request that was sent");
+                assert!(self.in_flight > 0, "received a reply without an in-flight request");
                 self.in_flight -= 1;
                 let (owner, _) = self.pending.pop_front().expect("requests in flight are pending");
                 events.push(ZkClientEvent::Reply { owner, result });
@@ -199,8 +201,8 @@ impl KafkaZkClient {
         events.extend(owners.map(|owner| ZkClientEvent::Reply { owner, result: result() }));
     }
 
-    /// Sends as many requests as allowed. A request is passed to the session client only when it
-    /// can be sent at once.
+    /// Sends as many requests as the in-flight limit allows. A request is passed to the session
+    /// client only when it can be sent immediately.
     fn send_pending(&mut self, cx: &mut BrokerContext<'_>) {
         let allowed = self.pending.len().min(self.max_in_flight_requests);
         if self.in_flight >= allowed || self.closed_at.is_some() || !self.is_connected() {

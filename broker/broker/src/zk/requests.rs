@@ -31,7 +31,7 @@ pub fn write(operation: MultiOp) -> Request {
     }
 }
 
-/// A persistent znode.
+/// Creates a persistent znode.
 pub fn create(path: impl Into<Arc<str>>, data: Option<Vec<u8>>) -> MultiOp {
     create_with(path, data, CreateFlags { ephemeral: false, sequential: false })
 }
@@ -40,7 +40,7 @@ pub fn create_ephemeral(path: impl Into<Arc<str>>, data: Option<Vec<u8>>) -> Mul
     create_with(path, data, CreateFlags { ephemeral: true, sequential: false })
 }
 
-/// A persistent znode with a sequential suffix.
+/// Creates a persistent znode with a sequential suffix.
 pub fn create_sequential(path: impl Into<Arc<str>>, data: Vec<u8>) -> MultiOp {
     create_with(path, Some(data), CreateFlags { ephemeral: false, sequential: true })
 }
@@ -51,12 +51,12 @@ fn create_with(path: impl Into<Arc<str>>, data: Option<Vec<u8>>, flags: CreateFl
     MultiOp::Create { path, data, acl: Acl::open_acl_unsafe(), flags: flags.to_wire() }
 }
 
-/// `version` is the expected one, -1 for any.
+/// `version` is the expected znode version, or -1 to match any version.
 pub fn set_data(path: impl Into<Arc<str>>, data: Vec<u8>, version: i32) -> MultiOp {
     MultiOp::SetData { path: path.into(), data: Some(data.into()), version }
 }
 
-/// Deletes a znode of any version.
+/// Deletes a znode regardless of its version.
 pub fn delete(path: impl Into<Arc<str>>) -> MultiOp {
     MultiOp::Delete { path: path.into(), version: -1 }
 }

@@ -1,5 +1,5 @@
-//! Operations that consist of several ZooKeeper requests. In Kafka they block a thread. Here each
-//! request has a closure that continues with its reply, so that the code keeps its order.
+//! Operations that consist of several ZooKeeper requests. In Kafka, they block a thread. Here, each
+//! request has a continuation that receives its reply, so the code still reads sequentially.
 
 use zookeeper::id::SessionId;
 use zookeeper::wire::client::{Request, Response};
@@ -16,11 +16,11 @@ pub enum ZkCall<T, E> {
     Request(Request, Continuation<T, E>),
 }
 
-/// Continues with the reply to a request.
+/// A callback that is invoked with the reply to a request.
 pub type Continuation<T, E> =
     Box<dyn FnOnce(ZkReply, &mut CallContext<'_, '_>) -> ZkCall<T, E> + Send>;
 
-/// What an operation can use when a reply arrives.
+/// The context that is available to an operation when a reply arrives.
 pub struct CallContext<'a, 'c> {
     pub session: SessionId,
     pub metadata_cache: &'a MetadataCache,

@@ -10,9 +10,9 @@
 //! If the session ends first, the state is read back in the next session. Until the result is
 //! known, records are committed only when the members of both ISRs have them.
 //!
-//! Before Kafka 2.7 the partition is blocked until the update is complete
-//! ([`crate::mechanism::IsrWrite::Blocking`]). If the session ends first, the update is forgotten.
-//! ZooKeeper may then count a follower that the leader does not wait for.
+//! Before Kafka 2.7, the partition is blocked until the update is complete
+//! ([`crate::mechanism::IsrWrite::Blocking`]). If the session ends first, the update is abandoned.
+//! The ISR in ZooKeeper may then include a follower that the leader does not wait for.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ use crate::replica::{IsrProposal, IsrUpdateResult, ReplicaManager};
 
 pub struct ZkIsrManager {
     config: Arc<KafkaConfig>,
-    /// By the number of their request to ZooKeeper.
+    /// Pending proposals, keyed by ZooKeeper request number.
     pending: SortedMap<u64, IsrProposal>,
     last_request: u64,
 }
@@ -69,7 +69,8 @@ impl ZkIsrManager {
         zk_client: &mut KafkaZkClient,
         cx: &mut BrokerContext<'_>,
     ) -> Option<(IsrProposal, IsrUpdateResult)> {
-        let proposal = self.pending.remove(&number).filter(|it| replicas.is_pending(it))?;
+        let proposal =
+            self.pending.remove(&number).filter(|proposal| replicas.is_pending(proposal))?;
         let mechanisms = &self.config.mechanisms;
         defect!(cx, Kafka1382 if matches!(reply, Err(ZkError::ErrorCode(_))) => {
             return Some((proposal, IsrUpdateResult::Rejected));
@@ -81,7 +82,7 @@ impl ZkIsrManager {
             Err(ZkError::SessionExpired) if mechanisms.isr_write == IsrWrite::Blocking => {
                 IsrUpdateResult::Abandoned
             }
-            // The update may have been written, and then its reply was lost (KAFKA-1382).
+            // The update may have been written even though its reply was lost (KAFKA-1382).
             Err(ZkError::ErrorCode(BAD_VERSION) | ZkError::SessionExpired) => {
                 let request = get_data(znode::state_path(&proposal.partition), false);
                 self.send(request, proposal, zk_client, cx);

@@ -81,12 +81,12 @@ pub fn delete_path(topic: &str) -> Arc<str> {
     format!("{DELETE_TOPICS}/{topic}").into()
 }
 
-/// ZooKeeper appends a number of ten digits.
+/// The path prefix of a config change notification. ZooKeeper appends a ten-digit sequence number.
 pub fn config_change_prefix() -> Arc<str> {
     format!("{CONFIG_CHANGES}/config_change_").into()
 }
 
-/// ZooKeeper appends a number of ten digits.
+/// The path prefix of an ISR change notification. ZooKeeper appends a ten-digit sequence number.
 pub fn isr_change_prefix() -> Arc<str> {
     format!("{ISR_CHANGE_NOTIFICATION}/isr_change_").into()
 }
@@ -123,9 +123,9 @@ impl TopicPartitionState {
 pub struct BrokerInfo {
     /// The advertised listeners.
     pub endpoints: Vec<Endpoint>,
-    /// By listener name.
+    /// Security protocols, keyed by listener name.
     pub security_protocols: SortedMap<String, String>,
-    /// ms since 1970
+    /// Milliseconds since the Unix epoch.
     pub timestamp: i64,
     pub rack: Option<String>,
 }
@@ -188,9 +188,9 @@ impl BrokerInfo {
     }
 }
 
-/// The order of partitions in `/brokers/topics/T`: up to four are in the order of a
-/// `mutable.HashMap`, more are in that of Scala's immutable map with the partition numbers as
-/// strings.
+/// The order of partitions in `/brokers/topics/T`. Up to four partitions are in `mutable.HashMap`
+/// order. More than four are in the order of Scala's immutable map, keyed by the partition numbers
+/// as strings.
 fn json_order(partitions: &SortedMap<i32, Vec<BrokerId>>) -> Vec<i32> {
     let mut order: Vec<i32> = partitions.keys().copied().collect();
     map_order::sort_as_scala_mutable_map(&mut order, |partition| *partition as u32);
@@ -225,7 +225,8 @@ pub fn topic_json(
     reassigning_topic_json(Uuid::ZERO, partitions, &Reassignments::new(), release)
 }
 
-/// The same with reassignments in progress, and an id unless it is `ZERO`.
+/// The data of `/brokers/topics/T`, including ongoing reassignments and the topic id unless it is
+/// `ZERO`.
 pub fn reassigning_topic_json(
     topic_id: Uuid,
     partitions: &SortedMap<i32, Vec<BrokerId>>,
@@ -235,11 +236,11 @@ pub fn reassigning_topic_json(
     let entry = |id: i32, replicas: &[BrokerId]| format!(r#""{id}":{}"#, json_ids(replicas));
     let partitions = join(json_order(partitions).into_iter().map(|id| entry(id, &partitions[&id])));
     let entries = |part: fn(&Reassignment) -> &[BrokerId]| {
-        let listed = ongoing.iter().filter(|(_, one)| !part(one).is_empty());
-        join(listed.map(|(id, one)| entry(*id, part(one))))
+        let listed = ongoing.iter().filter(|(_, reassignment)| !part(reassignment).is_empty());
+        join(listed.map(|(id, reassignment)| entry(*id, part(reassignment))))
     };
-    let adding = entries(|one| &one.adding);
-    let removing = entries(|one| &one.removing);
+    let adding = entries(|reassignment| &reassignment.adding);
+    let removing = entries(|reassignment| &reassignment.removing);
     let (version, reassignment) = if release.has_reassignment_api() {
         (2, format!(r#","adding_replicas":{{{adding}}},"removing_replicas":{{{removing}}}"#))
     } else {
@@ -293,28 +294,29 @@ pub fn controller_json(id: BrokerId, timestamp: i64) -> Vec<u8> {
     format!(r#"{{"version":1,"brokerid":{id},"timestamp":"{timestamp}"}}"#).into()
 }
 
-/// The same for a KRaft controller, with the epoch of its quorum.
+/// The data of `/controller` for a KRaft controller, which includes the quorum epoch.
 pub fn kraft_controller_json(id: BrokerId, timestamp: i64, epoch: LeaderEpoch) -> Vec<u8> {
     let epoch = format!(r#""kraftControllerEpoch":{epoch}"#);
     format!(r#"{{"version":2,"brokerid":{id},"timestamp":"{timestamp}",{epoch}}}"#).into()
 }
 
-/// `None` if `/controller` belongs to a broker.
+/// Returns `None` if a ZooKeeper-mode broker holds `/controller`.
 pub fn kraft_epoch_from_json(json: &[u8]) -> Option<LeaderEpoch> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct ZnodeJson {
         kraft_controller_epoch: LeaderEpoch,
     }
-    parse::<ZnodeJson>(json).map(|it| it.kraft_controller_epoch).filter(|epoch| epoch.0 >= 0)
+    parse::<ZnodeJson>(json).map(|znode| znode.kraft_controller_epoch).filter(|epoch| epoch.0 >= 0)
 }
 
-/// Of the data of `/controller`.
+/// Whether the data of `/controller` names a ZooKeeper-mode broker rather than a KRaft controller.
 pub fn is_broker_in_control(json: &[u8]) -> bool {
     kraft_epoch_from_json(json).is_none()
 }
 
-/// The data of `/migration`: the last record that ZooKeeper has, and who has written that.
+/// The data of `/migration`: the last metadata record that was written to ZooKeeper, and the
+/// controller that wrote it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, serde::Serialize)]
 pub struct MigrationZnode {
     version: u8,
@@ -333,13 +335,14 @@ impl MigrationZnode {
         kraft_controller_epoch: LeaderEpoch::UNKNOWN,
     };
 
-    /// `initialZkMigrationComplete`. Nothing tells which quorum has made the copy.
+    /// `initialZkMigrationComplete`. The znode does not record which quorum performed the
+    /// migration.
     pub fn is_copied(&self) -> bool {
         self.kraft_metadata_offset > 0
     }
 
     pub fn to_json(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("it has only numbers")
+        serde_json::to_vec(self).expect("a struct of integers can be serialised")
     }
 
     pub fn from_json(json: &[u8]) -> Option<Self> {
@@ -389,7 +392,7 @@ pub fn config_change_json(resource: &ConfigResource) -> Vec<u8> {
     format!(r#"{{"version":2,"entity_path":{path}}}"#).into()
 }
 
-/// What a `config_change_N` is about; `None` for clients and users.
+/// The resource that a `config_change_N` refers to, or `None` for clients and users.
 pub fn config_change_from_json(json: &[u8]) -> Option<ConfigResource> {
     #[derive(Deserialize)]
     struct ZnodeJson {
@@ -425,7 +428,7 @@ pub fn partitions_from_json(json: &[u8]) -> Option<Vec<TopicPartition>> {
     }
     let ZnodeJson { partitions } = parse(json)?;
     let partitions = partitions.into_iter();
-    Some(partitions.map(|one| TopicPartition::new(one.topic, one.partition)).collect())
+    Some(partitions.map(|entry| TopicPartition::new(entry.topic, entry.partition)).collect())
 }
 
 /// `{"version":"1","id":"igYE2MDXQ1mFXdO2dyHbKg"}`
@@ -461,8 +464,8 @@ pub fn producer_id_block(start: i64) -> Range<i64> {
     start..start.saturating_add(PRODUCER_ID_BLOCK_SIZE)
 }
 
-/// The data of `/latest_producer_id_block` after a broker has allocated the ids from `start` on:
-/// `{"version":1,"broker":2,"block_start":"2000","block_end":"2999"}`
+/// The data of `/latest_producer_id_block` after a broker allocates the block that begins at
+/// `start`: `{"version":1,"broker":2,"block_start":"2000","block_end":"2999"}`
 pub fn producer_id_block_json(broker: BrokerId, start: i64) -> Vec<u8> {
     let end = start.saturating_add(PRODUCER_ID_BLOCK_SIZE - 1);
     format!(r#"{{"version":1,"broker":{broker},"block_start":"{start}","block_end":"{end}"}}"#)
@@ -496,7 +499,7 @@ fn json_entries<'a, K: AsRef<str>>(entries: impl IntoIterator<Item = (K, &'a Str
     )
 }
 
-/// A quoted string with the same escapes as Jackson's.
+/// A quoted string, escaped as Jackson does.
 fn json_string(text: &str) -> String {
     let mut json = String::with_capacity(text.len() + 2);
     json.push('"');

@@ -1,4 +1,4 @@
-//! `zookeeper-shell`, with which an operator edits Kafka's znodes in a rollback.
+//! `zookeeper-shell`, which an operator uses to edit Kafka's znodes during a rollback.
 
 use kafka_wire::id::ControllerEpoch;
 use machine::{Duration, Input, Instant, Machine};
@@ -14,7 +14,7 @@ use crate::event::{BrokerContext, BrokerEvent};
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Paths are below the chroot of the brokers.
+/// A shell command. Paths are relative to the brokers' chroot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ShellCommand {
@@ -26,12 +26,13 @@ pub enum ShellCommand {
         path: String,
         data: String,
     },
-    /// Sets `/controller_epoch` above the KRaft epoch in `/migration`, if that is the higher one
-    /// (KAFKA-20488).
+    /// Raises `/controller_epoch` above the KRaft epoch in `/migration`, if the KRaft epoch is
+    /// higher (KAFKA-20488).
     RaiseControllerEpoch,
 }
 
-/// It waits for ZooKeeper without a limit, as an operator who tries again.
+/// Runs one shell command. It waits for ZooKeeper indefinitely, like an operator who keeps
+/// retrying.
 pub struct ZooKeeperShell {
     command: ShellCommand,
     client: KafkaZkClient,

@@ -23,7 +23,7 @@ use crate::zk::znode::{BROKER_IDS, BrokerInfo, broker_path};
 
 type LiveBrokers = SortedMap<BrokerId, LiveBroker>;
 
-/// Reads all registrations and continues with the live brokers.
+/// Reads all broker registrations, then calls `then` with the live brokers.
 pub fn read_brokers(
     controller: &mut ControllerState,
     then: impl FnOnce(&mut ControllerState, LiveBrokers, &mut BrokerContext<'_>) + Send + 'static,
@@ -99,8 +99,8 @@ pub fn add_channels(controller: &mut ControllerState, brokers: &LiveBrokers) {
     }
 }
 
-/// Sends the new brokers to the existing ones, and the complete metadata to the new ones. Then
-/// elects leaders for partitions that were waiting for them.
+/// Notifies the existing brokers of the new brokers, and sends the complete metadata to the new
+/// brokers. Then elects leaders for partitions that were waiting for those brokers.
 fn on_broker_startup(
     controller: &mut ControllerState,
     brokers: LiveBrokers,
@@ -181,11 +181,12 @@ pub fn process_leader_and_isr_response(
         return;
     }
     // Since version 5, partitions are grouped by the ids of their topics.
-    let by_name = response.partition_errors.iter().map(|it| (it.topic_name.as_str().into(), it));
+    let by_name =
+        response.partition_errors.iter().map(|result| (result.topic_name.as_str().into(), result));
     let mut errors: Vec<(std::sync::Arc<str>, _)> = by_name.collect();
     for topic in &response.topics {
         if let Some(name) = controller.context.topic_name(topic.topic_id) {
-            errors.extend(topic.partition_errors.iter().map(|it| (name.clone(), it)));
+            errors.extend(topic.partition_errors.iter().map(|result| (name.clone(), result)));
         }
     }
     let failed = controller.context.replicas_on_offline_dirs.entry(broker).or_default();
@@ -207,7 +208,7 @@ pub fn process_leader_and_isr_response(
 /// Moves leadership away from a broker that is shutting down, and removes the broker from the ISRs.
 ///
 /// # Errors
-/// The error code of the response.
+/// Returns the error code for the response if the request is rejected.
 pub fn process_controlled_shutdown(
     controller: &mut ControllerState,
     request: &m::ControlledShutdownRequest,

@@ -25,10 +25,10 @@ use crate::mechanism::BrokerEpochCheck;
 use crate::metadata_cache::LEADER_DURING_DELETION;
 use crate::wire_lists::group_by_topic;
 
-/// The requests to be sent, as of when they were added.
+/// The requests to send. Each reflects the state at the time it was added.
 #[derive(Debug, Default)]
 pub struct ControllerBrokerRequestBatch {
-    /// The `type` of the requests, if they are those of a KRaft controller in a migration.
+    /// The `type` field of the requests, if a KRaft controller sends them during a migration.
     migration_type: Option<i8>,
     leader_and_isr: SortedMap<BrokerId, SortedMap<TopicPartition, LeaderAndIsrPartitionState>>,
     update_metadata_brokers: SortedSet<BrokerId>,
@@ -188,7 +188,7 @@ impl ControllerBrokerRequestBatch {
                         .with_controller_epoch(epoch)
                         .with_delete_partitions(delete)
                         .with_topic_states(
-                            topics.iter().map(|it| stop_replica_state(it, delete)).collect(),
+                            topics.iter().map(|topic| stop_replica_state(topic, delete)).collect(),
                         )
                         .with_topics(topics);
                     send(broker, &|epoch| request.clone().with_broker_epoch(epoch).into());
@@ -198,7 +198,7 @@ impl ControllerBrokerRequestBatch {
     }
 }
 
-/// The same topic since version 3.
+/// Converts a topic entry to the format used since version 3.
 fn stop_replica_state(topic: &StopReplicaTopicV1, delete: bool) -> StopReplicaTopicState {
     let states = topic.partition_indexes.iter().map(|number| {
         StopReplicaPartitionState::default()

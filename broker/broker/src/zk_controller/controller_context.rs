@@ -27,12 +27,12 @@ pub struct LeaderIsrAndVersion {
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionState {
-    /// Assigned, but without a first leader.
+    /// The partition has replicas assigned but has never had a leader.
     New,
     Online,
-    /// Its leader is offline.
+    /// The partition's leader is offline.
     Offline,
-    /// Its topic is being deleted.
+    /// The partition's topic is being deleted.
     NonExistent,
 }
 
@@ -43,14 +43,14 @@ pub enum PartitionState {
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ReplicaState {
-    /// Its partition has no leader yet.
+    /// The replica's partition has no leader yet.
     New,
     Online,
-    /// Its broker is offline, or has been told to stop it.
+    /// The replica's broker is offline, or was told to stop the replica.
     Offline,
     DeletionStarted,
     DeletionSuccessful,
-    /// Its deletion has failed, or its broker is offline.
+    /// Deleting the replica failed, or its broker is offline.
     DeletionIneligible,
 }
 
@@ -85,13 +85,13 @@ impl PartitionContext {
     }
 }
 
-/// A replica of a partition, by the broker that holds it.
+/// A replica, identified by its broker and partition.
 pub type PartitionAndReplica = (BrokerId, TopicPartition);
 
 #[derive(Debug, Default)]
 pub struct ControllerContext {
     pub epoch: ControllerEpoch,
-    /// The version of `/controller_epoch` as long as there is no later controller.
+    /// The expected version of `/controller_epoch`. It changes when a newer controller is elected.
     pub epoch_zk_version: i32,
     /// Registered brokers, including those in controlled shutdown.
     pub live_brokers: SortedMap<BrokerId, LiveBroker>,
@@ -102,7 +102,7 @@ pub struct ControllerContext {
     pub partitions: SortedMap<TopicPartition, PartitionContext>,
     pub partitions_being_reassigned: SortedMap<TopicPartition, Reassignment>,
     pub topics_to_be_deleted: SortedSet<Arc<str>>,
-    /// Topics whose deletion waits until a broker is back.
+    /// Topics whose deletion is on hold until a broker comes back online.
     pub topics_ineligible_for_deletion: SortedSet<Arc<str>>,
 }
 
@@ -128,7 +128,7 @@ impl ControllerContext {
         self.replicas_on_offline_dirs.get(&broker).is_some_and(|failed| failed.contains(partition))
     }
 
-    /// `ZERO` if the topic has none.
+    /// Returns `ZERO` if the topic has no id.
     pub fn topic_id(&self, topic: &str) -> Uuid {
         self.topic_ids.get(topic).copied().unwrap_or_default()
     }

@@ -30,7 +30,7 @@ use crate::zk::znode::{
     parse_controller_epoch,
 };
 
-/// The time between a failover and the first check of the preferred leaders.
+/// The delay between a failover and the first preferred leader check.
 const FIRST_REBALANCE: Duration = Duration::from_secs(5);
 
 /// Reads the current controller and watches for changes. Resigns if it is another broker. With
@@ -95,7 +95,7 @@ fn register_controller(
     controller.event.request(vec![register], move |controller, replies, cx| {
         match write_result(&replies[0]) {
             Ok(version) => on_elected(controller, epoch, version, cx),
-            // The transaction may have succeeded although its reply was lost with the connection.
+            // The transaction may have succeeded even though its reply was lost in a disconnect.
             Err(error_code::NODE_EXISTS | error_code::BAD_VERSION) => {
                 let requests = vec![get_data(CONTROLLER, true), get_data(CONTROLLER_EPOCH, false)];
                 controller.event.request(requests, move |controller, replies, cx| {

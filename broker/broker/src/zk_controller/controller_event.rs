@@ -1,5 +1,5 @@
-//! The events of the controller (`ControllerEvent`), and the responses to those that were requested
-//! by a client.
+//! Controller events (`ControllerEvent`), and the responses for events that originate from client
+//! requests.
 use std::sync::Arc;
 
 use kafka_wire::id::{BrokerId, TopicPartition};
@@ -21,8 +21,8 @@ pub enum ControllerEvent {
     Reelect,
     /// `/controller` has changed.
     ControllerChange,
-    /// The session has expired. Used only without fencing, where the event in progress is completed
-    /// first (KAFKA-6082).
+    /// The session has expired. Used only without controller fencing, in which case the event in
+    /// progress is completed first (KAFKA-6082).
     Expire,
     BrokerChange,
     TopicChange,
@@ -37,16 +37,16 @@ pub enum ControllerEvent {
     /// The response to a request to delete replicas.
     StopReplicaResponseReceived(BrokerId, m::StopReplicaResponse),
     ControlledShutdown(RequestId, m::ControlledShutdownRequest),
-    /// With the version of the request.
+    /// An AlterPartition request and its version.
     AlterPartitionReceived(RequestId, m::AlterPartitionRequest, i16),
     ReplicaLeaderElection(ElectLeadersOperation),
     ApiPartitionReassignment(RequestId, m::AlterPartitionReassignmentsRequest),
     ListPartitionReassignments(RequestId, m::ListPartitionReassignmentsRequest),
     /// The state of a partition has changed while it was being reassigned.
     PartitionReassignmentIsrChange(TopicPartition),
-    /// A topic may have enabled unclean leader election.
+    /// Unclean leader election may have been enabled for a topic.
     TopicUncleanLeaderElectionEnable(Arc<str>),
-    /// This broker has enabled it for all topics that say nothing else.
+    /// This broker enabled unclean leader election for all topics that do not override it.
     UncleanLeaderElectionEnable,
     AutoPreferredReplicaLeaderElection,
 }
@@ -143,12 +143,13 @@ pub struct ElectLeadersOperation {
     pub deadline: Instant,
     /// Whether a leader outside the ISR is allowed. Otherwise the preferred leader is elected.
     pub unclean: bool,
-    /// Whether all partitions were requested. Then the response omits those that need no election.
+    /// Whether all partitions were requested. If so, the response omits those that need no
+    /// election.
     pub all_partitions: bool,
     pub partitions: SortedSet<TopicPartition>,
 }
 
-/// By partition: the new leader, or an error code.
+/// The new leader or an error code for each partition.
 pub type ElectLeadersResults = SortedMap<TopicPartition, Result<BrokerId, i16>>;
 
 impl ElectLeadersOperation {

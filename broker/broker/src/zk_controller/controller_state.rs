@@ -1,6 +1,6 @@
-//! The shared state of the controller's events. The state machines and event handlers in this
-//! folder are functions on it. In Kafka they are classes that share the controller's context,
-//! request batch and ZooKeeper client.
+//! The state shared by the controller's events. The state machines and event handlers in this
+//! module are functions on this state. In Kafka, they are classes that share the controller's
+//! context, request batch and ZooKeeper client.
 
 use kafka_wire::id::{ControllerEpoch, TopicPartition};
 use locales::Phrase;
@@ -22,7 +22,7 @@ use crate::zk::znode::CONTROLLER_EPOCH;
 
 pub struct ControllerState {
     pub config: KafkaConfig,
-    /// `unclean.leader.election.enable` of this broker, which can change at run time.
+    /// This broker's `unclean.leader.election.enable`, which can be updated dynamically.
     pub is_unclean_by_default: bool,
     pub event: EventInProgress<ControllerState>,
     /// The event in progress, if a client is waiting for its response.
@@ -32,12 +32,13 @@ pub struct ControllerState {
     /// Whether this broker is the controller, as far as it knows. If not, all fields below are
     /// empty.
     pub is_active: bool,
-    /// A write has failed because `/controller_epoch` has changed: there is a later controller.
+    /// A write failed because `/controller_epoch` changed, which means that a newer controller
+    /// exists.
     pub controller_moved: bool,
     pub context: ControllerContext,
     pub request_batch: ControllerBrokerRequestBatch,
     pub channel_manager: ChannelManager,
-    /// The next check of the preferred leaders.
+    /// The time of the next preferred leader check.
     pub rebalance_at: Option<Instant>,
     /// The results of the elections requested by a client.
     pub election_results: ElectLeadersResults,
@@ -68,7 +69,11 @@ impl ControllerState {
         epoch_zk_version: i32,
         cx: &mut BrokerContext<'_>,
     ) {
-        assert!(!self.is_active, "the controller of epoch {} is elected again", self.context.epoch);
+        assert!(
+            !self.is_active,
+            "the controller of epoch {} was elected while already active",
+            self.context.epoch
+        );
         cx.emit(BrokerEvent::ControllerElected { epoch });
         self.is_active = true;
         self.context = ControllerContext { epoch, epoch_zk_version, ..Default::default() };
@@ -90,7 +95,7 @@ impl ControllerState {
 
     /// Sends the collected control requests.
     pub fn send_requests(&mut self, cx: &mut BrokerContext<'_>) {
-        assert!(self.is_active, "a broker that is not the controller sends control requests");
+        assert!(self.is_active, "only the active controller may send control requests");
         let Self { config, context, request_batch, channel_manager, .. } = self;
         request_batch.send_requests_to_brokers(context, config, channel_manager, cx);
     }
@@ -110,10 +115,10 @@ impl ControllerState {
         self.config.mechanisms.controller_fencing == ControllerFencing::On
     }
 
-    /// A write that fails if there is a later controller, because it checks the version of
+    /// A write that fails if a newer controller exists, because it checks the version of
     /// `/controller_epoch` in the same transaction (KAFKA-6082).
     pub fn write(&self, operation: MultiOp) -> Request {
-        assert!(self.is_active, "a broker that is not the controller writes its znodes");
+        assert!(self.is_active, "only the active controller may write controller znodes");
         if self.is_fenced() {
             let path = CONTROLLER_EPOCH.into();
             let version = self.context.epoch_zk_version;
@@ -122,8 +127,7 @@ impl ControllerState {
         requests::write(operation)
     }
 
-    /// Sends writes without an expected version, and stops the event if there is a later
-    /// controller.
+    /// Sends writes without an expected version, and aborts the event if a newer controller exists.
     pub fn write_all(&mut self, operations: impl IntoIterator<Item = MultiOp>) {
         let requests = operations.into_iter().map(|operation| self.write(operation)).collect();
         self.event.request(requests, |controller, replies, _| {

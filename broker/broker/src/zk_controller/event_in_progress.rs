@@ -1,9 +1,9 @@
 //! The remaining tasks of the event that the controller is processing.
 //!
-//! Kafka's controller thread blocks whenever it reads or writes ZooKeeper. Here an event is a stack
-//! of tasks. A task may have requests to ZooKeeper, and runs when all of them are answered. The
-//! tasks that it adds run next, in the order in which they were added, before all earlier ones. So
-//! the code is written in the order in which it runs.
+//! Kafka's controller thread blocks whenever it reads or writes ZooKeeper. Here, an event is a
+//! stack of tasks. A task may send ZooKeeper requests, and runs once all replies have arrived. The
+//! tasks that it adds run next, in the order they were added and before all earlier tasks. The code
+//! therefore reads in execution order.
 
 use std::mem::take;
 
@@ -22,7 +22,7 @@ pub type Task<C> = Box<dyn FnOnce(&mut C, &[ZkResult], &mut BrokerContext<'_>) +
 /// The tasks of one event, and the pending requests of the next task. `C` is the shared state of
 /// the tasks.
 pub struct EventInProgress<C> {
-    /// The remaining tasks, next one last.
+    /// The remaining tasks, in reverse execution order.
     tasks: Vec<(Vec<Request>, Task<C>)>,
     /// Tasks added by the running task, in the order in which they will run.
     new_tasks: Vec<(Vec<Request>, Task<C>)>,
@@ -33,8 +33,8 @@ pub struct EventInProgress<C> {
     next_number: u64,
     /// Requests not yet passed to the ZooKeeper client.
     outbox: Vec<(u64, Request)>,
-    /// Without fencing, requests that fail with a session are repeated in the next one, so they are
-    /// kept here.
+    /// Without controller fencing, requests that fail on session expiry are retried in the next
+    /// session, so they are retained here.
     retained: Option<Vec<Request>>,
 }
 
@@ -48,7 +48,7 @@ pub enum ReplyDisposition {
 }
 
 impl<C> EventInProgress<C> {
-    /// `retains_requests`: whether requests are repeated in the next session.
+    /// If `retains_requests` is set, requests are retried in the next session.
     pub fn new(retains_requests: bool) -> Self {
         Self {
             tasks: Vec::new(),
@@ -89,7 +89,7 @@ impl<C> EventInProgress<C> {
             self.waiting = Some(task);
             self.send(requests);
         }
-        // Replies arrive in order, so the last one is the last to be missing.
+        // Replies arrive in order, so search for a missing reply from the end.
         if self.replies.iter().rev().any(Option::is_none) {
             return None;
         }
@@ -112,13 +112,13 @@ impl<C> EventInProgress<C> {
         *self = Self { next_number: self.next_number, ..Self::new(retains_requests) };
     }
 
-    /// Handles a reply. With `repeat`, a request that failed because the session expired is sent
+    /// Handles a reply. With `retry`, a request that failed because the session expired is sent
     /// again.
     pub fn handle_reply(
         &mut self,
         number: u64,
         result: Result<Response, ZkError>,
-        repeat: bool,
+        retry: bool,
     ) -> ReplyDisposition {
         let index = number.checked_sub(self.first_number).map(|index| index as usize);
         let Some((index, reply @ None)) =
@@ -130,7 +130,7 @@ impl<C> EventInProgress<C> {
             Ok(response) => *reply = Some(Ok(response)),
             Err(ZkError::ErrorCode(code)) => *reply = Some(Err(code)),
             Err(ZkError::SessionExpired) => {
-                if repeat && let Some(requests) = &self.retained {
+                if retry && let Some(requests) = &self.retained {
                     self.outbox.push((number, requests[index].clone()));
                 }
                 return ReplyDisposition::SessionExpired;

@@ -9,8 +9,8 @@ use crate::zk::znode::TopicPartitionState;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ElectionStrategy {
-    /// The leader is offline, or there was none. `unclean_allowed`: the client allows any live
-    /// replica, whatever the topic's config is.
+    /// The leader is offline, or there was none. `unclean_allowed` means that the client allows any
+    /// live replica, regardless of the topic config.
     Offline { unclean_allowed: bool },
     /// Elect the preferred leader.
     Preferred,
@@ -50,7 +50,7 @@ fn select(ids: &[BrokerId], is_wanted: impl Fn(BrokerId) -> bool) -> Vec<BrokerI
 }
 
 /// Elects the first live replica in the ISR. If there is none and `unclean` elections are allowed,
-/// elects the first live replica, which is then the only one in the ISR.
+/// elects the first live replica, which becomes the only ISR member.
 pub fn elect_for_offline_partition(
     assignment: &[BrokerId],
     isr: &[BrokerId],
@@ -107,9 +107,9 @@ pub fn elect_for_controlled_shutdown(
     Some(ElectionResult { leader, isr, live_replicas, reason })
 }
 
-/// The state without an offline replica; `None` if it is not in the ISR. The last member is never
-/// removed, so that the ISR is not empty. If the replica was the leader, the partition has no
-/// leader.
+/// The partition state after an offline replica is removed from the ISR; `None` if the replica is
+/// not in the ISR. The last member is never removed, so that the ISR is not empty. If the replica
+/// was the leader, the partition has no leader.
 pub fn remove_from_isr(
     state: &TopicPartitionState,
     replica: BrokerId,
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn elections_prefer_the_order_of_the_assignment() {
+    fn elections_follow_assignment_order() {
         use StateChangeReason::*;
         let assignment = ids(&[3, 1, 2]);
         let elect = |strategy, isr: &[i32], offline: &[i32]| {

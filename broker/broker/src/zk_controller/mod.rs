@@ -1,11 +1,11 @@
-//! The controller: the broker of the cluster that elects the leaders of all partitions and sends
-//! them to the others (`KafkaController`).
+//! The ZooKeeper-mode controller (`KafkaController`): the broker that elects the leaders of all
+//! partitions and propagates them to the other brokers.
 //!
 //! Events are queued and processed one at a time. The remaining work of an event is a list of tasks
-//! ([`event_in_progress`]), which share one [`ControllerState`]. The modules from bottom to top:
-//! the context, the channels to brokers and the request batch; the state machines of partitions and
-//! replicas; topic deletion; reassignment; the events that change brokers and topics; the
-//! controller election.
+//! ([`event_in_progress`]), which share one [`ControllerState`]. The modules, from the lowest layer
+//! to the highest, are: the context, the channels to brokers and the request batch; the state
+//! machines of partitions and replicas; topic deletion; reassignment; the events that change
+//! brokers and topics; the controller election.
 
 mod alter_partition;
 mod broker_change;
@@ -51,7 +51,7 @@ pub enum ControllerOutput {
     ElectionsDone(ElectLeadersOperation, ElectLeadersResults),
 }
 
-/// The component of every broker that can become the controller.
+/// The controller component. Every broker has one, and any of them can become active.
 pub struct Controller {
     state: ControllerState,
     registration: RegistrationState,
@@ -80,8 +80,8 @@ impl Controller {
         self.state.is_active
     }
 
-    /// Checks that this is the controller, and that a request comes from the current registration
-    /// of its broker. Returns the error code otherwise.
+    /// Checks that this broker is the controller and that the request carries its sender's current
+    /// broker epoch. Returns an error code otherwise.
     pub fn check_broker_epoch(&self, broker: BrokerId, epoch: i64) -> Result<(), i16> {
         match self.state.context.live_brokers.get(&broker) {
             _ if !self.is_active() => Err(error::NOT_CONTROLLER),
@@ -90,7 +90,7 @@ impl Controller {
         }
     }
 
-    /// Whether this connection belongs to a channel of the controller.
+    /// Whether this connection belongs to one of the controller's channels.
     pub fn owns(&self, conn: Conn) -> bool {
         self.state.channel_manager.owns(conn)
     }
@@ -107,7 +107,7 @@ impl Controller {
         std::mem::take(&mut self.state.outputs)
     }
 
-    /// The broker has registered, at startup or in a new session: tries to become the controller.
+    /// Tries to become the controller after the broker registers, at startup or in a new session.
     pub fn registered(&mut self, zk_client: &mut KafkaZkClient, cx: &mut BrokerContext<'_>) {
         if self.registration != RegistrationState::ShuttingDown {
             self.registration = RegistrationState::Registered;
@@ -115,8 +115,8 @@ impl Controller {
         }
     }
 
-    /// The session has expired: drops all events and resigns. Without fencing (up to 2.0), the
-    /// event in progress is first completed in the next session (KAFKA-6082).
+    /// Drops all events and resigns when the session expires. Without controller fencing (up to
+    /// 2.0), the current event is first completed in the next session (KAFKA-6082).
     pub fn session_expired(&mut self, cx: &mut BrokerContext<'_>) {
         self.unregister();
         self.reject_queued_events();
@@ -129,7 +129,7 @@ impl Controller {
         }
     }
 
-    /// The broker is shutting down: resigns for good.
+    /// Resigns permanently because the broker is shutting down.
     pub fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {
         self.registration = RegistrationState::ShuttingDown;
         self.reject_queued_events();
@@ -137,7 +137,7 @@ impl Controller {
         self.state.resign(phrase!("resign-shutdown", "the broker is shutting down"), cx);
     }
 
-    /// Handles inputs of the controller's connections, and timeouts.
+    /// Handles connection events and timeouts.
     pub fn handle(
         &mut self,
         input: &Input,
@@ -165,7 +165,7 @@ impl Controller {
         self.process_events(zk_client, cx);
     }
 
-    /// Handles the reply of ZooKeeper to the request with this number.
+    /// Handles ZooKeeper's reply to the request with this number.
     pub fn zk_reply(
         &mut self,
         number: u64,
@@ -173,16 +173,16 @@ impl Controller {
         zk_client: &mut KafkaZkClient,
         cx: &mut BrokerContext<'_>,
     ) {
-        let repeat = self.survives_session_expiry();
-        let disposition = self.state.event.handle_reply(number, result, repeat);
-        if disposition == ReplyDisposition::SessionExpired && !repeat {
+        let retry = self.survives_session_expiry();
+        let disposition = self.state.event.handle_reply(number, result, retry);
+        if disposition == ReplyDisposition::SessionExpired && !retry {
             self.cancel_event();
             self.unregister();
         }
         self.process_events(zk_client, cx);
     }
 
-    /// Handles a fired watch of this broker. Ignores those of other components.
+    /// Handles a triggered watch. Ignores watches that belong to other components.
     pub fn watch_fired(
         &mut self,
         kind: i32,
@@ -242,7 +242,8 @@ impl Controller {
         self.state.event.flush(zk_client, cx);
     }
 
-    /// The next event. Without a session, only events that a client is waiting for, or `Expire`.
+    /// The next event. Without a session, this returns only `Expire` and events that a client is
+    /// waiting for.
     fn next_event(&mut self) -> Option<ControllerEvent> {
         self.reject_awaited_event();
         let front = self.queue.front()?;

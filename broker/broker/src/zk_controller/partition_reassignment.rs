@@ -12,8 +12,9 @@
 //! ```
 //! The result is stored last, so that a new controller can continue after any step.
 //!
-//! Not simulated: `/admin/reassign_partitions`, which is the only way in Kafka 2.3; and
-//! KAFKA-9672, because cancelled replicas leave the ISR before they leave the stored assignment.
+//! Not simulated: `/admin/reassign_partitions`, which is the only way to reassign partitions in
+//! Kafka 2.3; and KAFKA-9672, because cancelled replicas leave the ISR before they leave the stored
+//! assignment.
 
 use std::sync::Arc;
 
@@ -52,7 +53,8 @@ pub fn alter_reassignments(
     request: m::AlterPartitionReassignmentsRequest,
 ) {
     let mut response = m::AlterPartitionReassignmentsResponse::default().with_error_message(None);
-    // Each target with its position in the response. Of two for one partition, the last one counts.
+    // Each target assignment with its position in the response. If a partition is listed twice, the
+    // last entry wins.
     let mut accepted = SortedMap::new();
     for topic in request.topics {
         let topic_name: Arc<str> = topic.name.as_str().into();
@@ -90,7 +92,10 @@ pub fn alter_reassignments(
             let context = &controller.context;
             // Without a state znode `updateLeaderEpoch` throws, but the reassignment is stored.
             let lacks_state = context.partitions_being_reassigned.contains_key(&name)
-                && context.partitions.get(&name).is_some_and(|it| it.leadership.is_none());
+                && context
+                    .partitions
+                    .get(&name)
+                    .is_some_and(|partition| partition.leadership.is_none());
             if lacks_state || target_replicas(context, &name) != target {
                 let result = &mut response.responses[topic].partitions[partition];
                 result.error_code = error::UNKNOWN_SERVER_ERROR;
@@ -100,8 +105,8 @@ pub fn alter_reassignments(
     });
 }
 
-/// The replicas that a partition is to have, or an error code and its message. Without `requested`,
-/// the reassignment in progress is cancelled.
+/// Returns a partition's target replicas, or an error code and message. If `requested` is `None`,
+/// the ongoing reassignment is cancelled.
 fn validate_target(
     context: &ControllerContext,
     name: &TopicPartition,
@@ -112,9 +117,13 @@ fn validate_target(
     }
     let origin = origin_replicas(context, name);
     let Some(requested) = requested else {
-        let refusal =
+        let no_reassignment =
             (error::NO_REASSIGNMENT_IN_PROGRESS, "No partition reassignment is in progress.");
-        return context.partitions_being_reassigned.get(name).map(|_| origin).ok_or(refusal);
+        return context
+            .partitions_being_reassigned
+            .get(name)
+            .map(|_| origin)
+            .ok_or(no_reassignment);
     };
     let target = requested;
     let message = if target.is_empty() {
@@ -172,8 +181,8 @@ fn start_reassignment(
     });
 }
 
-/// Continues the reassignments to these brokers, on a new controller or when they have started
-/// (`maybeResumeReassignments`).
+/// Resumes the reassignments to these brokers, after a controller failover or when the brokers
+/// start (`maybeResumeReassignments`).
 pub fn resume_reassignments(
     controller: &mut ControllerState,
     is_affected: impl Fn(&BrokerId) -> bool,
@@ -186,8 +195,8 @@ pub fn resume_reassignments(
     }
 }
 
-/// Completes a reassignment if all target replicas are in sync, or if it only changes their order.
-/// If not, watches the ISR and calls `otherwise`.
+/// Completes a reassignment if all target replicas are in sync, or if it only reorders the
+/// replicas. If not, watches the ISR and calls `otherwise`.
 pub fn maybe_complete_reassignment(
     controller: &mut ControllerState,
     name: TopicPartition,
@@ -270,8 +279,7 @@ fn delete_replicas(controller: &mut ControllerState, name: TopicPartition, ids: 
     });
 }
 
-/// Changes one partition in the znode of its topic, and then in the context. Calls `then` if that
-/// has succeeded.
+/// Updates one partition in its topic's znode, and then in the context. Calls `then` on success.
 fn store_assignment(
     controller: &mut ControllerState,
     name: TopicPartition,
@@ -289,7 +297,7 @@ fn store_assignment(
         let id = znode::topic_id_from_json(json);
         let json =
             znode::reassigning_topic_json(id, &partitions, &ongoing, controller.config.release);
-        // ZooKeeper would close the connection at every attempt.
+        // The request is too large, so ZooKeeper would close the connection on every attempt.
         if json.len() + 1024 >= MAX_REQUEST_FRAME {
             return;
         }
@@ -314,7 +322,7 @@ fn store_assignment(
     });
 }
 
-/// Tells all replicas of their new set. They accept that only with a new leader epoch
+/// Sends the new replica set to all replicas, which accept it only with a new leader epoch
 /// (`updateLeaderEpochAndSendRequest`).
 fn update_leader_epoch(controller: &mut ControllerState, name: TopicPartition) {
     let read = get_data(znode::state_path(&name), false);
@@ -352,12 +360,12 @@ fn replicas<'a>(context: &'a ControllerContext, name: &TopicPartition) -> &'a [B
 /// The replicas before the reassignment in progress, though not always in their old order.
 fn origin_replicas(context: &ControllerContext, name: &TopicPartition) -> Vec<BrokerId> {
     let ongoing = context.partitions_being_reassigned.get(name);
-    without(replicas(context, name), ongoing.map_or(&[], |it| &it.adding))
+    without(replicas(context, name), ongoing.map_or(&[], |reassignment| &reassignment.adding))
 }
 
 fn target_replicas(context: &ControllerContext, name: &TopicPartition) -> Vec<BrokerId> {
     let ongoing = context.partitions_being_reassigned.get(name);
-    without(replicas(context, name), ongoing.map_or(&[], |it| &it.removing))
+    without(replicas(context, name), ongoing.map_or(&[], |reassignment| &reassignment.removing))
 }
 
 fn without(these: &[BrokerId], those: &[BrokerId]) -> Vec<BrokerId> {

@@ -120,7 +120,7 @@ fn elect_leaders(
         let mut states: Vec<VersionedState> = Vec::new();
         for (name, reply) in partitions.into_iter().zip(replies) {
             match partition_state(reply) {
-                // Do not overwrite the state written by a later controller.
+                // Do not overwrite state that a newer controller wrote.
                 Some((state, version)) if state.controller_epoch <= controller.context.epoch => {
                     states.push((name, state, version));
                 }
@@ -135,8 +135,8 @@ fn elect_leaders(
     });
 }
 
-/// If all in-sync replicas of a partition are offline, its topic may allow an unclean election:
-/// reads the configs of these topics first.
+/// Reads the topic configs of partitions whose in-sync replicas are all offline, because those
+/// configs may allow an unclean election.
 fn read_unclean_election_configs(controller: &mut ControllerState, states: Vec<VersionedState>) {
     let context = &controller.context;
     let is_lost = |(name, state, _): &&VersionedState| {
@@ -221,7 +221,7 @@ fn assert_valid_election(
         mechanisms,
         context.partitions[name].assignment.contains(leader)
             && context.is_replica_online(*leader, name),
-        "{name}: the new leader {leader} is no live replica"
+        "{name}: the new leader {leader} is not a live replica"
     );
     invariant!(
         mechanisms,
@@ -232,7 +232,7 @@ fn assert_valid_election(
         mechanisms,
         isr.iter().all(|id| old_isr.contains(id))
             || (is_unclean_allowed && *reason == StateChangeReason::Unclean),
-        "{name}: a clean election adds a replica to the ISR"
+        "{name}: a clean election added a replica to the ISR"
     );
 }
 
@@ -282,7 +282,7 @@ fn election_failed(
     controller.election_results.insert(partition, Err(error));
 }
 
-/// After a conditional write has failed: stops the event if `/controller_epoch` has changed.
+/// Called after a conditional write fails. Aborts the event if `/controller_epoch` has changed.
 pub fn check_controller_epoch(controller: &mut ControllerState) {
     if controller.is_fenced() {
         let request = get_data(CONTROLLER_EPOCH, false);
@@ -305,7 +305,7 @@ pub fn state_written(
     invariant!(
         controller.config.mechanisms,
         state.controller_epoch == controller.context.epoch,
-        "{partition}: the controller of epoch {} has written a state of epoch {}",
+        "{partition}: the controller of epoch {} wrote a state with controller epoch {}",
         controller.context.epoch,
         state.controller_epoch
     );

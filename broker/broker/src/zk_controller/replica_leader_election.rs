@@ -94,7 +94,8 @@ fn needs_preferred_election(controller: &ControllerState, name: &TopicPartition)
 /// Elects preferred leaders for every live broker whose leader imbalance exceeds the limit.
 pub fn rebalance(controller: &mut ControllerState) {
     let context = &controller.context;
-    // By preferred leader: the number of its partitions, and those that it does not currently lead.
+    // For each preferred leader, its partition count and the partitions that it does not currently
+    // lead.
     let mut shares: SortedMap<BrokerId, (usize, Vec<TopicPartition>)> = SortedMap::new();
     for (name, partition) in &context.partitions {
         let Some(preferred) = partition.assignment.first() else { continue };

@@ -73,7 +73,7 @@ fn remove_replica_from_isr(
         let mut states = Vec::new();
         for (name, reply) in partitions.into_iter().zip(replies) {
             let Some((state, version)) = partition_state(reply) else { continue };
-            // Do not overwrite the state written by a later controller.
+            // Do not overwrite state that a newer controller wrote.
             if state.controller_epoch > epoch {
                 continue;
             }

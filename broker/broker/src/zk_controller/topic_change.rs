@@ -18,7 +18,8 @@ use crate::zk::znode::{
     partitions_from_json, reassignments_from_json, topic_from_json, topic_id_from_json, topic_path,
 };
 
-/// Reads the list of topics, and the partitions of new ones. Continues with the new partitions.
+/// Reads the list of topics and the partitions of new topics, then passes the new partitions to the
+/// continuation.
 pub fn read_topics(
     controller: &mut ControllerState,
     then: impl FnOnce(&mut ControllerState, Vec<TopicPartition>) + Send + 'static,
@@ -36,7 +37,7 @@ pub fn read_topics(
     });
 }
 
-/// Reads the assignments of topics, and continues with the new partitions.
+/// Reads the assignments of topics, then passes the new partitions to the continuation.
 pub fn read_partitions(
     controller: &mut ControllerState,
     topics: Vec<Arc<str>>,
@@ -58,7 +59,9 @@ pub fn read_partitions(
             for (number, replicas) in order.iter().filter_map(|id| assignment.get_key_value(id)) {
                 let partition = TopicPartition::new(topic.clone(), *number);
                 if controller.context.add_partition(&partition, replicas) {
-                    let reassignment = ongoing.remove(number).map(|it| (partition.clone(), it));
+                    let reassignment = ongoing
+                        .remove(number)
+                        .map(|reassignment| (partition.clone(), reassignment));
                     controller.context.partitions_being_reassigned.extend(reassignment);
                     new.push(partition);
                 }
@@ -87,7 +90,7 @@ pub fn on_new_partition_creation(
     controller.event.then(move |controller, cx| move_replicas_online(controller, &replicas, cx));
 }
 
-/// Leaders have changed ISRs: reads the new states and sends them to all brokers.
+/// Handles ISR changes made by leaders: reads the new states and sends them to all brokers.
 pub fn process_isr_change_notifications(controller: &mut ControllerState) {
     read_notifications(controller, ISR_CHANGE_NOTIFICATION, |controller, notifications| {
         let partitions = notifications.iter().filter_map(|json| partitions_from_json(json));
@@ -102,8 +105,8 @@ pub fn process_isr_change_notifications(controller: &mut ControllerState) {
     });
 }
 
-/// Log directories of brokers have failed. Sends LeaderAndIsr for all replicas of these brokers,
-/// because the responses report which replicas are affected.
+/// Handles log directory failures. Sends LeaderAndIsr for all replicas on the affected brokers,
+/// because the responses report which replicas are offline.
 pub fn process_log_dir_event_notifications(controller: &mut ControllerState) {
     /// `{"version":1,"broker":1,"event":1}`
     #[derive(Deserialize)]
@@ -120,7 +123,7 @@ pub fn process_log_dir_event_notifications(controller: &mut ControllerState) {
     });
 }
 
-/// Reads the notifications below a znode, handles and deletes them.
+/// Reads, handles and deletes the notifications below a znode.
 fn read_notifications(
     controller: &mut ControllerState,
     parent: &'static str,

@@ -1,4 +1,4 @@
-//! Deletes topics in the background as soon as all brokers with their replicas are online
+//! Deletes topics in the background as soon as all brokers that host their replicas are online
 //! (`TopicDeletionManager`).
 //!
 //! ```text
@@ -125,7 +125,8 @@ fn start_deletion(
     });
 }
 
-/// The deletion of replicas has failed: their topics wait until a broker is back.
+/// Handles failed replica deletions. Deletion of their topics is put on hold until a broker comes
+/// back online.
 pub fn fail_replica_deletion(controller: &mut ControllerState, replicas: Vec<PartitionAndReplica>) {
     let topics = replicas.iter().map(|(_, partition)| partition.topic.clone());
     let topics: Vec<_> =

@@ -1,4 +1,4 @@
-//! The responses of the admin APIs, and the znodes that they write.
+//! Tests for admin API responses and the znodes that those APIs write.
 
 use kafka_wire::id::BrokerId;
 use kafka_wire::release::{KafkaRelease, table};
@@ -23,8 +23,7 @@ fn ids(ids: &[i32]) -> Vec<m::BrokerId> {
     ids.iter().map(|id| m::BrokerId(*id)).collect()
 }
 
-/// Three brokers of 2.3 with a topic `first-test`, and another one whose name collides with
-/// `my.topic`.
+/// Three brokers with a topic `first-test` and a second topic whose name collides with `my.topic`.
 fn cluster(release: &'static KafkaRelease) -> Cluster {
     let settings = [("log.retention.hours", "1"), ("num.partitions", "2")];
     let mut cluster = Cluster::start(release, 3, &settings);
@@ -77,7 +76,7 @@ fn create_invalid_topics(cluster: &mut Cluster) -> String {
 }
 
 #[test]
-fn invalid_topics_are_rejected_in_the_words_of_kafka() {
+fn invalid_topics_are_rejected_with_kafka_error_messages() {
     let mut cluster = cluster(table::V2_3);
     insta::assert_snapshot!(create_invalid_topics(&mut cluster), @r#"
     first-test TOPIC_ALREADY_EXISTS: Topic 'first-test' already exists.
@@ -113,7 +112,7 @@ fn a_new_topic_is_reported_when_it_has_leaders() {
     let Some(Response::CreateTopics(body)) =
         cluster.request(1, create(vec![new_topic("orders", -1, 2)]), 5)
     else {
-        panic!("the topic is created")
+        panic!("expected a CreateTopics response")
     };
     let topic = &body.topics[0];
     let counts = (topic.error_code, topic.num_partitions, topic.replication_factor);
@@ -122,15 +121,20 @@ fn a_new_topic_is_reported_when_it_has_leaders() {
         m::metadata_request::MetadataRequestTopic::default().with_name(Some(topic_name("orders")));
     let request = m::MetadataRequest::default().with_topics(Some(vec![topic]));
     let Some(Response::Metadata(body)) = cluster.request(1, request, 8) else {
-        panic!("Metadata is answered")
+        panic!("expected a Metadata response")
     };
     let partitions = body.topics[0].partitions.iter();
-    assert!(partitions.clone().all(|it| it.error_code == error::NONE && it.leader_id.0 > 0));
+    assert!(
+        partitions
+            .clone()
+            .all(|partition| partition.error_code == error::NONE && partition.leader_id.0 > 0)
+    );
     let brokers: Vec<_> =
-        body.brokers.iter().map(|it| (it.node_id.0, &*it.host, it.port)).collect();
+        body.brokers.iter().map(|broker| (broker.node_id.0, &*broker.host, broker.port)).collect();
     assert_eq!(brokers, [(1, "kafka-1", 9092), (2, "kafka-2", 9092), (3, "kafka-3", 9092)]);
     assert_eq!((body.controller_id.0, body.cluster_id.map(|id| id.len())), (1, Some(22)));
-    // If no broker of its replicas is alive, a topic has no leader, and the request times out.
+    // If none of a topic's replicas is on a live broker, the topic has no leader and the request
+    // times out.
     cluster.apply(&Fault::Kill { node: cluster.node(3) });
     let assignment = CreatableReplicaAssignment::default().with_broker_ids(ids(&[3]));
     let topic = new_topic("lonely", -1, -1).with_assignments(vec![assignment]);
@@ -165,7 +169,7 @@ fn create_invalid_partitions(cluster: &mut Cluster) -> String {
 }
 
 #[test]
-fn partitions_are_added_where_partition_0_starts() {
+fn added_partitions_are_assigned_starting_at_the_first_broker_of_partition_0() {
     let mut cluster = cluster(table::V2_3);
     insta::assert_snapshot!(create_invalid_partitions(&mut cluster), @r#"
     first-test INVALID_PARTITIONS: Topic currently has 3 partitions, which is higher than the requested 2.
@@ -238,7 +242,7 @@ fn topic_configs_can_be_changed_and_described() {
         let Some(Response::DescribeConfigs(body)) =
             cluster.request(1, describe(kind, name, keys), 2)
         else {
-            panic!("DescribeConfigs is answered")
+            panic!("expected a DescribeConfigs response")
         };
         let entries = body.results[0].configs.iter().map(|entry| {
             let value =
@@ -246,7 +250,9 @@ fn topic_configs_can_be_changed_and_described() {
             let synonyms: Vec<_> = entry
                 .synonyms
                 .iter()
-                .map(|it| format!("{} {}={}", it.source, &*it.name, value(&it.value)))
+                .map(|synonym| {
+                    format!("{} {}={}", synonym.source, &*synonym.name, value(&synonym.value))
+                })
                 .collect();
             let read_only = if entry.read_only { " read-only" } else { "" };
             let name = &*entry.name;
@@ -279,14 +285,14 @@ fn each_release_describes_its_own_topic_configs_with_their_types() {
         let configs =
             call!(cluster(release), 2, DescribeConfigs 4, request).results.remove(0).configs;
         assert_eq!(configs.len(), count, "{release}");
-        let type_of = |name| Some(configs.iter().find(|it| &*it.name == name)?.config_type);
+        let type_of = |name| Some(configs.iter().find(|config| &*config.name == name)?.config_type);
         assert_eq!(type_of("message.format.version").is_some(), release.has_zookeeper);
         assert_eq!(type_of("retention.ms"), Some(5));
     }
 }
 
 #[test]
-fn invalid_configs_are_rejected_in_the_words_of_kafka() {
+fn invalid_configs_are_rejected_with_kafka_error_messages() {
     let mut cluster = cluster(table::V2_5);
     let outcomes = [
         cluster.outcome(1, alter(2, "other", &[]), 1),
@@ -310,7 +316,7 @@ fn invalid_configs_are_rejected_in_the_words_of_kafka() {
     other UNKNOWN_TOPIC_OR_PARTITION
     2 INVALID_REQUEST: Unexpected broker id, expected 1 or empty string, but received 2
     x INVALID_REQUEST: Broker id must be an integer, but it is: x
-    x INVALID_REQUEST: Only the configs of topics and brokers are simulated, not those of type 9.
+    x INVALID_REQUEST: Only topic and broker configs are simulated, not resource type 9.
     "#);
     assert_eq!(cluster.take_writes(), "");
 }
@@ -333,23 +339,28 @@ fn a_kraft_controller_rejects_the_same_requests() {
         let lines = outcomes.iter().flat_map(|outcome| outcome.lines());
         lines.filter_map(|line| Some(line.split(':').next()?.to_owned())).collect::<Vec<_>>()
     });
-    let different = on_kraft.iter().zip(&on_zookeeper).filter(|(one, other)| one != other);
+    let different =
+        on_kraft.iter().zip(&on_zookeeper).filter(|(kraft, zookeeper)| kraft != zookeeper);
     assert_eq!(
         different.map(|(on_kraft, _)| on_kraft).collect::<Vec<_>>(),
         ["new POLICY_VIOLATION", "bad/name UNKNOWN_TOPIC_OR_PARTITION", "my_topic INVALID_CONFIG"]
     );
 }
 
-/// With ZooKeeper, this topic would have more replicas than there are brokers.
+/// In ZooKeeper mode, this topic's replication factor would exceed the number of available brokers.
 #[test]
-fn a_kraft_controller_gives_replicas_to_fenced_brokers() {
+fn a_kraft_controller_assigns_replicas_to_fenced_brokers() {
     let mut cluster = Cluster::start(table::V4_1, 3, &[]);
     cluster.apply(&Fault::Kill { node: cluster.node(3) });
     assert_eq!(cluster.run(12).outcome(2, create(vec![new_topic("t", 4, 3)]), 7), "t NONE");
     let all = m::MetadataRequest::default().with_topics(None);
     let partitions = call!(cluster.run(1), 2, Metadata 8, all).topics.remove(0).partitions;
-    assert!(partitions.iter().all(|it| it.replica_nodes[2].0 == 3 && it.isr_nodes.len() == 2));
-    assert_eq!(partitions.iter().filter(|it| it.leader_id.0 == 1).count(), 2);
+    assert!(
+        partitions
+            .iter()
+            .all(|partition| partition.replica_nodes[2].0 == 3 && partition.isr_nodes.len() == 2)
+    );
+    assert_eq!(partitions.iter().filter(|partition| partition.leader_id.0 == 1).count(), 2);
 }
 
 #[test]
@@ -370,10 +381,10 @@ fn metadata_requests_create_missing_topics() {
     ");
     cluster.run(5);
     assert_eq!(cluster.outcome(1, metadata(&["new"]), 8), "new NONE");
-    let refused = metadata(&["other"]).with_allow_auto_topic_creation(false);
-    assert_eq!(cluster.outcome(1, refused, 4), "other UNKNOWN_TOPIC_OR_PARTITION");
+    let without_auto_creation = metadata(&["other"]).with_allow_auto_topic_creation(false);
+    assert_eq!(cluster.outcome(1, without_auto_creation, 4), "other UNKNOWN_TOPIC_OR_PARTITION");
     assert_eq!(cluster.znode("/brokers/topics/other"), None);
-    // Version 0 cannot request an empty list of topics.
+    // In version 0, an empty topic list means all topics.
     assert_eq!(cluster.outcome(1, metadata(&[]), 1), "");
     assert_eq!(cluster.outcome(1, metadata(&[]), 0).lines().count(), 4);
     assert_eq!(cluster.view(1).known_controller, Some(BrokerId(1)));
@@ -412,7 +423,7 @@ fn incremental_changes_keep_the_other_configs() {
         let result = call!(cluster, 2, IncrementalAlterConfigs 1, request).responses.remove(0);
         match result.error_message {
             Some(message) => format!("{}: {}", error::name(result.error_code), &*message),
-            None => cluster.znode("/config/topics/my_topic").expect("it exists"),
+            None => cluster.znode("/config/topics/my_topic").expect("the config znode exists"),
         }
     });
     insta::assert_snapshot!(outcomes.join("\n"), @r#"
@@ -431,7 +442,7 @@ fn incremental_changes_keep_the_other_configs() {
 }
 
 #[test]
-fn logs_are_described_by_size_and_searched_by_time() {
+fn log_sizes_are_described_and_offsets_are_found_by_timestamp() {
     use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
     use kafka_wire::record_batch::{
         RECORD_BATCH_OVERHEAD, Record, RecordBatchHeader, build_batch, with_records,
@@ -444,7 +455,7 @@ fn logs_are_described_by_size_and_searched_by_time() {
     // Compressed with gzip, whose code is 1 in the attributes.
     let mut batch = records.to_vec();
     batch[22] |= 1;
-    let header = RecordBatchHeader::read(&batch).expect("it is a batch");
+    let header = RecordBatchHeader::read(&batch).expect("the batch has a valid header");
     let records = with_records(&header, &batch, &batch[RECORD_BATCH_OVERHEAD..], 3);
     let size = records.len() as i64;
     let data =
@@ -455,23 +466,30 @@ fn logs_are_described_by_size_and_searched_by_time() {
         7,
     );
 
-    let one = m::describe_log_dirs_request::DescribableLogDirTopic::default()
+    let single_topic = m::describe_log_dirs_request::DescribableLogDirTopic::default()
         .with_topic(topic.clone())
         .with_partitions(vec![0, 0, 7]);
-    for (topics, expected) in [(None, vec![0, 0, 0, size]), (Some(vec![one]), vec![size])] {
+    for (topics, expected) in [(None, vec![0, 0, 0, size]), (Some(vec![single_topic]), vec![size])]
+    {
         let request = m::DescribeLogDirsRequest::default().with_topics(topics);
         let dir = call!(cluster, 1, DescribeLogDirs 1, request).results.remove(0);
-        let sizes = dir.topics.iter().flat_map(|it| &it.partitions).map(|it| it.partition_size);
+        let sizes = dir
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .map(|partition| partition.partition_size);
         assert_eq!((&*dir.log_dir, sizes.collect()), ("/data", expected));
     }
     let mut search = |times: &[i64], version| {
-        let partitions = times.iter().map(|it| ListOffsetsPartition::default().with_timestamp(*it));
+        let partitions = times
+            .iter()
+            .map(|timestamp| ListOffsetsPartition::default().with_timestamp(*timestamp));
         let topic = ListOffsetsTopic::default()
             .with_name(topic.clone())
             .with_partitions(partitions.collect());
         let request = m::ListOffsetsRequest::default().with_topics(vec![topic]);
         let Some(Response::ListOffsets(body)) = cluster.request(1, request, version) else {
-            panic!("ListOffsets is answered")
+            panic!("expected a ListOffsets response")
         };
         let found = &body.topics[0].partitions[0];
         if found.error_code == error::NONE {
@@ -494,7 +512,7 @@ fn logs_are_described_by_size_and_searched_by_time() {
 }
 
 #[test]
-fn a_replica_can_only_move_to_the_directory_in_which_it_is() {
+fn a_replica_can_only_move_to_its_current_directory() {
     use m::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
     let mut cluster = cluster(table::V2_5);
     let topic = AlterReplicaLogDirTopic::default()
@@ -514,7 +532,7 @@ fn a_replica_can_only_move_to_the_directory_in_which_it_is() {
 }
 
 #[test]
-fn there_is_no_authorizer() {
+fn acl_requests_fail_without_an_authorizer() {
     let mut cluster = Cluster::start(table::V2_5, 1, &[]);
     let create = m::CreateAclsRequest::default().with_creations(vec![Default::default()]);
     let delete = m::DeleteAclsRequest::default().with_filters(vec![Default::default()]);
@@ -534,13 +552,14 @@ fn there_is_no_authorizer() {
     assert_eq!(body.cluster_authorized_operations, 8096);
 }
 
-/// Sends each request with all its bytes 0, and with all its bytes 1, as far as that is valid.
+/// Sends each request once with all bytes set to 0 and once with all bytes set to 1, where that is
+/// a valid encoding.
 #[test]
 fn every_advertised_version_is_served() {
     let mut cluster = Cluster::start(table::V2_5, 1, &[]);
     let versions = kafka_wire::api_versions::ApiVersionRanges::for_release(table::V2_5);
     for range in call!(cluster, 1, ApiVersions 0, m::ApiVersionsRequest::default()).api_keys {
-        // Produce has acks=0 here, and no response.
+        // This Produce request has acks=0, so there is no response.
         if range.api_key == 0 {
             continue;
         }

@@ -1,4 +1,4 @@
-//! Configs of brokers that are set at run time, with ZooKeeper and with KRaft.
+//! Tests for dynamic broker configs in ZooKeeper and KRaft mode.
 
 use kafka_wire::produce::{PartitionProduceData, ProduceRequest};
 use kafka_wire::record_batch::{Record, build_batch};
@@ -10,7 +10,8 @@ use world::Fault;
 use super::admin::{alter, describe};
 use super::harness::{Cluster, call, topic_name};
 
-/// Replaces the configs of a broker, or of all for the name "". Returns the outcome.
+/// Replaces a broker's configs, or the cluster-wide defaults if `name` is empty. Returns the
+/// outcome.
 fn set(cluster: &mut Cluster, name: &str, configs: &[(&str, &str)]) -> String {
     let broker = name.parse().unwrap_or(1);
     let outcome = cluster.outcome(broker, alter(BROKER_RESOURCE, name, configs), 1);
@@ -29,7 +30,7 @@ fn accepts_batch(cluster: &mut Cluster) -> bool {
 }
 
 #[test]
-fn a_topic_comes_before_its_broker_and_that_before_the_cluster() {
+fn config_precedence_is_topic_then_broker_then_cluster() {
     for release in [table::V2_5, table::V4_0] {
         let cluster = &mut Cluster::start(release, 2, &[]);
         cluster.create_topic("t", &[&[2]]);
@@ -44,7 +45,8 @@ fn a_topic_comes_before_its_broker_and_that_before_the_cluster() {
 
         let request = describe(TOPIC_RESOURCE, "t", Some(&["max.message.bytes"]));
         let entry = call!(cluster, 2, DescribeConfigs 2, request).results[0].configs.remove(0);
-        let values = entry.synonyms.iter().map(|it| (it.source, it.value.as_deref()));
+        let values =
+            entry.synonyms.iter().map(|synonym| (synonym.source, synonym.value.as_deref()));
         assert_eq!(
             values.collect::<Vec<_>>(),
             [(1, Some("20")), (2, Some("1000")), (3, Some("10")), (5, Some("1048588"))]
@@ -52,9 +54,9 @@ fn a_topic_comes_before_its_broker_and_that_before_the_cluster() {
     }
 }
 
-/// With ZooKeeper, the change of a topic's config purges notifications that are 15 minutes old.
+/// In ZooKeeper mode, a topic config change purges notifications that are 15 minutes old.
 #[test]
-fn a_restarted_broker_has_the_configs_of_long_ago() {
+fn a_restarted_broker_loads_old_dynamic_configs() {
     for release in [table::V2_5, table::V4_4] {
         let cluster = &mut Cluster::start(release, 2, &[]);
         cluster.create_topic("t", &[&[2]]);
@@ -82,13 +84,13 @@ fn unclean_elections_can_be_enabled_for_the_whole_cluster() {
         assert_eq!(cluster.run(10).view(2).leader_count, 0);
         let configs = [("unclean.leader.election.enable", "true"), ("min.insync.replicas", "1")];
         assert_eq!(set(cluster, "", &configs), "NONE");
-        // A KRaft controller looks for such elections every five minutes.
+        // A KRaft controller checks for unclean leader elections every five minutes.
         assert_eq!(cluster.run(300).view(2).leader_count, 1);
     }
 }
 
 #[test]
-fn setting_the_min_isr_of_the_cluster_always_clears_eligible_leaders() {
+fn setting_the_cluster_min_isr_always_clears_eligible_leaders() {
     let eligible = |cluster: &mut Cluster| {
         let request = m::DescribeTopicPartitionsRequest::default();
         let mut topics = call!(cluster, 1, DescribeTopicPartitions 0, request).topics;
@@ -105,7 +107,7 @@ fn setting_the_min_isr_of_the_cluster_always_clears_eligible_leaders() {
 }
 
 #[test]
-fn what_kafka_forbids_or_what_would_have_no_effect_is_refused() {
+fn forbidden_and_unmodelled_config_changes_are_rejected() {
     let cluster = &mut Cluster::start(table::V4_4, 1, &[]);
     let changes = [
         ("", "log.retention.hours", "1"),
@@ -137,5 +139,8 @@ fn brokers_and_topics_are_listed_as_resources() {
     let types = vec![TOPIC_RESOURCE, BROKER_RESOURCE];
     let request = m::ListConfigResourcesRequest::default().with_resource_types(types);
     let listed = call!(cluster.run(1), 2, ListConfigResources 1, request).config_resources;
-    assert_eq!(listed.iter().map(|it| &*it.resource_name).collect::<Vec<_>>(), ["1", "2", "t"]);
+    assert_eq!(
+        listed.iter().map(|resource| &*resource.resource_name).collect::<Vec<_>>(),
+        ["1", "2", "t"]
+    );
 }

@@ -9,7 +9,7 @@ use world::Fault;
 
 use super::harness::{Cluster, call, properties, topic_name};
 
-/// Two brokers, of which the first one is also the only controller.
+/// Two brokers. Broker 1 is also the only controller.
 fn kraft() -> Cluster {
     let mut cluster = Cluster::new();
     let combined = ("broker,controller", "PLAINTEXT://kafka-1:9092,CONTROLLER://kafka-1:9093");
@@ -31,10 +31,12 @@ fn delete(topic: &str) -> m::DeleteTopicsRequest {
 }
 
 #[test]
-fn topics_are_created_on_use_and_found_by_their_ids() {
-    let ask = |topic| m::MetadataRequest::default().with_topics(Some(vec![topic]));
-    let by_name = || ask(MetadataRequestTopic::default().with_name(Some(topic_name("t"))));
-    let by_id = |id| ask(MetadataRequestTopic::default().with_name(None).with_topic_id(id));
+fn topics_are_auto_created_and_found_by_id() {
+    let metadata_request = |topic| m::MetadataRequest::default().with_topics(Some(vec![topic]));
+    let by_name =
+        || metadata_request(MetadataRequestTopic::default().with_name(Some(topic_name("t"))));
+    let by_id =
+        |id| metadata_request(MetadataRequestTopic::default().with_name(None).with_topic_id(id));
     for (mut cluster, at_first) in [
         (Cluster::start(table::V3_9, 2, &[]), "t LEADER_NOT_AVAILABLE"),
         (kraft(), "t UNKNOWN_TOPIC_OR_PARTITION"),
@@ -68,12 +70,12 @@ fn topics_are_deleted_by_their_ids() {
 }
 
 #[test]
-fn the_first_producer_of_a_broker_waits_for_the_controller() {
+fn the_first_producer_id_request_waits_for_the_controller() {
     let init = || m::InitProducerIdRequest::default().with_transactional_id(None);
     for mut cluster in [Cluster::start(table::V3_9, 2, &[]), kraft()] {
         for (broker, first_id) in [(2, 0), (1, 1000)] {
-            let refused = call!(cluster, broker, InitProducerId 3, init());
-            assert_eq!(refused.error_code, error::COORDINATOR_LOAD_IN_PROGRESS);
+            let rejected = call!(cluster, broker, InitProducerId 3, init());
+            assert_eq!(rejected.error_code, error::COORDINATOR_LOAD_IN_PROGRESS);
             let assigned = call!(cluster.run(1), broker, InitProducerId 3, init());
             assert_eq!(assigned.producer_id.0, first_id);
         }
@@ -81,7 +83,7 @@ fn the_first_producer_of_a_broker_waits_for_the_controller() {
 }
 
 #[test]
-fn a_returning_broker_deletes_the_logs_of_topics_that_are_gone() {
+fn a_restarted_broker_deletes_the_logs_of_deleted_topics() {
     let mut cluster = kraft();
     for topic in ["again", "gone", "kept"] {
         cluster.create_topic(topic, &[&[1, 2]]);
@@ -96,17 +98,18 @@ fn a_returning_broker_deletes_the_logs_of_topics_that_are_gone() {
     cluster.apply(&Fault::Boot { node });
     let events = cluster.run(5).take_events();
     let deleted =
-        events.lines().filter_map(|it| it.strip_prefix("kafka-2 deletes its replica of "));
+        events.lines().filter_map(|line| line.strip_prefix("kafka-2 deletes its replica of "));
     assert_eq!(deleted.collect::<Vec<_>>(), ["again-0", "gone-0"], "{events}");
     assert!(cluster.view(1).partitions.iter().all(|partition| partition.isr.len() == 2));
 }
 
 #[test]
-fn without_a_controller_requests_stops_and_starts_time_out() {
+fn requests_shutdown_and_startup_time_out_without_a_controller() {
     let mut cluster = kraft();
     let node = cluster.node(2);
     cluster.apply(&Fault::Kill { node: cluster.node(1) });
-    // The harness gives up just before the broker, and reads the answer with the next request.
+    // The harness times out just before the broker does, and reads the late response with the next
+    // request.
     assert_eq!(cluster.request(2, delete("t"), 5), None);
     assert_eq!(cluster.outcome(2, delete("u"), 5), "t REQUEST_TIMED_OUT");
     cluster.apply(&Fault::Stop { node });

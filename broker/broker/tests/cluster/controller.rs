@@ -1,4 +1,4 @@
-//! The decisions of the controller when brokers and topics change, as reported by the brokers'
+//! Tests for the controller's decisions when brokers and topics change, observed through broker
 //! events.
 
 use broker::mechanism::{BrokerEpochCheck, Mechanisms};
@@ -25,7 +25,7 @@ fn state(cluster: &Cluster, topic: &str) -> String {
     json.expect("the partition has a state")
 }
 
-/// The events of the controller, without the requests it has sent.
+/// The controller's events, excluding the requests that it sent.
 fn decisions(cluster: &mut Cluster) -> String {
     let events = cluster.take_events();
     let words = ["detects", "as leader of", "without a leader", "kafka-1 sets the ISR"];
@@ -85,7 +85,7 @@ fn the_last_in_sync_replica_stays_in_the_isr_unless_the_topic_allows_unclean_ele
 
 /// KAFKA-7235: up to 2.1, the controller compared only the ids of brokers.
 #[test]
-fn a_restart_is_noticed_although_the_controller_was_not_looking() {
+fn the_controller_detects_a_restart_between_two_broker_checks() {
     for (check, is_noticed) in [(BrokerEpochCheck::On, true), (BrokerEpochCheck::Off, false)] {
         let mut mechanisms = Mechanisms::of(table::V2_5);
         mechanisms.broker_epoch = check;
@@ -122,7 +122,7 @@ fn a_broker_that_shuts_down_hands_over_its_partitions() {
 }
 
 #[test]
-fn a_topic_is_deleted_once_all_its_brokers_are_there() {
+fn a_topic_is_deleted_once_all_its_brokers_are_online() {
     let mut cluster = cluster(&[]);
     cluster.apply(&Fault::Kill { node: cluster.node(3) });
     cluster.run(30);
@@ -148,7 +148,7 @@ fn a_topic_is_deleted_once_all_its_brokers_are_there() {
 }
 
 #[test]
-fn elections_on_request_answer_for_every_partition() {
+fn elect_leaders_returns_a_result_for_every_partition() {
     let mut cluster = cluster(&[("auto.leader.rebalance.enable", "false")]);
     let codes = |cluster: &mut Cluster, broker, timeout_ms| {
         let topic = m::elect_leaders_request::TopicPartitions::default()
@@ -179,7 +179,7 @@ fn elections_on_request_answer_for_every_partition() {
 
 /// The controller batches its requests: their number does not depend on the number of partitions.
 #[test]
-fn a_failure_costs_each_broker_few_requests() {
+fn control_requests_are_batched_after_a_broker_failure() {
     let mut cluster = cluster(&[]);
     cluster.create_topic("many", &[[3, 1, 2].as_slice(); 300]);
     cluster.run(10);
@@ -194,7 +194,7 @@ fn a_failure_costs_each_broker_few_requests() {
 }
 
 #[test]
-fn control_requests_are_repeated_until_the_broker_responds_or_is_gone() {
+fn control_requests_are_retried_until_the_broker_responds_or_is_gone() {
     let mut cluster = cluster(&[("zookeeper.session.timeout.ms", "40000")]);
     let from = cluster.host(1);
     let to = cluster.host(2);

@@ -1,4 +1,4 @@
-//! The levels of features: ApiVersions tells them, and UpdateFeatures changes them.
+//! Tests for feature levels, which ApiVersions reports and UpdateFeatures changes.
 
 use kafka_wire::error;
 use kafka_wire::messages as m;
@@ -20,17 +20,18 @@ fn update(updates: &[(&'static str, i16, i8)]) -> m::UpdateFeaturesRequest {
     m::UpdateFeaturesRequest::default().with_feature_updates(updates.collect())
 }
 
-/// What broker 2 says: the epoch, and the levels.
+/// The finalized features epoch and levels that broker 2 reports.
 fn finalized(cluster: &mut Cluster) -> (i64, String) {
     let response = call!(cluster.run(1), 2, ApiVersions 4, m::ApiVersionsRequest::default());
     let features = response.finalized_features.iter();
-    let levels: Vec<_> =
-        features.map(|it| format!("{}={}", &*it.name, it.max_version_level)).collect();
+    let levels: Vec<_> = features
+        .map(|feature| format!("{}={}", &*feature.name, feature.max_version_level))
+        .collect();
     (response.finalized_features_epoch, levels.join(" "))
 }
 
 #[test]
-fn the_features_of_coordinators_can_be_lowered() {
+fn coordinator_features_can_be_downgraded() {
     let cluster = &mut Cluster::start(table::V4_0, 2, &[]);
     let (first_epoch, levels) = finalized(cluster);
     assert_eq!(levels, "group.version=1 metadata.version=25 transaction.version=2");
@@ -60,7 +61,7 @@ fn one_invalid_update_fails_all() {
         let response = call!(cluster, 2, UpdateFeatures 2, request);
         assert_eq!(response.error_code, error::INVALID_UPDATE_VERSION);
         let message = response.error_message.expect("an error has a message");
-        message.rsplit_once(". ").expect("the reason is its last sentence").1.to_owned()
+        message.rsplit_once(". ").expect("the message ends with the reason").1.to_owned()
     });
     insta::assert_snapshot!(reasons.join("\n"), @r"
     Local controller 1 does not support this feature.
@@ -73,7 +74,7 @@ fn one_invalid_update_fails_all() {
 }
 
 #[test]
-fn old_clients_are_not_told_of_features_that_can_be_off() {
+fn features_with_min_version_0_are_hidden_from_old_clients() {
     let mut cluster = Cluster::start(table::V4_0, 1, &[]);
     let request = m::ApiVersionsRequest::default;
     assert_eq!(call!(cluster, 1, ApiVersions 3, request()).supported_features.len(), 1);

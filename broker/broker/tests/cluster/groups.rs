@@ -1,4 +1,4 @@
-//! What only other clients than the simulated consumer ask of a group coordinator.
+//! Tests for group coordinator requests that the simulated consumer never sends.
 
 use kafka_wire::release::{KafkaRelease, table};
 use kafka_wire::{error, messages as m};
@@ -6,7 +6,7 @@ use world::Fault;
 
 use super::harness::{Cluster, call, topic_name};
 
-/// Version 0 with the topic `a`.
+/// A version 0 subscription to topic `a`.
 const SUBSCRIPTION: &[u8] = b"\0\0\0\0\0\x01\0\x01a";
 
 fn group() -> m::GroupId {
@@ -64,7 +64,7 @@ fn leave(cluster: &mut Cluster, member: m::JoinGroupResponse) {
     cluster.request(1, request.with_member_id(member.member_id), 2);
 }
 
-/// Asks for each partition many times, which must not multiply the response.
+/// Requests each partition several times, which must not duplicate entries in the response.
 fn offsets(cluster: &mut Cluster) -> Vec<i64> {
     let topics = ["a", "b", "a"].map(|name| {
         m::offset_fetch_request::OffsetFetchRequestTopic::default()
@@ -74,11 +74,15 @@ fn offsets(cluster: &mut Cluster) -> Vec<i64> {
     let request =
         m::OffsetFetchRequest::default().with_group_id(group()).with_topics(Some(topics.into()));
     let topics = call!(cluster, 1, OffsetFetch 5, request).topics;
-    topics.iter().flat_map(|topic| &topic.partitions).map(|it| it.committed_offset).collect()
+    topics
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .map(|partition| partition.committed_offset)
+        .collect()
 }
 
 #[test]
-fn offsets_expire_when_nobody_reads_their_topic() {
+fn offsets_expire_when_no_member_subscribes_to_their_topic() {
     for (release, unsubscribed) in [(table::V2_3, 7), (table::V2_5, -1)] {
         let (mut cluster, member) = cluster(release);
         assert_eq!(offsets(cluster.run(70)), [7, unsubscribed]);
@@ -99,7 +103,8 @@ fn offsets_are_deleted_by_request_and_with_their_topic() {
     let request =
         m::OffsetDeleteRequest::default().with_group_id(group()).with_topics(topics.into());
     let topics = call!(cluster, 1, OffsetDelete 0, request).topics;
-    let codes: Vec<_> = topics.iter().map(|it| error::name(it.partitions[0].error_code)).collect();
+    let codes: Vec<_> =
+        topics.iter().map(|topic| error::name(topic.partitions[0].error_code)).collect();
     assert_eq!(codes, ["GROUP_SUBSCRIBED_TO_TOPIC", "NONE", "UNKNOWN_TOPIC_OR_PARTITION"]);
     cluster.apply(&Fault::Stop { node: cluster.node(1) });
     cluster.run(5);
@@ -121,7 +126,7 @@ fn a_group_can_be_deleted_when_it_is_empty() {
         let describe = m::DescribeGroupsRequest::default().with_groups(vec![group(); 100]);
         // Version 0 cannot show that the member is static.
         let described = call!(cluster, 1, DescribeGroups 0, describe).groups;
-        let states: String = described.iter().map(|it| it.group_state.as_str()).collect();
+        let states: String = described.iter().map(|group| group.group_state.as_str()).collect();
         let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![group()]);
         let code = call!(cluster, 1, DeleteGroups 2, delete).results[0].error_code;
         format!("{listed} {states} {}", error::name(code))
@@ -133,14 +138,14 @@ fn a_group_can_be_deleted_when_it_is_empty() {
 }
 
 #[test]
-fn a_second_process_of_a_static_member_fences_the_first() {
+fn a_second_instance_of_a_static_member_fences_the_first() {
     let (mut cluster, first) = cluster(table::V2_5);
     assert_eq!(join(&mut cluster, "", SUBSCRIPTION).generation_id, first.generation_id);
     let again = join_request("one", SUBSCRIPTION).with_member_id(first.member_id);
     assert_eq!(call!(cluster, 1, JoinGroup 5, again).error_code, error::FENCED_INSTANCE_ID);
 }
 
-/// A cooperative member asks for the second rebalance in this way (KIP-429).
+/// This is how a cooperative member triggers the second rebalance (KIP-429).
 #[test]
 fn a_changed_subscription_reaches_the_leader_in_a_new_generation() {
     let (mut cluster, first) = cluster(table::V2_5);
@@ -149,10 +154,10 @@ fn a_changed_subscription_reaches_the_leader_in_a_new_generation() {
     assert_eq!((second.generation_id, &second.members[0].metadata[..]), (2, &changed[..]));
 }
 
-/// The old client becomes the leader, and is told of the static member. After it has left, nobody
-/// joins, and the rebalance timeout is 0.
+/// The old client becomes the leader and sees the static member in its response. After the old
+/// client leaves, no member rejoins and the rebalance timeout is 0.
 #[test]
-fn a_silent_static_member_beside_an_old_client_does_not_stop_the_broker() {
+fn an_unresponsive_static_member_and_an_old_client_do_not_hang_the_broker() {
     let (mut cluster, _) = cluster(table::V2_5);
     let request = join_request("", SUBSCRIPTION).with_group_instance_id(None);
     let old = call!(cluster, 1, JoinGroup 2, request);

@@ -1,4 +1,4 @@
-//! A cluster in the simulated world, and a client that sends it single requests.
+//! A simulated cluster, and a client that sends it individual requests.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -103,7 +103,7 @@ impl Client {
                 cx.send(*conn, self.conns[conn].0.clone());
             }
             Input::Received { conn, bytes } if self.conns.contains_key(conn) => {
-                let frames = &mut self.conns.get_mut(conn).expect("it is a key").1;
+                let frames = &mut self.conns.get_mut(conn).expect("the connection exists").1;
                 frames.push(bytes);
                 mailbox.responses.extend(frames.next_frame().expect("a response is a frame"));
             }
@@ -332,7 +332,7 @@ impl Cluster {
     pub fn view(&self, broker: usize) -> BrokerView {
         match self.world.machine(self.node(broker)) {
             Some(Node::Broker(broker)) => broker.view(),
-            _ => panic!("broker {broker} does not run"),
+            _ => panic!("broker {broker} is not running"),
         }
     }
 
@@ -375,7 +375,7 @@ impl Cluster {
     }
 
     /// Sends a request to the listener of the KRaft controller.
-    pub fn ask_controller(&mut self, request: impl Into<Request>, version: i16) -> Response {
+    pub fn request_controller(&mut self, request: impl Into<Request>, version: i16) -> Response {
         self.request_at("kafka-1:9093", request.into(), version).expect("the controller responds")
     }
 
@@ -411,36 +411,52 @@ impl Cluster {
             Response::CreateTopics(body) => {
                 let topics = body.topics.iter();
                 topics
-                    .map(|it| line(&it.name, it.error_code, it.error_message.as_deref()))
+                    .map(|result| {
+                        line(&result.name, result.error_code, result.error_message.as_deref())
+                    })
                     .collect()
             }
             Response::CreatePartitions(body) => {
                 let topics = body.results.iter();
                 topics
-                    .map(|it| line(&it.name, it.error_code, it.error_message.as_deref()))
+                    .map(|result| {
+                        line(&result.name, result.error_code, result.error_message.as_deref())
+                    })
                     .collect()
             }
             Response::DeleteTopics(body) => {
                 let topics = body.responses.iter();
-                topics.map(|it| line(name_of(&it.name), it.error_code, None)).collect()
+                topics.map(|result| line(name_of(&result.name), result.error_code, None)).collect()
             }
             Response::Metadata(body) => {
                 let topics = body.topics.iter();
-                topics.map(|it| line(name_of(&it.name), it.error_code, None)).collect()
+                topics.map(|result| line(name_of(&result.name), result.error_code, None)).collect()
             }
             Response::AlterConfigs(body) => {
                 let resources = body.responses.iter();
                 resources
-                    .map(|it| line(&it.resource_name, it.error_code, it.error_message.as_deref()))
+                    .map(|result| {
+                        line(
+                            &result.resource_name,
+                            result.error_code,
+                            result.error_message.as_deref(),
+                        )
+                    })
                     .collect()
             }
             Response::DescribeConfigs(body) => {
                 let resources = body.results.iter();
                 resources
-                    .map(|it| line(&it.resource_name, it.error_code, it.error_message.as_deref()))
+                    .map(|result| {
+                        line(
+                            &result.resource_name,
+                            result.error_code,
+                            result.error_message.as_deref(),
+                        )
+                    })
                     .collect()
             }
-            other => panic!("{} is no admin request", other.api().name()),
+            other => panic!("{} is not an admin request", other.api().name()),
         };
         lines.join("\n")
     }

@@ -1,4 +1,4 @@
-//! Real brokers with a real ZooKeeper server in the simulated world: startup and shutdown, the
+//! Tests of complete brokers and a ZooKeeper server in a simulation: startup and shutdown, the
 //! controller, and the admin APIs.
 
 mod admin;

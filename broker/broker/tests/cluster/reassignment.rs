@@ -1,4 +1,4 @@
-//! Reassignments: their errors, their cancellation, and other changes while they are in progress.
+//! Tests for reassignments: errors, cancellation, and concurrent changes.
 
 use kafka_wire::release::{KafkaRelease, table};
 use kafka_wire::{error, messages as m};
@@ -25,15 +25,19 @@ fn reassign(cluster: &mut Cluster, broker: usize, partition: i32, to: Option<&[i
         ReassignableTopic::default().with_name(topic_name("t")).with_partitions(vec![partition]);
     let request = m::AlterPartitionReassignmentsRequest::default().with_topics(vec![topic]);
     let response = call!(cluster, broker, AlterPartitionReassignments 0, request);
-    response.responses.first().map_or(response.error_code, |it| it.partitions[0].error_code)
+    response.responses.first().map_or(response.error_code, |topic| topic.partitions[0].error_code)
 }
 
-/// All replicas, the new ones and the old ones.
+/// The replicas, adding replicas and removing replicas of the ongoing reassignment.
 fn ongoing(cluster: &mut Cluster) -> Option<[Vec<i32>; 3]> {
     let request = m::ListPartitionReassignmentsRequest::default().with_topics(None);
-    let one =
+    let partition_reassignment =
         call!(cluster, 1, ListPartitionReassignments 0, request).topics.pop()?.partitions.pop()?;
-    let lists = [one.replicas, one.adding_replicas, one.removing_replicas];
+    let lists = [
+        partition_reassignment.replicas,
+        partition_reassignment.adding_replicas,
+        partition_reassignment.removing_replicas,
+    ];
     Some(lists.map(|ids| ids.iter().map(|id| id.0).collect()))
 }
 
@@ -94,7 +98,7 @@ fn new_partitions_keep_a_reassignment_and_a_deletion_waits_for_it() {
         m::DeleteTopicsRequest::default().with_topic_names(vec![topic_name("t")]),
         3,
     );
-    let json = cluster.run(2).znode("/brokers/topics/t").expect("it is not deleted yet");
+    let json = cluster.run(2).znode("/brokers/topics/t").expect("the topic is not deleted yet");
     assert!(json.contains(r#""1":["#) && json.contains(r#""adding_replicas":{"0":[3,4]}"#));
     assert!(!cluster.take_events().contains("deletes its replica"));
     cluster.apply(&Fault::Resume { node: cluster.node(4) });
@@ -103,7 +107,7 @@ fn new_partitions_keep_a_reassignment_and_a_deletion_waits_for_it() {
 }
 
 #[test]
-fn a_reassignment_can_be_held_to_the_replication_factor() {
+fn a_reassignment_can_disallow_replication_factor_changes() {
     let mut cluster = Cluster::start(table::V4_4, 2, &[]);
     cluster.create_topic("t", &[&[2]]);
     for (ids, code) in [(&[1, 2][..], error::INVALID_REPLICATION_FACTOR), (&[1], error::NONE)] {

@@ -1,4 +1,4 @@
-//! The nodes of a KRaft cluster as operators see them, and how they unregister one.
+//! Tests for describing and unregistering the nodes of a KRaft cluster.
 
 use kafka_wire::id::BrokerId;
 use kafka_wire::release::table;
@@ -33,7 +33,7 @@ fn a_dead_broker_is_listed_until_it_is_unregistered() {
 }
 
 #[test]
-fn a_running_broker_that_is_unregistered_is_out_until_its_restart() {
+fn an_unregistered_broker_stays_out_of_the_cluster_until_it_restarts() {
     let cluster = &mut Cluster::start(table::V4_4, 2, &[]);
     cluster.create_topic("t", &[&[2, 1]]);
     assert_eq!(unregister(cluster.run(1), 2), error::NONE);
@@ -58,19 +58,20 @@ fn clients_can_bootstrap_from_a_controller() {
     let mut cluster = Cluster::start(table::V4_4, 2, &[]);
     let mut describe_cluster = |endpoint_type| {
         let request = m::DescribeClusterRequest::default().with_endpoint_type(endpoint_type);
-        match cluster.ask_controller(request, 2) {
+        match cluster.request_controller(request, 2) {
             Response::DescribeCluster(body) => body,
             other => panic!("unexpected response: {other:?}"),
         }
     };
     assert_eq!(describe_cluster(1).error_code, error::MISMATCHED_ENDPOINT_TYPE);
     let described = describe_cluster(2);
-    let nodes: Vec<_> = described.brokers.iter().map(|it| (&*it.host, it.port)).collect();
+    let nodes: Vec<_> =
+        described.brokers.iter().map(|broker| (&*broker.host, broker.port)).collect();
     assert_eq!((described.controller_id, nodes), (BrokerId(1), vec![("kafka-1", 9093)]));
 
     let request = describe(BROKER_RESOURCE, "1", Some(&["process.roles"]));
-    let Response::DescribeConfigs(body) = cluster.ask_controller(request, 4) else {
-        panic!("DescribeConfigs is answered")
+    let Response::DescribeConfigs(body) = cluster.request_controller(request, 4) else {
+        panic!("expected a DescribeConfigs response")
     };
     assert_eq!(body.results[0].configs[0].value.as_deref(), Some("broker,controller"));
 }

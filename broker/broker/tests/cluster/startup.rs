@@ -20,7 +20,7 @@ fn start_alone(settings: &[(&str, &str)]) -> Cluster {
 }
 
 #[test]
-fn the_first_broker_creates_the_znodes_in_the_order_of_kafka() {
+fn the_first_broker_creates_znodes_in_the_same_order_as_kafka() {
     let mut cluster = start_alone(&[("zookeeper.connect", "zk:2181/kafka01")]);
     assert_eq!(cluster.view(1).state, "serving");
     let writes = cluster.take_writes();
@@ -55,18 +55,18 @@ fn the_first_broker_creates_the_znodes_in_the_order_of_kafka() {
     let registration = cluster.znode("/kafka01/brokers/ids/1").expect("the broker is registered");
     assert!(registration.contains(r#""endpoints":["PLAINTEXT://kafka-1:9092"]"#), "{registration}");
     insta::assert_snapshot!(cluster.take_events(), @r"
-    kafka-1 loads 0 logs after an unclean shutdown
+    kafka-1 loads its logs after an unclean shutdown (log count: 0)
     kafka-1 registers (broker epoch 28)
     kafka-1 becomes the controller (epoch 1)
     kafka-1 sends UpdateMetadata to broker 1
-    kafka-1 serves requests
+    kafka-1 starts serving requests
     kafka-1 applies UpdateMetadata from controller 1 (epoch 1)
-    kafka-1 has new metadata of 0 partitions
+    kafka-1 updates its metadata for 0 partitions
     ");
 }
 
 #[test]
-fn a_broker_does_not_start_with_what_belongs_to_another() {
+fn a_broker_does_not_start_with_another_brokers_id_or_endpoint() {
     let mut cluster = start_alone(&[]);
     let registration = cluster.znode("/brokers/ids/1");
     let release = table::V2_5;
@@ -80,7 +80,7 @@ fn a_broker_does_not_start_with_what_belongs_to_another() {
     cluster.apply(&Fault::Kill { node: cluster.node(1) });
     cluster.apply(&Fault::Boot { node: cluster.node(1) });
     cluster.run(2);
-    let reason = cluster.exit_reason(1).expect("it cannot start");
+    let reason = cluster.exit_reason(1).expect("the broker should fail to start");
     assert!(reason.starts_with("/brokers/ids/1 exists and belongs to session"), "{reason}");
     assert_eq!(cluster.znode("/brokers/ids/1"), registration);
     cluster.run(10);
@@ -132,12 +132,12 @@ fn a_broker_registers_again_in_a_new_session() {
     kafka-1 becomes the controller (epoch 2)
     kafka-1 sends UpdateMetadata to broker 1
     kafka-1 applies UpdateMetadata from controller 1 (epoch 2)
-    kafka-1 has new metadata of 0 partitions
+    kafka-1 updates its metadata for 0 partitions
     ");
 }
 
 #[test]
-fn requests_to_zookeeper_survive_a_lost_connection_but_not_their_session() {
+fn zookeeper_requests_survive_connection_loss_but_not_session_expiry() {
     let mut cluster = Cluster::new();
     let create = |number| ZkRequest::Create {
         path: format!("/{number}").into(),
@@ -147,7 +147,7 @@ fn requests_to_zookeeper_survive_a_lost_connection_but_not_their_session() {
     };
     let from = cluster.client_host();
     let to = cluster.zk_host();
-    // This exceeds the number of requests in flight. The replies arrive in the order of the
+    // This exceeds the limit on in-flight requests. The replies arrive in the order of the
     // requests.
     let replies = cluster.zk((0..30).map(create).collect());
     let paths = replies.into_iter().map(|reply| match reply {

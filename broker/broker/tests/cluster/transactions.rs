@@ -1,5 +1,5 @@
 //! Transactions and DeleteRecords, request by request. Broker 1 leads the partition `t-0`; broker 2
-//! coordinates everything, and broker 3 after it.
+//! is the coordinator, and broker 3 takes over from it.
 
 use kafka_wire::error::*;
 use kafka_wire::fetch::{FetchPartition, FetchRequest};
@@ -14,7 +14,7 @@ use world::Fault;
 use super::harness::{Cluster, topic_name};
 
 /// The body of the response to a request.
-macro_rules! ask {
+macro_rules! send_request {
     ($cluster:expr, $broker:expr, $api:ident, $version:expr, $request:expr) => {
         match $cluster.request($broker, $request, $version) {
             Some(Response::$api(body)) => body,
@@ -45,7 +45,7 @@ impl Session {
         cluster.run(2);
         let mut session = Self { cluster, coordinator: 2 };
         let mut producer = session.init(Producer::NONE);
-        // A broker that gets its producer ids from the controller asks when it first needs one.
+        // A broker that gets producer ids from the controller requests a block on first use.
         if producer == Err(COORDINATOR_LOAD_IN_PROGRESS) {
             session.cluster.run(1);
             producer = session.init(Producer::NONE);
@@ -65,7 +65,7 @@ impl Session {
             .with_transaction_timeout_ms(40_000)
             .with_producer_id(current.id.into())
             .with_producer_epoch(current.epoch);
-        let body = ask!(self.cluster, self.coordinator, InitProducerId, 3, request);
+        let body = send_request!(self.cluster, self.coordinator, InitProducerId, 3, request);
         let producer = Producer { id: body.producer_id.0, epoch: body.producer_epoch };
         if body.error_code == NONE { Ok(producer) } else { Err(body.error_code) }
     }
@@ -79,12 +79,13 @@ impl Session {
             .with_v3_and_below_producer_id(producer.id.into())
             .with_v3_and_below_producer_epoch(producer.epoch)
             .with_v3_and_below_topics(vec![topic]);
-        let body = ask!(self.cluster, self.coordinator, AddPartitionsToTxn, 1, request);
+        let body = send_request!(self.cluster, self.coordinator, AddPartitionsToTxn, 1, request);
         let results = &body.results_by_topic_v3_and_below[0].results_by_partition;
-        results.iter().map(|it| it.partition_error_code).collect()
+        results.iter().map(|result| result.partition_error_code).collect()
     }
 
-    /// Adds the partition, whether that works or not, and sends one record.
+    /// Tries to add the partition to the transaction, and sends one record regardless of the
+    /// result.
     fn send(&mut self, producer: Producer, sequence: i32) -> i16 {
         self.add(producer, &[0]);
         self.produce(producer, sequence)
@@ -106,7 +107,7 @@ impl Session {
             timeout_ms: 5_000,
             partitions,
         };
-        ask!(self.cluster, 1, Produce, 8, request).partitions[0].error_code
+        send_request!(self.cluster, 1, Produce, 8, request).partitions[0].error_code
     }
 
     fn end(&mut self, producer: Producer, committed: bool) -> i16 {
@@ -115,7 +116,7 @@ impl Session {
             .with_producer_id(producer.id.into())
             .with_producer_epoch(producer.epoch)
             .with_committed(committed);
-        let code = ask!(self.cluster, self.coordinator, EndTxn, 1, request).error_code;
+        let code = send_request!(self.cluster, self.coordinator, EndTxn, 1, request).error_code;
         self.cluster.run(1);
         code
     }
@@ -136,8 +137,8 @@ impl Session {
             partitions: partitions.into(),
             ..FetchRequest::default()
         };
-        let data = ask!(self.cluster, 1, Fetch, 11, request).partitions.remove(0);
-        let aborted = data.aborted_transactions.expect("they were requested");
+        let data = send_request!(self.cluster, 1, Fetch, 11, request).partitions.remove(0);
+        let aborted = data.aborted_transactions.expect("aborted transactions were requested");
         (data.last_stable_offset.0, aborted.iter().map(|(_, first)| first.0).collect())
     }
 
@@ -149,7 +150,7 @@ impl Session {
             .with_producer_epoch(producer.epoch)
             .with_group_id(id());
         assert_eq!(
-            ask!(self.cluster, self.coordinator, AddOffsetsToTxn, 1, request).error_code,
+            send_request!(self.cluster, self.coordinator, AddOffsetsToTxn, 1, request).error_code,
             NONE
         );
         let partition = TxnOffsetCommitRequestPartition::default().with_committed_offset(offset);
@@ -161,7 +162,7 @@ impl Session {
             .with_producer_id(producer.id.into())
             .with_producer_epoch(producer.epoch)
             .with_topics(vec![topic]);
-        let body = ask!(self.cluster, self.coordinator, TxnOffsetCommit, 3, request);
+        let body = send_request!(self.cluster, self.coordinator, TxnOffsetCommit, 3, request);
         assert_eq!(body.topics[0].partitions[0].error_code, NONE);
     }
 
@@ -173,7 +174,7 @@ impl Session {
             .with_group_id(id())
             .with_topics(Some(vec![topic]))
             .with_require_stable(require_stable);
-        let body = ask!(self.cluster, self.coordinator, OffsetFetch, 7, request);
+        let body = send_request!(self.cluster, self.coordinator, OffsetFetch, 7, request);
         let partition = &body.topics[0].partitions[0];
         (partition.committed_offset, partition.error_code)
     }
@@ -185,7 +186,7 @@ impl Session {
             .with_partitions(vec![DeleteRecordsPartition::default().with_offset(offset)]);
         let request =
             DeleteRecordsRequest::default().with_topics(vec![topic]).with_timeout_ms(3_000);
-        let body = ask!(self.cluster, broker, DeleteRecords, 1, request);
+        let body = send_request!(self.cluster, broker, DeleteRecords, 1, request);
         let partition = &body.topics[0].partitions[0];
         (partition.low_watermark, partition.error_code)
     }
@@ -202,7 +203,7 @@ fn records_are_stable_when_their_transaction_has_ended() {
     assert_eq!(session.send(producer, 0), NONE);
     assert_eq!(session.read_committed(), (0, vec![]));
     assert_eq!(
-        [true, true, false].map(|it| session.end(producer, it)),
+        [true, true, false].map(|commit| session.end(producer, commit)),
         [NONE, NONE, INVALID_TXN_STATE]
     );
     assert_eq!(session.send(producer, 1), NONE);
@@ -222,7 +223,7 @@ fn a_new_producer_fences_the_old_one() {
     assert_eq!([session.send(old, 1), session.end(old, true)], [INVALID_PRODUCER_EPOCH; 2]);
     assert_eq!(session.init(old), Err(INVALID_PRODUCER_EPOCH));
     assert_eq!(session.read_committed(), (2, vec![0]));
-    // KIP-360: the request for the next epoch can be repeated.
+    // KIP-360: the epoch bump request can be retried.
     assert_eq!([session.init(new), session.init(new)], [Ok(Producer { epoch: 3, ..old }); 2]);
 }
 
@@ -243,7 +244,7 @@ fn transactions_time_out_and_their_ids_expire() {
 }
 
 #[test]
-fn offsets_take_effect_with_their_transaction_on_any_coordinator() {
+fn transactional_offsets_take_effect_on_commit_on_any_coordinator() {
     let (mut session, producer) = Session::start(&[]);
     for (offset, committed) in [(5, true), (6, false)] {
         session.send_offset(producer, offset);
@@ -254,7 +255,7 @@ fn offsets_take_effect_with_their_transaction_on_any_coordinator() {
     session.send_offset(producer, 7);
     session.kill_coordinator();
     assert_eq!(
-        [false, true].map(|it| session.offset(it)),
+        [false, true].map(|require_stable| session.offset(require_stable)),
         [(5, NONE), (-1, UNSTABLE_OFFSET_COMMIT)]
     );
     session.end(producer, true);
@@ -262,7 +263,7 @@ fn offsets_take_effect_with_their_transaction_on_any_coordinator() {
 }
 
 #[test]
-fn markers_of_old_coordinators_and_excessive_ones_are_refused() {
+fn stale_and_excessive_markers_are_rejected() {
     use m::write_txn_markers_request::*;
     let (mut session, _) = Session::start(&[]);
     let marker = |epoch, count| {
@@ -276,8 +277,9 @@ fn markers_of_old_coordinators_and_excessive_ones_are_refused() {
         marker(1, 5_000),
         marker(2, 1),
     ]);
-    let markers = ask!(session.cluster, 1, WriteTxnMarkers, 0, request).markers;
-    let codes: Vec<_> = markers.iter().map(|it| it.topics[0].partitions[0].error_code).collect();
+    let markers = send_request!(session.cluster, 1, WriteTxnMarkers, 0, request).markers;
+    let codes: Vec<_> =
+        markers.iter().map(|marker| marker.topics[0].partitions[0].error_code).collect();
     assert_eq!(codes, [NONE, TRANSACTION_COORDINATOR_FENCED, REQUEST_TIMED_OUT]);
 }
 
@@ -294,9 +296,10 @@ fn records_are_deleted_on_all_live_replicas() {
     assert_eq!(session.delete_records(1, -1), (3, NONE));
 }
 
-/// KIP-890. Without that check, the batch holds up `read_committed` consumers for ever.
+/// KIP-890. Without partition verification, the batch blocks `read_committed` consumers
+/// indefinitely.
 #[test]
-fn a_batch_that_arrives_after_the_end_of_its_transaction_is_refused() {
+fn a_batch_that_arrives_after_its_transaction_ends_is_rejected() {
     for (verifies, code, stable) in [("true", INVALID_TXN_STATE, 4), ("false", NONE, 2)] {
         let settings = [("transaction.partition.verification.enable", verifies)];
         let (mut session, producer) = Session::start_on(table::V3_9, &settings);
@@ -312,7 +315,10 @@ fn a_batch_that_arrives_after_the_end_of_its_transaction_is_refused() {
             partitions: [data].into(),
             ..Default::default()
         };
-        assert_eq!(ask!(session.cluster, 1, Produce, 8, request).partitions[0].error_code, NONE);
+        assert_eq!(
+            send_request!(session.cluster, 1, Produce, 8, request).partitions[0].error_code,
+            NONE
+        );
         assert_eq!(session.read_committed().0, stable);
     }
 }

@@ -8,7 +8,7 @@ use machine::Duration;
 use super::harness::{LogHarness, batch, config};
 use crate::environment::{EPOCH_MS, FaultyDisk};
 
-/// Segments 0, 1 and 2 with one record each, of a topic with this config.
+/// A log with this topic config, whose segments 0, 1 and 2 hold one record each.
 fn three_segments(change: impl FnOnce(&mut TopicConfig)) -> LogHarness {
     let mut harness = LogHarness::start(FaultyDisk::new(1, 0), config(&[]));
     harness.create_log(|config| {
@@ -42,7 +42,7 @@ fn checkpoints_are_written_at_their_intervals() {
 }
 
 #[test]
-fn records_are_flushed_by_number_or_by_time() {
+fn records_are_flushed_by_count_or_by_time() {
     let mut harness = three_segments(|config| config.flush_messages = Some(1));
     harness.settle();
     assert_eq!(harness.log().recovery_point(), Offset(3));

@@ -1,4 +1,5 @@
-//! Compacted logs, and what a `read_committed` consumer finds in logs with transactions.
+//! Tests for log compaction, and for what a `read_committed` consumer reads from transactional
+//! logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,7 @@ use crate::environment::{EPOCH_MS, FaultyDisk};
 const COMPACT: (&str, &str) = ("log.cleanup.policy", "compact");
 const ALWAYS: (&str, &str) = ("log.cleaner.min.cleanable.ratio", "0");
 
-/// One record for each letter. A capital letter is the tombstone of the small one.
+/// One record per letter. An upper-case letter is the tombstone for the lower-case key.
 fn keyed(second: i64, keys: &str) -> Bytes {
     let record = |key: u8| Record {
         timestamp: EPOCH_MS + second * 1_000,
@@ -32,11 +33,13 @@ fn read_committed(harness: &mut LogHarness) -> Vec<(i64, char)> {
     let mut next = Offset::ZERO;
     let end = harness.log().last_stable_offset();
     while next < end {
-        let records = harness.with_log(|log, cx| log.read(next, end, 300, cx)).expect("in range");
+        let records = harness
+            .with_log(|log, cx| log.read(next, end, 300, cx))
+            .expect("the offset is in range");
         assert!(!records.is_empty(), "nothing at {next}");
         let mut aborted = harness.log().aborted_transactions(next, end).to_vec();
         let mut aborting = BTreeSet::new();
-        for (header, batch) in split_batches(&records).expect("whole batches") {
+        for (header, batch) in split_batches(&records).expect("the batches are complete") {
             assert!(header.is_valid_for(&batch) && header.base_offset >= next);
             next = header.next_offset();
             aborting.extend(aborted.extract_if(.., |(_, first)| *first < next).map(|(id, _)| id));
@@ -44,7 +47,7 @@ fn read_committed(harness: &mut LogHarness) -> Vec<(i64, char)> {
                 aborting.remove(&header.producer_id);
             } else if !aborting.contains(&header.producer_id) {
                 for (offset, record) in read_records(&batch).expect("valid records") {
-                    let key = char::from(record.key.expect("all have keys")[0]);
+                    let key = char::from(record.key.expect("every record has a key")[0]);
                     found.push((offset.0, record.value.map_or(key.to_ascii_uppercase(), |_| key)));
                 }
             }
@@ -53,7 +56,8 @@ fn read_committed(harness: &mut LogHarness) -> Vec<(i64, char)> {
     found
 }
 
-/// Appends batches that are 20 seconds apart, each in its own segment. Returns the log after each.
+/// Appends batches that are 20 seconds apart, each in its own segment. Returns the log contents
+/// after each append.
 fn history(properties: &[(&str, &str)], batches: &[&str]) -> Vec<String> {
     let mut harness = LogHarness::new(&[&[COMPACT, ("log.roll.ms", "1")], properties].concat());
     let after = |(number, keys): (i64, &&str)| {
@@ -66,14 +70,14 @@ fn history(properties: &[(&str, &str)], batches: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn the_latest_record_of_a_key_remains_and_a_tombstone_for_a_while() {
+fn compaction_keeps_the_latest_record_per_key_and_expires_tombstones() {
     let properties = [ALWAYS, ("log.cleaner.delete.retention.ms", "10000")];
     let logs = history(&properties, &["aba", "B", "c", "c", "c"]);
     assert_eq!(logs, ["a0b1a2", "b1a2B3", "a2B3c4", "a2B3c4c5", "a2c5c6"]);
 }
 
 #[test]
-fn the_settings_say_when_a_log_is_cleaned() {
+fn cleaner_configs_control_when_a_log_is_compacted() {
     let last = |properties: &[_]| history(properties, &["aabcd", "a", "e"]).remove(2);
     assert_eq!(last(&[]), "a1b2c3d4a5e6");
     assert_eq!(last(&[ALWAYS]), "b2c3d4a5e6");
@@ -83,7 +87,7 @@ fn the_settings_say_when_a_log_is_cleaned() {
 }
 
 #[test]
-fn a_log_of_few_keys_stays_small_and_can_be_replicated() {
+fn a_log_with_few_keys_stays_small_and_can_be_replicated() {
     let mut harness = LogHarness::new(&[COMPACT, ("log.segment.bytes", "1000")]);
     for second in 0..300 {
         harness.append(&keyed(second, "ab"), 0);
@@ -141,7 +145,7 @@ fn expected(appended: &[(i64, Operation)], end: i64) -> (i64, Vec<(i64, char)>) 
     (stable, committed)
 }
 
-/// The offset of the value of each key.
+/// The offset of each key's latest value.
 fn table(records: &[(i64, char)]) -> BTreeMap<char, i64> {
     let mut table = BTreeMap::new();
     for (offset, key) in records {
@@ -191,7 +195,7 @@ fn run(seed: u64, compacts: bool, operations: Vec<Operation>) {
             }
             Operation::Truncate => {
                 harness.truncate(appended.last().map_or(0, |last| last.0).max(committed));
-                // Until the truncation is synced, a power loss may bring the batch back.
+                // Until the truncation is synced, a power loss may restore the batch.
                 harness.settle();
             }
             Operation::Commit(steps) => {
@@ -219,7 +223,7 @@ fn run(seed: u64, compacts: bool, operations: Vec<Operation>) {
                     harness.bounds().1
                         >= if matches!(operation, Operation::LosePower) { synced } else { end }
                 );
-                // A replica would fetch these records again, and not get others instead.
+                // A real replica would refetch the same records rather than receive different ones.
                 if harness.bounds().1 < committed {
                     return;
                 }

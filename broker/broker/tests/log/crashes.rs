@@ -67,7 +67,7 @@ fn a_failed_disk_call_takes_the_log_directory_offline() {
     harness.disk().fails = Some(DiskError::Io);
     harness.settle();
     assert_eq!(harness.log_events, [LogEvent::Loaded, LogEvent::Failed(DiskError::Io)]);
-    // So does a failure while the logs are loaded.
+    // A failure while loading the logs has the same effect.
     let mut disk = FaultyDisk::new(1, 0);
     disk.fails = Some(DiskError::Io);
     let harness = LogHarness::start(disk, config(&[]));
@@ -109,7 +109,9 @@ fn batches(harness: &mut LogHarness) -> Vec<Bytes> {
     let (mut next, end) = harness.bounds();
     while next < end {
         let records = harness.read(next, 1_000);
-        for (header, bytes) in record_batch::split_batches(&records).expect("whole batches") {
+        for (header, bytes) in
+            record_batch::split_batches(&records).expect("the batches are complete")
+        {
             assert_eq!(header.base_offset.0, next, "there is a gap");
             assert!(record_batch::is_valid(&bytes));
             next = header.next_offset().0;
@@ -124,8 +126,8 @@ fn run(operations: Vec<Operation>, disk: FaultyDisk) {
     let mut harness = LogHarness::start(disk, config(&properties));
     harness.create_log(|_| {});
     harness.settle();
-    // `undone` contains truncated contents: until the truncation is synced, a power loss may
-    // restore them.
+    // `undone` holds the log contents from before each truncation. Until the truncation is synced,
+    // a power loss may restore them.
     let mut epoch = 0;
     let mut undone = Vec::new();
     for operation in operations {
@@ -167,13 +169,16 @@ fn run(operations: Vec<Operation>, disk: FaultyDisk) {
                 let kept = if is_killed { Offset(end) } else { synced };
                 assert!(log.log_end_offset() >= kept, "{} < {kept}", log.log_end_offset());
                 undone.push(before);
-                assert!(undone.iter().any(|it| it.starts_with(&after)), "unknown records");
+                assert!(
+                    undone.iter().any(|earlier| earlier.starts_with(&after)),
+                    "unknown records"
+                );
                 if !is_killed {
                     undone.clear();
                 }
                 assert!(log.high_watermark() <= log.log_end_offset());
                 assert!(log.epoch_entries().is_sorted());
-                assert!(log.epoch_entries().iter().all(|it| it.1 < log.log_end_offset()));
+                assert!(log.epoch_entries().iter().all(|entry| entry.1 < log.log_end_offset()));
             }
             Operation::Restart => {
                 let before = batches(&mut harness);
@@ -190,7 +195,7 @@ fn run(operations: Vec<Operation>, disk: FaultyDisk) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
     #[test]
-    fn a_crash_leaves_the_beginning_of_the_log_with_all_synced_records(
+    fn a_crash_leaves_a_log_prefix_with_all_synced_records(
         operations in prop::collection::vec(operation(), 1..40),
         seed in any::<u64>(),
         blocking_percent in prop_oneof![Just(0_u64), Just(30)],

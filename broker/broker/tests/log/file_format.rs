@@ -1,4 +1,4 @@
-//! The files are the same, byte for byte, as those of brokers of 2.3 and 2.5.
+//! Checks that the log files match those of Kafka 2.3 and 2.5 brokers byte for byte.
 
 use broker::log::AppendOrigin;
 use bytes::Bytes;
@@ -49,7 +49,7 @@ fn a_batch_is_stored_as_sent_except_for_its_offset_and_epoch() {
 }
 
 #[test]
-fn the_files_of_an_open_log_and_after_a_clean_shutdown() {
+fn log_files_match_kafka_before_and_after_a_clean_shutdown() {
     let mut harness = LogHarness::new(&[]);
     harness.append(&unhex(KEYED), 0);
     harness.append_values(1_795_212_560_000, &["m0", "m1", "m2"]);
@@ -114,7 +114,7 @@ fn four_segments() -> LogHarness {
 }
 
 #[test]
-fn the_segments_and_indexes_of_four_thousand_records() {
+fn segments_and_indexes_match_kafka_for_4000_records() {
     let mut harness = four_segments();
     assert_snapshot!(harness.displayed_files(), @r"
     00000000000000000000.index 504
@@ -170,7 +170,12 @@ fn a_follower_has_the_same_segments_as_its_leader() {
     while next < 4000 {
         let records = leader.read(next, 1_000_000);
         let appended = follower.with_log(|log, cx| log.append_as_follower(&records, cx));
-        next = appended.expect("the batches are valid").expect("there are some").last_offset.0 + 1;
+        next = appended
+            .expect("the batches are valid")
+            .expect("there is at least one batch")
+            .last_offset
+            .0
+            + 1;
     }
     for base in leader.segments() {
         let path = format!("t-0/{base:020}.log");

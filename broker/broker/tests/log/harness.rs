@@ -1,5 +1,5 @@
-//! A log manager with one log, `t-0`. Calls that block are repeated; time advances only when the
-//! test says so.
+//! A log manager with one log, `t-0`. Blocked calls are retried, and time advances only under the
+//! test's control.
 use std::sync::Arc;
 
 use broker::config::{KafkaConfig, TopicConfig};
@@ -42,7 +42,7 @@ pub fn batch(timestamp: i64, values: &[&str]) -> Bytes {
 }
 
 pub fn headers(records: &Bytes) -> Vec<RecordBatchHeader> {
-    let batches = split_batches(records).expect("whole batches");
+    let batches = split_batches(records).expect("the batches are complete");
     batches.into_iter().map(|(header, _)| header).collect()
 }
 
@@ -105,7 +105,7 @@ impl LogHarness {
         result
     }
 
-    /// Handles one due input: a wake or a disk response.
+    /// Handles one due input: a wake-up or a disk response.
     pub fn step(&mut self) -> bool {
         let is_due = self.manager.wake_at().is_some_and(|at| at <= self.environment.now);
         let input = if is_due { Some(Input::Woke) } else { self.disk().respond() };

@@ -7,7 +7,7 @@ use super::harness::{LogHarness, batch};
 
 #[derive(Clone, Debug)]
 enum Operation {
-    /// Begins a new epoch, this much above the last one.
+    /// Starts a new epoch that is this much higher than the last one.
     Begin(i32),
     /// Appends this many records in the latest epoch.
     Append(u8),
@@ -70,13 +70,13 @@ proptest! {
                     if to < records.len() {
                         harness.truncate(to as i64);
                         records.truncate(to);
-                        empty_epoch = empty_epoch.filter(|it| it.1 < to as i64);
+                        empty_epoch = empty_epoch.filter(|entry| entry.1 < to as i64);
                     }
                 }
                 Operation::Restart => {
                     harness.settle();
                     harness = harness.restart();
-                    empty_epoch = empty_epoch.filter(|it| it.1 < records.len() as i64);
+                    empty_epoch = empty_epoch.filter(|entry| entry.1 < records.len() as i64);
                 }
             }
             let mut expected: Vec<(i32, i64)> = Vec::new();
@@ -85,9 +85,9 @@ proptest! {
                     expected.push((*epoch, offset));
                 }
             }
-            expected.extend(empty_epoch.filter(|it| it.1 == records.len() as i64));
+            expected.extend(empty_epoch.filter(|entry| entry.1 == records.len() as i64));
             let log = harness.log();
-            let entries: Vec<_> = log.epoch_entries().iter().map(|it| (it.0.0, it.1.0)).collect();
+            let entries: Vec<_> = log.epoch_entries().iter().map(|entry| (entry.0.0, entry.1.0)).collect();
             prop_assert_eq!(&entries, &expected);
             for requested in -1..latest + 2 {
                 let (epoch, end) = log.end_offset_for_epoch(LeaderEpoch(requested));

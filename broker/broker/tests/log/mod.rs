@@ -1,4 +1,4 @@
-//! The logs of a broker: the exact file format, and processes that end at any point.
+//! Tests for broker logs: the exact file format, and crashes at arbitrary points.
 
 mod background_tasks;
 mod compaction;

@@ -1,4 +1,4 @@
-//! Idempotent producers: which of their batches are appended, and what is left of their state after
+//! Tests for idempotent producers: which batches are appended, and how producer state survives
 //! restarts and truncations.
 
 use broker::log::{AppendOrigin, LogError};
@@ -10,7 +10,7 @@ use kafka_wire::record_batch::with_producer;
 use super::harness::{LogHarness, batch, config};
 use crate::environment::{EPOCH_MS, FaultyDisk};
 
-/// The batch of a producer with two records.
+/// A producer batch with two records.
 fn two_records(producer: i64, epoch: i16, sequence: i32) -> Bytes {
     with_producer(&batch(EPOCH_MS, &["a", "b"]), producer, epoch, sequence)
 }
@@ -23,7 +23,7 @@ fn append(harness: &mut LogHarness, batch: &Bytes) -> Result<i64, LogError> {
 }
 
 #[test]
-fn repeated_batches_are_answered_and_missing_ones_are_errors() {
+fn duplicate_batches_are_acknowledged_and_sequence_gaps_are_rejected() {
     let mut harness = LogHarness::new(&[]);
     let gap = || Err(LogError::OutOfOrderSequence);
     let fenced = Err(LogError::InvalidProducerEpoch);
@@ -38,15 +38,15 @@ fn repeated_batches_are_answered_and_missing_ones_are_errors() {
         (7, 0, 4, Ok(6)),
         (7, 0, 6, Ok(8)),
         (7, 0, 8, Ok(10)),
-        // The first of the last five, and the one before them.
+        // The oldest of the five retained batches, and the batch before it.
         (7, 0, 0, Ok(0)),
         (7, 0, 10, Ok(12)),
         (7, 0, 0, gap()),
-        // A new epoch begins with 0, and ends the old one.
+        // A new epoch starts at sequence number 0 and fences the old epoch.
         (7, 1, 12, gap()),
         (7, 1, 0, Ok(14)),
         (7, 0, 12, fenced),
-        // An unknown producer may continue, and the numbers begin again after the largest one.
+        // An unknown producer may start at any sequence number, and sequence numbers wrap around.
         (9, 3, last, Ok(16)),
         (9, 3, 0, Ok(18)),
         (9, 3, last, Ok(16)),
@@ -90,7 +90,7 @@ fn written() -> LogHarness {
 }
 
 #[test]
-fn the_state_survives_restarts_and_truncations() {
+fn producer_state_survives_restarts_and_truncations() {
     type Change = fn(LogHarness) -> LogHarness;
     let killed: Change = |harness| harness.restart();
     let closed: Change = |mut harness| {
@@ -123,8 +123,8 @@ fn the_state_survives_restarts_and_truncations() {
         assert_eq!(end, 2 + 2 * i64::from(batches), "{name}");
         let missing = append(&mut harness, &two_records(7, 0, 2 * batches + 2));
         assert_eq!(missing, Err(LogError::OutOfOrderSequence), "{name}");
-        let repeated = append(&mut harness, &two_records(7, 0, 2 * batches - 2));
-        assert_eq!(repeated, Ok(end - 2), "{name}");
+        let duplicate = append(&mut harness, &two_records(7, 0, 2 * batches - 2));
+        assert_eq!(duplicate, Ok(end - 2), "{name}");
         assert_eq!(append(&mut harness, &two_records(8, 0, 0)), Ok(0), "{name}");
         assert_eq!(append(&mut harness, &two_records(7, 0, 2 * batches)), Ok(end), "{name}");
     }

@@ -11,7 +11,7 @@ use super::truncation::nine_records;
 use crate::environment::EPOCH_MS;
 
 #[test]
-fn a_read_ends_with_the_limit_the_segment_or_the_given_end() {
+fn a_read_stops_at_the_size_limit_segment_end_or_end_offset() {
     let mut harness = nine_records();
     let size = batch(EPOCH_MS, &["0"]).len();
     let cases: [(i64, i64, usize, &[i64]); 8] = [
@@ -29,14 +29,15 @@ fn a_read_ends_with_the_limit_the_segment_or_the_given_end() {
     };
     for (from, end, max_bytes, expected) in cases {
         let records = read(from, end, max_bytes).expect("the offset is in the log");
-        let offsets: Vec<i64> = headers(&records).iter().map(|it| it.base_offset.0).collect();
+        let offsets: Vec<i64> =
+            headers(&records).iter().map(|header| header.base_offset.0).collect();
         assert_eq!(offsets, expected, "{from}..{end}, {max_bytes} bytes");
     }
     assert_eq!(read(10, 10, 10_000), Err(LogError::OutOfRange));
 }
 
 #[test]
-fn offsets_are_found_by_time() {
+fn offsets_can_be_looked_up_by_timestamp() {
     let mut harness = nine_records();
     harness.append_values(EPOCH_MS + 20, &["x"]);
     for (timestamp, expected) in
@@ -72,7 +73,7 @@ fn replicated(counts: &[usize], group: usize) -> (LogHarness, Vec<(RecordBatchHe
         group.iter().for_each(|(_, bytes)| fetched.extend_from_slice(bytes));
         let fetched = fetched.freeze();
         let appended = follower.with_log(|log, cx| log.append_as_follower(&fetched, cx));
-        appended.expect("the batches are valid").expect("there are some");
+        appended.expect("the batches are valid").expect("there is at least one batch");
     }
     (follower, batches)
 }
@@ -98,11 +99,11 @@ proptest! {
             let records = harness.with_log(|log, cx| log.read(from, until, max_bytes, cx));
             let records = records.expect("the offset is in the log");
             let range = from.0 + 1..=until.0;
-            let wanted = batches.iter().filter(|(it, _)| range.contains(&it.next_offset().0));
+            let wanted = batches.iter().filter(|(header, _)| range.contains(&header.next_offset().0));
             let wanted: Vec<u8> = wanted.flat_map(|(_, bytes)| bytes.to_vec()).collect();
             prop_assert!(wanted.starts_with(&records));
             let headers = headers(&records);
-            prop_assert_eq!(headers.iter().map(|it| it.size).sum::<usize>(), records.len());
+            prop_assert_eq!(headers.iter().map(|header| header.size).sum::<usize>(), records.len());
             prop_assert!(records.len() <= max_bytes || headers.len() == 1);
             prop_assert_eq!(records.is_empty(), wanted.is_empty());
         }

@@ -44,7 +44,7 @@ fn a_killed_process_loses_no_records() {
 }
 
 #[test]
-fn after_a_torn_write_the_whole_batches_before_it_are_left() {
+fn complete_batches_survive_a_torn_write() {
     let bytes = three_batches().file("t-0/00000000000000000000.log").to_vec();
     let batch_bytes = bytes.len() / 3;
     for length in 0..bytes.len() {
@@ -53,7 +53,7 @@ fn after_a_torn_write_the_whole_batches_before_it_are_left() {
             let torn = [&bytes[..length], &vec![0; padding]].concat();
             harness.disk().change(LOG, |bytes| *bytes = torn);
             let mut harness = harness.restart();
-            // If a batch ends with zeros, it is complete even if these were not written.
+            // A batch that ends with zeros is complete even if the zeros were not written.
             let left = harness.file("t-0/00000000000000000000.log");
             assert!(left.len() / batch_bytes == length / batch_bytes || bytes.starts_with(left));
             let end = 2 * (left.len() / batch_bytes) as i64;
@@ -67,14 +67,14 @@ fn after_a_torn_write_the_whole_batches_before_it_are_left() {
 }
 
 #[test]
-fn a_batch_with_a_wrong_checksum_is_removed() {
+fn a_batch_with_an_invalid_checksum_is_removed() {
     let mut harness = three_batches();
     flip_last_bit(&mut harness, LOG);
     assert_eq!(harness.restart().bounds(), (0, 4));
 }
 
 #[test]
-fn damage_before_the_recovery_point_is_found_by_the_follower() {
+fn corruption_before_the_recovery_point_is_detected_by_the_follower() {
     let mut harness = three_segments();
     harness.advance(31);
     assert_eq!(harness.text("recovery-point-offset-checkpoint"), "0\n1\nt 0 4\n");
@@ -85,13 +85,14 @@ fn damage_before_the_recovery_point_is_found_by_the_follower() {
     let mut follower = LogHarness::new(&[]);
     let appended = follower.with_log(|log, cx| log.append_as_follower(&records, cx));
     assert_eq!((appended, follower.bounds()), (Err(LogError::Corrupt), (0, 0)));
-    let is_reported =
-        |it: &BrokerEvent| matches!(it, BrokerEvent::CorruptRecords { offset: Offset(1), .. });
+    let is_reported = |event: &BrokerEvent| {
+        matches!(event, BrokerEvent::CorruptRecords { offset: Offset(1), .. })
+    };
     assert!(follower.events.iter().any(is_reported));
 }
 
 #[test]
-fn segments_after_a_damaged_or_shortened_one_are_deleted() {
+fn segments_after_a_corrupt_or_truncated_segment_are_deleted() {
     let mut harness = three_segments();
     flip_last_bit(&mut harness, SECOND_SEGMENT);
     let harness = harness.restart();
@@ -104,7 +105,7 @@ fn segments_after_a_damaged_or_shortened_one_are_deleted() {
 }
 
 #[test]
-fn after_a_clean_shutdown_no_segment_is_checked() {
+fn a_clean_shutdown_skips_segment_recovery() {
     let mut harness = three_segments();
     harness.close();
     assert!(harness.listing("/data/").contains(".kafka_cleanshutdown"));
@@ -118,7 +119,7 @@ fn after_a_clean_shutdown_no_segment_is_checked() {
 }
 
 #[test]
-fn damaged_checkpoints_count_as_empty() {
+fn corrupt_checkpoints_are_treated_as_empty() {
     let mut harness = three_batches();
     for name in ["replication-offset-checkpoint", "recovery-point-offset-checkpoint"] {
         harness.disk().change(&format!("/data/{name}"), |bytes| *bytes = b"0\n7\nt 0".to_vec());
@@ -132,7 +133,7 @@ fn damaged_checkpoints_count_as_empty() {
 }
 
 #[test]
-fn missing_and_damaged_indexes_are_rebuilt() {
+fn missing_and_corrupt_indexes_are_rebuilt() {
     let mut harness = three_segments();
     harness.close();
     harness.disk().delete("/data/t-0/00000000000000000000.index");

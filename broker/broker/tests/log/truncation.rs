@@ -24,7 +24,7 @@ fn values(harness: &mut LogHarness) -> String {
     let mut values = String::new();
     while next < end {
         let records = harness.read(next, 10_000);
-        for (header, batch) in split_batches(&records).expect("whole batches") {
+        for (header, batch) in split_batches(&records).expect("the batches are complete") {
             let (offset, record) = read_records(&batch).expect("valid records").remove(0);
             assert_eq!(offset, header.base_offset);
             values += std::str::from_utf8(&record.value.expect("a value")).expect("text");
@@ -77,7 +77,7 @@ fn after_a_truncation_the_checkpointed_recovery_point_is_replaced() {
 }
 
 #[test]
-fn a_log_can_be_truncated_completely_or_start_anew() {
+fn a_log_can_be_fully_truncated_or_restarted_at_another_offset() {
     let mut harness = nine_records();
     harness.truncate(0);
     assert_eq!(harness.bounds(), (0, 0));
@@ -96,7 +96,7 @@ fn a_log_can_be_truncated_completely_or_start_anew() {
 }
 
 #[test]
-fn a_batch_is_removed_as_a_whole() {
+fn truncation_removes_whole_batches() {
     let mut harness = LogHarness::new(&[]);
     harness.append(&batch(0, &["a", "b"]), 0);
     harness.append(&batch(0, &["c", "d", "e"]), 0);

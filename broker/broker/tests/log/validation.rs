@@ -1,4 +1,5 @@
-//! What a leader does with the batches of clients. The expectations are the answers of Kafka 4.4.0.
+//! Tests for the leader's validation of client batches. The expected results are the responses of
+//! Kafka 4.4.0.
 
 use broker::config::KafkaConfig;
 use broker::event::BrokerEvent;
@@ -18,7 +19,7 @@ use crate::environment::FaultyDisk;
 
 const HOUR: i64 = 3_600_000;
 
-/// A log as in `rehearsal up`.
+/// A log configured as in `rehearsal up`.
 fn live_log(properties: &[(&str, &str)]) -> LogHarness {
     let config = KafkaConfig { applies_record_configs: true, ..config(properties) };
     let mut harness = LogHarness::start(FaultyDisk::new(1, 0), config);
@@ -57,11 +58,11 @@ fn compressed(batch: &Bytes, compression: Compression) -> Bytes {
 fn stored_header(harness: &mut LogHarness) -> RecordBatchHeader {
     let stored = harness.read(0, 0);
     assert!(is_valid(&stored));
-    RecordBatchHeader::read(&stored).expect("it is valid")
+    RecordBatchHeader::read(&stored).expect("the stored batch is valid")
 }
 
 #[test]
-fn compressed_batches_are_opened() {
+fn compressed_batches_are_decompressed_for_validation() {
     let mut harness = LogHarness::new(&[]);
     let plain = batch(0, &["a", "b"]);
     for codec in [1, 2, 3, 4, 7] {
@@ -79,7 +80,7 @@ fn compressed_batches_are_opened() {
 }
 
 #[test]
-fn the_records_without_keys_are_named() {
+fn record_errors_identify_records_without_keys() {
     let mut harness = LogHarness::new(&[("log.cleanup.policy", "compact")]);
     let rejected = rejection(&mut harness, &[record(0, Some("a")), record(0, None)]);
     assert_eq!((positions(&rejected), rejected.has_invalid_timestamp), (vec![1], false));
@@ -99,7 +100,7 @@ fn timestamps_must_be_within_the_limits() {
 }
 
 #[test]
-fn kafka_4_allows_an_hour_ahead_and_topics_have_limits_of_their_own() {
+fn kafka_4_allows_timestamps_an_hour_ahead_and_topics_can_override_limits() {
     let limits = |release, overrides: &[(&str, &str)]| {
         let pair = |(key, value): &(&str, &str)| ((*key).to_owned(), (*value).to_owned());
         let properties = [
@@ -113,8 +114,9 @@ fn kafka_4_allows_an_hour_ahead_and_topics_have_limits_of_their_own() {
             KafkaConfig::from_properties(&properties, release, Mechanisms::of(release))
                 .expect("the properties are valid");
         let records = config.topic_defaults.with_overrides(&overrides.iter().map(pair).collect());
-        records
-            .map(|it| (it.records.timestamp_before_max_ms(), it.records.timestamp_after_max_ms()))
+        records.map(|config| {
+            (config.records.timestamp_before_max_ms(), config.records.timestamp_after_max_ms())
+        })
     };
     let before = ("message.timestamp.before.max.ms", "5");
     assert_eq!(limits(table::V3_9, &[]), Ok((i64::MAX, i64::MAX)));
@@ -127,20 +129,20 @@ fn kafka_4_allows_an_hour_ahead_and_topics_have_limits_of_their_own() {
 }
 
 #[test]
-fn log_append_time_replaces_the_times_of_the_producer() {
+fn log_append_time_replaces_producer_timestamps() {
     let mut harness = live_log(&[("log.message.timestamp.type", "LogAppendTime")]);
     let now = now(&mut harness);
     let sent = with_producer(&batch(1000, &["a", "b"]), 7, 0, 0);
     assert_eq!(harness.append(&sent, 0).log_append_time, Some(now));
     assert!(stored_header(&mut harness).has_append_time());
-    let records = decompress_records(&harness.read(0, 0)).expect("they are valid");
+    let records = decompress_records(&harness.read(0, 0)).expect("the values are valid");
     assert!(records.iter().all(|(_, record)| record.timestamp == now));
     harness.advance(1);
     assert_eq!(harness.append(&sent, 0).log_append_time, Some(now), "the batch is a duplicate");
 }
 
 #[test]
-fn a_wrong_largest_timestamp_is_corrected() {
+fn an_incorrect_max_timestamp_is_corrected() {
     let mut harness = live_log(&[]);
     let sent = build_batch(&[record(1000, None), record(1005, None)]);
     let info = harness.append(&with_max_timestamp(&sent, -1, false), 0);
@@ -148,7 +150,7 @@ fn a_wrong_largest_timestamp_is_corrected() {
 }
 
 #[test]
-fn batches_get_the_compression_of_their_topic() {
+fn batches_are_recompressed_with_the_topic_codec() {
     let plain = batch(0, &[&"a".repeat(300)]);
     for name in ["uncompressed", "gzip", "snappy", "lz4", "zstd"] {
         let mut harness = live_log(&[("compression.type", name)]);
@@ -163,7 +165,7 @@ fn batches_get_the_compression_of_their_topic() {
 }
 
 #[test]
-fn simulated_runs_keep_the_checksums_of_batches() {
+fn simulated_runs_preserve_batch_checksums() {
     let mut harness = LogHarness::new(&[
         ("compression.type", "gzip"),
         ("log.message.timestamp.type", "LogAppendTime"),
@@ -175,11 +177,12 @@ fn simulated_runs_keep_the_checksums_of_batches() {
 }
 
 #[test]
-fn configs_of_a_topic_that_have_no_effect_are_reported_once() {
+fn ignored_topic_configs_are_reported_once() {
     let mut harness = live_log(&[]);
     let overrides = [("preallocate", "true"), ("compression.type", "lz4"), ("segment.ms", "9")];
     let overrides = SortedMap::from(overrides.map(|(key, value)| (key.into(), value.into())));
-    let config = harness.config.topic_defaults.with_overrides(&overrides).expect("they are valid");
+    let config =
+        harness.config.topic_defaults.with_overrides(&overrides).expect("the values are valid");
     for _ in 0..2 {
         harness.call(|manager, cx| manager.update_topic_config("t", &config, cx));
     }

@@ -1,4 +1,4 @@
-//! Control requests, and the epochs that protect against outdated ones.
+//! Tests for control requests and the epochs that fence stale requests.
 
 use broker::mechanism::{BrokerEpochCheck, FetchFencing};
 use kafka_wire::Request;
@@ -11,7 +11,7 @@ use super::harness::BrokerHarness;
 use super::requests::{epoch_end, fetch_from, leader_and_isr, list_latest, produce, stop_replica};
 
 #[test]
-fn only_the_newest_controller_is_obeyed_and_only_for_the_current_registration() {
+fn stale_controller_and_broker_epochs_are_rejected() {
     for (check, response_to_newer) in [
         (BrokerEpochCheck::On, "NONE | 0 NONE"),
         (BrokerEpochCheck::RejectsNewer, "UNKNOWN_SERVER_ERROR"),
@@ -45,7 +45,8 @@ fn only_the_newest_controller_is_obeyed_and_only_for_the_current_registration() 
 #[test]
 fn requests_with_another_leader_epoch_are_fenced() {
     for fencing in [FetchFencing::On, FetchFencing::Off] {
-        let mut harness = BrokerHarness::new(table::V2_5, |it| it.fetch_fencing = fencing);
+        let mut harness =
+            BrokerHarness::new(table::V2_5, |mechanisms| mechanisms.fetch_fencing = fencing);
         harness.send(leader_and_isr(0, 1, 3, &[1, 2, 3]));
         harness.send(produce(0, 1, 1));
         let errors = [(2, "FENCED_LEADER_EPOCH"), (3, "NONE"), (4, "UNKNOWN_LEADER_EPOCH")];
@@ -103,7 +104,7 @@ fn a_stopped_replica_continues_to_lead_unless_it_is_deleted() {
 fn a_dead_leader_is_not_followed() {
     let mut harness = BrokerHarness::new(table::V2_5, |_| {});
     harness.send(leader_and_isr(0, 9, 0, &[9]));
-    let [view] = &harness.manager.view()[..] else { panic!("one partition") };
+    let [view] = &harness.manager.view()[..] else { panic!("expected exactly one partition") };
     assert_eq!((view.leader_epoch.0, view.leader), (-1, BrokerId::NONE));
     let request = Request::from(leader_and_isr(0, 2, 1, &[2]));
     assert!(harness.send(request).contains("c1 connects to b2:9092"));

@@ -43,7 +43,7 @@ impl Leader {
         Self::of(harness, 1)
     }
 
-    /// Broker 2 leads `orders-0` from this epoch on.
+    /// Makes broker 2 the leader of `orders-0` in this epoch.
     fn of(mut harness: BrokerHarness, epoch: i32) -> Self {
         harness.send(leader_and_isr(0, 2, epoch, &[2]));
         harness.take_transcript();
@@ -83,7 +83,7 @@ impl Leader {
     /// Responds to OffsetForLeaderEpoch. Returns the requested epoch.
     fn epoch_ends(&mut self, code: i16, epoch: i32, end: i64) -> i32 {
         let (Request::OffsetForLeaderEpoch(request), version, id) = self.next_request() else {
-            panic!("OffsetForLeaderEpoch is expected")
+            panic!("expected an OffsetForLeaderEpoch request")
         };
         let partition = m::offset_for_leader_epoch_response::EpochEndOffset::default()
             .with_error_code(code)
@@ -101,7 +101,7 @@ impl Leader {
     /// if the request contains it.
     fn serve(&mut self, code: i16, high_watermark: i64, records: Bytes) -> (i32, i32, Option<i64>) {
         let (Request::Fetch(request), version, id) = self.next_request() else {
-            panic!("Fetch is expected")
+            panic!("expected a Fetch request")
         };
         let partition = PartitionData {
             topic: topic_name(),
@@ -124,7 +124,7 @@ impl Leader {
     /// Responds to ListOffsets.
     fn list_offset(&mut self, offset: i64) {
         let (Request::ListOffsets(_), version, id) = self.next_request() else {
-            panic!("ListOffsets is expected")
+            panic!("expected a ListOffsets request")
         };
         let partition = m::list_offsets_response::ListOffsetsPartitionResponse::default()
             .with_timestamp(-1)
@@ -138,11 +138,11 @@ impl Leader {
 }
 
 #[test]
-fn a_follower_truncates_its_log_then_copies_the_records_of_its_leader() {
+fn a_follower_truncates_its_log_then_replicates_from_its_leader() {
     let mut leader = Leader::new(Truncation::ByLeaderEpochRepeated, 3);
     assert_eq!(leader.epoch_ends(0, 0, 2), 0);
     assert_eq!(leader.log_end(), 2);
-    // A full fetch is followed by an incremental one. The high watermark is that of the previous
+    // A full fetch is followed by an incremental one. The high watermark comes from the previous
     // response.
     assert_eq!(leader.serve(0, 2, batch(2, 1, 2)), (0, 0, Some(2)));
     assert_eq!((leader.log_end(), leader.harness.log().high_watermark().0), (4, 2));
@@ -160,7 +160,7 @@ fn a_follower_truncates_its_log_then_copies_the_records_of_its_leader() {
 }
 
 #[test]
-fn each_truncation_mechanism_asks_as_often_as_in_its_versions() {
+fn each_truncation_mechanism_sends_the_expected_epoch_requests() {
     let mut leader = Leader::new(Truncation::ByHighWatermark, 3);
     assert_eq!(leader.serve(0, 0, Bytes::new()).2, Some(0));
     let mut leader = Leader::new(Truncation::ByLeaderEpoch, 3);
@@ -223,7 +223,7 @@ fn a_lost_or_silent_connection_is_replaced() {
 }
 
 #[test]
-fn a_follower_out_of_range_keeps_what_its_leader_may_need() {
+fn an_out_of_range_follower_keeps_records_that_its_leader_may_need() {
     let out_of_range = kafka_wire::error::OFFSET_OUT_OF_RANGE;
     let mut leader = Leader::new(Truncation::ByLeaderEpochRepeated, 5);
     leader.epoch_ends(0, 0, 5);

@@ -108,7 +108,7 @@ impl BrokerHarness {
         std::mem::take(&mut self.environment.transcript)
     }
 
-    /// Sends a request. Returns the transcript up to the next one.
+    /// Sends a request. Returns the transcript of the request and its effects.
     pub fn send(&mut self, request: impl Into<Request>) -> String {
         let request = request.into();
         let version = match request {
@@ -190,7 +190,7 @@ impl BrokerHarness {
         self.environment.now = end;
     }
 
-    /// From now on the disk does not respond, and this percentage of calls blocks.
+    /// Pauses disk responses, and makes this percentage of disk calls block.
     pub fn pause_disk(&mut self, blocking_percent: u64) {
         self.disk_is_paused = true;
         self.environment.disk.blocking_percent = blocking_percent;
@@ -213,7 +213,7 @@ impl BrokerHarness {
         self.manager.log_manager.get(&id).expect("the log exists")
     }
 
-    /// Delivers a disk response, or the wake that the manager is waiting for.
+    /// Delivers a disk response, or the wake-up that the manager is waiting for.
     fn settle(&mut self) {
         let is_due = self.manager.wake_at().is_some_and(|at| at <= self.environment.now);
         let response = if self.disk_is_paused { None } else { self.environment.disk.respond() };
@@ -256,7 +256,7 @@ impl BrokerHarness {
         let (id, text) = match event {
             ReplicaEvent::Delayed(id) => {
                 let was_delayed = self.pending.insert(id.0, true);
-                assert_eq!(was_delayed, Some(false), "#{} is delayed twice", id.0);
+                assert_eq!(was_delayed, Some(false), "#{} was delayed twice", id.0);
                 return self.environment.log(&format!("  #{} is delayed", id.0));
             }
             ReplicaEvent::Response(id, response) => {
@@ -277,7 +277,7 @@ impl BrokerHarness {
             }
             _ => return,
         };
-        assert!(self.pending.remove(&id.0).is_some(), "#{} is completed twice", id.0);
+        assert!(self.pending.remove(&id.0).is_some(), "#{} was completed twice", id.0);
         self.environment.log(&format!("  #{} {text}", id.0));
     }
 }

@@ -1,4 +1,4 @@
-//! Followers that leave and rejoin the ISR, with the replies of ZooKeeper.
+//! Tests for ISR shrinking and expansion, with scripted ZooKeeper replies.
 
 use broker::mechanism::{HighWatermarkPropagation, IsrExpand, IsrWrite, Mechanisms};
 use broker::zk::ZkError;
@@ -34,7 +34,8 @@ fn bad_version() -> Result<ZkResponse, ZkError> {
     Err(ZkError::ErrorCode(error_code::BAD_VERSION))
 }
 
-/// Makes Kafka 2.5 serve requests during an ISR write, and not wake followers for its result.
+/// Makes Kafka 2.5 serve requests during an ISR write, and stops it from completing follower
+/// fetches just to send a new high watermark.
 fn non_blocking(mechanisms: &mut Mechanisms) {
     mechanisms.isr_write = IsrWrite::NonBlocking;
     mechanisms.high_watermark_propagation = HighWatermarkPropagation::WithNextData;
@@ -78,13 +79,17 @@ fn before_2_7_a_partition_is_blocked_until_zookeeper_has_the_new_isr() {
 }
 
 #[test]
-fn before_2_7_the_fetch_of_a_joining_follower_is_blocked() {
+fn before_2_7_a_joining_followers_fetch_is_blocked() {
     let mut harness = lagging_follower(|_| {});
     harness.zk_reply(written(1));
     harness.send(fetch_from(3, 1, 0));
     harness.send(fetch_from(2, 1, 0));
     harness.advance(Duration::from_secs(40));
-    assert_eq!(harness.pending.values().collect::<Vec<_>>(), [&false, &false], "not delayed");
+    assert_eq!(
+        harness.pending.values().collect::<Vec<_>>(),
+        [&false, &false],
+        "blocked requests must not be delayed"
+    );
     harness.zk_reply(written(2));
     harness.advance(Duration::from_secs(1));
     assert!(harness.pending.is_empty());
@@ -118,8 +123,8 @@ fn a_follower_that_has_all_records_does_not_lag() {
     harness.advance(Duration::from_secs(200));
     harness.zk_reply_to_all(&written(1));
     assert_eq!(harness.manager.view()[0].isr.len(), 3);
-    // When the wall clock jumps forward, all followers that are missing a record at that moment
-    // lag.
+    // When the wall clock jumps forward, every follower that is missing a record at that moment
+    // counts as lagging.
     harness.send(fetch_from(2, 0, 0));
     harness.send(fetch_from(3, 0, 0));
     harness.send(produce(0, 1, 1));

@@ -1,4 +1,4 @@
-//! Produce and fetch requests of clients and followers: what is appended, committed, acknowledged
+//! Produce and fetch requests from clients and followers: what is appended, committed, acknowledged
 //! and returned.
 
 use kafka_wire::release::{KafkaRelease, table};
@@ -30,7 +30,7 @@ fn a_record_is_acknowledged_when_all_in_sync_replicas_have_it() {
 }
 
 #[test]
-fn only_kafka_2_4_and_2_5_send_a_new_high_watermark_to_followers_at_once() {
+fn only_kafka_2_4_and_2_5_propagate_the_high_watermark_immediately() {
     for (release, is_sent) in [(table::V2_3, false), (table::V2_5, true), (table::V2_8, false)] {
         let mut harness = leader(release);
         harness.send(produce(0, -1, 1));

@@ -116,10 +116,10 @@ proptest! {
             test.run(operation);
             for view in test.harness.manager.view() {
                 prop_assert!(view.high_watermark <= view.log_end_offset, "{view:?}");
-                let is_same_leader = |it: &&broker::replica::PartitionView| {
-                    it.partition == view.partition
-                        && it.leader_epoch == view.leader_epoch
-                        && (it.leader, view.leader) == (BrokerId(1), BrokerId(1))
+                let is_same_leader = |earlier: &&broker::replica::PartitionView| {
+                    earlier.partition == view.partition
+                        && earlier.leader_epoch == view.leader_epoch
+                        && (earlier.leader, view.leader) == (BrokerId(1), BrokerId(1))
                 };
                 if let Some(before) = before.iter().find(is_same_leader) {
                     let before = before.high_watermark;

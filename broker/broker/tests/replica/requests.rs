@@ -31,8 +31,8 @@ pub fn produce(partition: i32, acks: i16, count: usize) -> Request {
         .into()
 }
 
-/// A fetch of a follower (-1: a consumer) in a session (id and epoch), with partitions, their
-/// offsets and expected leader epochs.
+/// A fetch from a follower (or a consumer if `replica` is -1) in a session (id and epoch). Each
+/// partition has a fetch offset and an expected leader epoch.
 pub fn fetch(replica: i32, session: (i32, i32), partitions: &[(i32, i64, i32)]) -> Request {
     let partitions = partitions.iter().map(|(number, offset, epoch)| FetchPartition {
         topic: topic_name(),
@@ -61,7 +61,7 @@ pub fn fetch_from(replica: i32, offset: i64, epoch: i32) -> Request {
     fetch(replica, (0, -1), &[(0, offset, epoch)])
 }
 
-/// A LeaderAndIsr request of controller 1 for a partition with the replicas 1, 2 and 3.
+/// A LeaderAndIsr request from controller 1 for a partition with the replicas 1, 2 and 3.
 pub fn leader_and_isr(
     partition: i32,
     leader: i32,
@@ -126,10 +126,10 @@ pub fn describe_request(request: &Request) -> String {
     match request {
         Request::Produce(body) => format!("Produce acks={}", body.acks),
         Request::Fetch(body) => {
-            let partitions = body.partitions.iter().map(|it| {
-                let offset = it.fetch_offset;
-                let epoch = it.current_leader_epoch;
-                format!(" {} from {offset} (epoch {epoch})", it.partition)
+            let partitions = body.partitions.iter().map(|result| {
+                let offset = result.fetch_offset;
+                let epoch = result.current_leader_epoch;
+                format!(" {} from {offset} (epoch {epoch})", result.partition)
             });
             let session = if body.session_id == 0 { "new" } else { "known" };
             let partitions: String = partitions.collect();
@@ -149,43 +149,50 @@ pub fn describe_response(response: &Response) -> String {
     };
     let (code, partitions): (i16, String) = match response {
         Response::Produce(body) => {
-            let partitions = body.partitions.iter().map(|it| {
-                partition(it.partition, it.error_code, format!("base offset {}", it.base_offset))
+            let partitions = body.partitions.iter().map(|result| {
+                partition(
+                    result.partition,
+                    result.error_code,
+                    format!("base offset {}", result.base_offset),
+                )
             });
             (0, partitions.collect())
         }
         Response::Fetch(body) => {
-            let partitions = body.partitions.iter().map(|it| {
-                let batches = split_batches(&it.records);
-                let batches = batches.expect("whole batches");
+            let partitions = body.partitions.iter().map(|entry| {
+                let batches = split_batches(&entry.records);
+                let batches = batches.expect("the batches are complete");
                 let offsets = batches.iter().map(|(header, _)| {
                     format!("{}..{} ", header.base_offset, header.last_offset())
                 });
-                let result =
-                    format!("{}high watermark {}", offsets.collect::<String>(), it.high_watermark);
-                partition(it.partition, it.error_code, result)
+                let result = format!(
+                    "{}high watermark {}",
+                    offsets.collect::<String>(),
+                    entry.high_watermark
+                );
+                partition(entry.partition, entry.error_code, result)
             });
             (body.error_code, partitions.collect())
         }
         Response::ListOffsets(body) => {
             let partitions = body.topics.iter().flat_map(|topic| &topic.partitions);
             let offset = |offset| format!("offset {offset}");
-            let describe = |it: &m::list_offsets_response::ListOffsetsPartitionResponse| {
-                partition(it.partition_index, it.error_code, offset(it.offset))
+            let describe = |result: &m::list_offsets_response::ListOffsetsPartitionResponse| {
+                partition(result.partition_index, result.error_code, offset(result.offset))
             };
             (0, partitions.map(describe).collect())
         }
         Response::OffsetForLeaderEpoch(body) => {
-            let partitions = body.topics.iter().flat_map(|topic| &topic.partitions).map(|it| {
-                let result = format!("epoch {} ends at {}", it.leader_epoch, it.end_offset);
-                partition(it.partition, it.error_code, result)
+            let partitions = body.topics.iter().flat_map(|topic| &topic.partitions).map(|entry| {
+                let result = format!("epoch {} ends at {}", entry.leader_epoch, entry.end_offset);
+                partition(entry.partition, entry.error_code, result)
             });
             (0, partitions.collect())
         }
         Response::LeaderAndIsr(body) => {
             let errors = body.partition_errors.iter();
-            let errors =
-                errors.map(|it| partition(it.partition_index, it.error_code, String::new()));
+            let errors = errors
+                .map(|result| partition(result.partition_index, result.error_code, String::new()));
             (body.error_code, errors.collect())
         }
         Response::StopReplica(body) => (body.error_code, String::new()),

@@ -1,5 +1,6 @@
-//! Tells the controller which replicas are on another disk than it believes (`AssignmentsManager`,
-//! KIP-858). A simulated broker has one disk, so this only happens after that was replaced.
+//! Notifies the controller of replicas whose log directory differs from the assigned one
+//! (`AssignmentsManager`, KIP-858). A simulated broker has one disk, so this only happens after a
+//! disk replacement.
 
 use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
 use kafka_wire::messages as m;
@@ -15,7 +16,7 @@ use crate::control_plane::node_to_controller_channel_manager::{
 use crate::event::BrokerContext;
 use crate::kafka_broker::KafkaBroker;
 
-/// The wait before a request, which doubles with every failure (`STANDARD_BACKOFF`).
+/// The initial delay before a request. It doubles after each failure (`STANDARD_BACKOFF`).
 const BACKOFF: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -45,7 +46,8 @@ impl AssignmentsManager {
         self.send_at.or(self.channel.wake_at())
     }
 
-    /// The broker has a log of this partition (`ReplicaManager.maybeUpdateTopicAssignment`).
+    /// Called for each partition that has a log on this broker
+    /// (`ReplicaManager.maybeUpdateTopicAssignment`).
     pub fn on_replica(&mut self, name: &TopicPartition, assigned_to: Option<Uuid>) {
         if assigned_to.is_some_and(|directory| directory != self.directory) {
             self.ready.insert(name.clone());
@@ -69,7 +71,7 @@ impl AssignmentsManager {
         let Some(response) = self.channel.poll(controller, broker, cx) else { return false };
         let sent = std::mem::take(&mut self.in_flight);
         match response {
-            // A single partition only fails if it is no longer this broker's.
+            // A partition-level error only occurs if this broker no longer hosts the partition.
             Some(Response::AssignReplicasToDirs(body)) if body.error_code == error::NONE => {
                 self.backoff = BACKOFF;
             }
@@ -82,17 +84,20 @@ impl AssignmentsManager {
     }
 
     fn send(&mut self, image: &MetadataImage, id: BrokerId, now: Instant) {
-        self.ready.retain(|name| image.partition(name).is_some_and(|it| it.replicas.contains(&id)));
-        // The epoch is that of the image, and may belong to the previous process.
+        self.ready.retain(|name| {
+            image.partition(name).is_some_and(|partition| partition.replicas.contains(&id))
+        });
+        // The broker epoch comes from the image and may belong to this broker's previous process.
         let Some(registration) = image.brokers.get(&id) else { return };
         if self.ready.is_empty() {
             return;
         }
         self.in_flight = std::mem::take(&mut self.ready);
         let names = Vec::from_iter(&self.in_flight);
-        let topics = names.chunk_by(|one, other| one.topic == other.topic).map(|names| {
-            let partitions =
-                names.iter().map(|it| PartitionData::default().with_partition_index(it.partition));
+        let topics = names.chunk_by(|left, right| left.topic == right.topic).map(|names| {
+            let partitions = names
+                .iter()
+                .map(|name| PartitionData::default().with_partition_index(name.partition));
             TopicData::default()
                 .with_topic_id(image.topics[&names[0].topic].id)
                 .with_partitions(partitions.collect())

@@ -1,5 +1,5 @@
-//! Tells a broker what has changed in the metadata log (`BrokerMetadataPublisher`): first its
-//! metadata cache, then its replicas, and then their configs.
+//! Publishes metadata log changes to a broker (`BrokerMetadataPublisher`). It updates the metadata
+//! cache first, then the replicas, and then their configs.
 
 use std::sync::Arc;
 
@@ -17,7 +17,8 @@ use crate::replica::{LeaderAndIsrPartition, PartitionCommand};
 
 #[derive(Default)]
 pub struct BrokerMetadataPublisher {
-    /// Changed or deleted partitions that the replicas do not know of yet, and when they will.
+    /// Changed or deleted partitions that have not yet been applied to the replicas. They are
+    /// applied at `apply_at`.
     changed: SortedSet<TopicPartition>,
     changed_configs: SortedSet<Arc<str>>,
     apply_at: Option<Instant>,
@@ -28,7 +29,7 @@ impl BrokerMetadataPublisher {
         self.apply_at
     }
 
-    /// Publishes the whole image, and compares it with all logs on the disk.
+    /// Publishes the whole image and reconciles it with the logs on disk.
     pub fn publish_all(
         &mut self,
         image: &MetadataImage,
@@ -36,8 +37,8 @@ impl BrokerMetadataPublisher {
         cx: &mut BrokerContext<'_>,
     ) {
         self.changed.extend(broker.replica_manager.log_manager.log_sizes().into_keys());
-        let name = |(topic, it): (&Arc<str>, &PartitionRegistration)| {
-            TopicPartition::new(topic.clone(), it.partition_id)
+        let name = |(topic, registration): (&Arc<str>, &PartitionRegistration)| {
+            TopicPartition::new(topic.clone(), registration.partition_id)
         };
         let delta = MetadataDelta {
             deleted_topics: Vec::new(),
@@ -109,15 +110,16 @@ impl BrokerMetadataPublisher {
             self.changed.insert(name);
         }
         cx.emit(BrokerEvent::MetadataUpdated(leaders.into()));
-        // Request handlers go on while the loader's thread works. So the old leader may still
-        // accept records when its followers have stopped fetching, and acks=1 loses them.
+        // Request handlers keep running while the metadata loader thread is busy. The old leader
+        // may therefore still accept records after its followers have stopped fetching, and with
+        // acks=1 those records are lost.
         let tasks = u32::from(changes_leader) + u32::from(becomes_leader);
         let time = cx.work_time(tasks);
         self.apply_at.get_or_insert(cx.now() + time);
     }
 
-    /// Deletes, leads and follows the changed partitions (`ReplicaManager.applyDelta`). Returns
-    /// whether that was due.
+    /// Applies deletions and leader and follower transitions to the changed partitions
+    /// (`ReplicaManager.applyDelta`). Returns false if no changes are due yet.
     pub fn apply_to_replicas(
         &mut self,
         image: &MetadataImage,
@@ -140,8 +142,9 @@ impl BrokerMetadataPublisher {
                 assignments.on_replica(&name, state.directory(id));
             }
             if broker_state == BrokerState::Starting {
-                // A broker follows even before it is registered. But the image may be older than
-                // its logs, and what it leads there was led by its previous process.
+                // A broker becomes a follower even before it is registered. However, the image may
+                // be older than the local logs, and any leadership in the image belongs to the
+                // broker's previous process.
                 let log = broker.replica_manager.log_manager.get(&name);
                 let may_follow = assigned.is_some_and(|(topic, state)| {
                     state.leader != id
@@ -191,12 +194,13 @@ impl BrokerMetadataPublisher {
 pub fn load_logs(image: &MetadataImage, broker: &mut KafkaBroker, cx: &mut BrokerContext<'_>) {
     let dynamic = DynamicBrokerConfig::from_image(image, broker.config.id);
     let topics = image.topics.iter();
-    let configs = topics
-        .map(|(name, it)| (name.to_string(), dynamic.topic_config(&it.config, &broker.config)));
+    let configs = topics.map(|(name, topic)| {
+        (name.to_string(), dynamic.topic_config(&topic.config, &broker.config))
+    });
     broker.replica_manager.log_manager.load_logs(&configs.collect(), cx);
 }
 
-/// Clients and leaders see only the brokers that are not fenced (`KRaftMetadataCache`).
+/// Only unfenced brokers are visible to clients and leaders (`KRaftMetadataCache`).
 fn update_brokers(cache: &mut MetadataCache, image: &MetadataImage) {
     cache.brokers.clear();
     cache.fenced_brokers.clear();

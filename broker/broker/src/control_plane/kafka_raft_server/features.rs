@@ -7,8 +7,8 @@ use kraft::controller::{KRAFT_VERSION, supported_features};
 use kraft::metadata::MetadataImage;
 use m::api_versions_response::{FinalizedFeatureKey, SupportedFeatureKey};
 
-/// A response that has only the features. Their epoch is `offset`, the last one in the image: a
-/// client believes the broker with the highest.
+/// Builds a response that contains only the features. The features epoch is `offset`, the last
+/// offset in the image. Clients use the features from the broker with the highest epoch.
 pub fn features_response(
     image: &MetadataImage,
     offset: Offset,

@@ -1,5 +1,6 @@
-//! The requests for metadata on a KRaft broker (`KafkaApis` with `RaftSupport`). It answers those
-//! that only read from its own image, however old that is, and forwards the others.
+//! Metadata and admin requests on a KRaft broker (`KafkaApis` with `RaftSupport`). The broker
+//! serves read-only requests from its own image, which may be stale, and forwards the rest to the
+//! controller.
 
 use kafka_wire::messages as m;
 use kafka_wire::{Request, error, topic_names};
@@ -61,7 +62,7 @@ impl RaftApis {
                     reported_too_few_brokers: &mut self.reported_too_few_brokers,
                     cx,
                 };
-                admin::respond_at_once(body, &listener, context)
+                admin::respond_immediately(body, &listener, context)
             }
         };
         for topic in store.to_create {
@@ -109,11 +110,11 @@ fn describe_topic_partitions(
     let mut response = m::DescribeTopicPartitionsResponse::default();
     let is_cursor_elsewhere = !request.topics.is_empty() && !names.contains(first.0);
     if request.cursor.is_some() && (is_cursor_elsewhere || first.1 < 0) {
-        let refused = request.topics.iter().map(|topic| {
+        let rejected = request.topics.iter().map(|topic| {
             let described = DescribeTopicPartitionsResponseTopic::default();
             described.with_name(Some(topic.name.clone())).with_error_code(error::INVALID_REQUEST)
         });
-        return response.with_topics(refused.collect());
+        return response.with_topics(rejected.collect());
     }
     for name in names.into_iter().filter(|name| *name >= first.0) {
         let wire_name = m::TopicName(name.to_owned().into());
@@ -147,7 +148,9 @@ fn describe_topic_partitions(
                     .with_eligible_leader_replicas(Some(state.elr.clone()))
                     .with_last_known_elr(Some(state.last_known_elr.clone()))
                     .with_offline_replicas(
-                        cached.map(|it| it.offline_replicas.clone()).unwrap_or_default(),
+                        cached
+                            .map(|partition| partition.offline_replicas.clone())
+                            .unwrap_or_default(),
                     ),
             );
         }

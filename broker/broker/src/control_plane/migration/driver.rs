@@ -1,13 +1,15 @@
-//! `KRaftMigrationDriver`: one thread with a queue of committed changes, on each controller.
+//! `KRaftMigrationDriver`: a single thread on each controller that processes a queue of committed
+//! metadata changes.
 //!
 //! ```text
 //! UNINITIALIZED ─► INACTIVE ─leads─► WAIT_FOR_CONTROLLER_QUORUM ─► WAIT_FOR_BROKERS
-//!                                                 └──already copied──┐   │
+//!                                                 └─already migrated─┐   │
 //!                                                                    ▼   ▼
 //! DUAL_WRITE ◄─ …_TO_BROKER_COMM ◄─ SYNC_KRAFT_TO_ZK ◄─ ZK_MIGRATION ◄─ BECOME_CONTROLLER
 //! ```
-//! The controller never waits for it. Each call of ZooKeeper blocks it, and then brokers in
-//! ZooKeeper mode hear nothing. An error ends the event: a poll is repeated, a change is not.
+//! The controller never waits for the driver. Each ZooKeeper call blocks the driver, and
+//! ZooKeeper-mode brokers receive no updates while it is blocked. An error aborts the current
+//! event: a poll is retried, but a metadata change is not.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -36,14 +38,14 @@ use crate::zk::znode::{
 };
 use crate::zk::{KafkaZkClient, RequestOwner, ZkClientEvent, ZkReply};
 
-/// `PollTimeSupplier`: it doubles while the state stays the same.
+/// The initial poll interval, which doubles while the state is unchanged (`PollTimeSupplier`).
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(100);
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(60);
 const ANY_VERSION: i32 = -1;
 
 type EventResult = Result<(), String>;
 
-/// The rest of an event, after a call that blocks.
+/// The remaining work of an event after a blocking call.
 trait Continuation<T>:
     FnOnce(&mut KRaftMigrationDriver, T, &mut BrokerContext<'_>) -> EventResult + Send + 'static
 {
@@ -59,7 +61,8 @@ enum BlockingCall {
         replies: usize,
         then: Box<dyn Continuation<Vec<ZkReply>>>,
     },
-    /// The batches of the copy that are left, and the offset that has to be committed first.
+    /// The remaining batches of migrated metadata, and the offset that must be committed before the
+    /// next batch.
     Copy {
         batches: VecDeque<Vec<MetadataRecord>>,
         awaited: Offset,
@@ -77,15 +80,15 @@ pub struct KRaftMigrationDriver {
     last_error: Option<String>,
 
     zk_client: KafkaZkClient,
-    /// Until its first session.
+    /// The deadline for establishing the first ZooKeeper session.
     connection_deadline: Option<Instant>,
     unsent: Vec<Request>,
     replies: Vec<ZkReply>,
 
-    /// What the Raft client has told last, however far behind the queue is.
+    /// The latest leader reported by the Raft client, regardless of how far the event queue lags.
     latest_leader: LeaderAndEpoch,
     committed: Offset,
-    /// As of the event in progress.
+    /// The leader as of the current event.
     leader: LeaderAndEpoch,
     image: Arc<MetadataImage>,
     position: (LeaderEpoch, i64),
@@ -94,12 +97,12 @@ pub struct KRaftMigrationDriver {
     znode: MigrationZnode,
     znode_version: i32,
     epoch_version: i32,
-    /// From a claim on.
+    /// Set once the driver has claimed the controller role in ZooKeeper.
     propagator: Option<MigrationPropagator>,
 }
 
 impl KRaftMigrationDriver {
-    /// `None` without the flag.
+    /// Returns `None` unless migration is enabled.
     pub fn start(config: &Arc<KafkaConfig>, cx: &mut BrokerContext<'_>) -> Option<Self> {
         let migration = config.migration?;
         let connect = config.zookeeper_connect.parse().ok()?;
@@ -140,11 +143,11 @@ impl KRaftMigrationDriver {
             self.blocked_on.is_none().then_some(self.poll_at),
             self.connection_deadline,
             self.zk_client.wake_at(),
-            self.propagator.as_ref().and_then(|it| it.channels.wake_at()),
+            self.propagator.as_ref().and_then(|propagator| propagator.channels.wake_at()),
         ])
     }
 
-    /// Ignores the inputs of others.
+    /// Ignores inputs that belong to other components.
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         if let Some(propagator) = &mut self.propagator {
             propagator.channels.handle(input, cx, &mut Vec::new());
@@ -182,10 +185,10 @@ impl KRaftMigrationDriver {
         self.queue.push_back(output);
     }
 
-    /// Works until it is blocked or idle.
+    /// Processes events until the driver is blocked or idle.
     ///
     /// # Errors
-    /// Why the process has to end.
+    /// Returns the reason if the process must exit.
     pub fn poll(
         &mut self,
         controller: &mut ControllerServer,
@@ -210,7 +213,8 @@ impl KRaftMigrationDriver {
         Ok(())
     }
 
-    /// Continues the event in progress, or begins the next one. `None` if it has to wait.
+    /// Continues the current event or starts the next one. Returns `None` if the driver has to
+    /// wait.
     fn advance(
         &mut self,
         controller: &mut ControllerServer,
@@ -221,7 +225,7 @@ impl KRaftMigrationDriver {
             Some(BlockingCall::ZooKeeper { replies, then }) if replies == self.replies.len() => {
                 let replies = std::mem::take(&mut self.replies);
                 if replies.contains(&Err(SessionExpired)) {
-                    Err("its session in ZooKeeper has expired".to_owned())
+                    Err("the ZooKeeper session expired".to_owned())
                 } else {
                     then(self, replies, cx)
                 }
@@ -265,16 +269,21 @@ impl KRaftMigrationDriver {
 
     fn transition_to(&mut self, state: DriverState, cx: &mut BrokerContext<'_>) -> EventResult {
         let mechanisms = &self.config.kraft_mechanisms;
-        invariant!(mechanisms, self.state.may_become(state), "{:?} becomes {state:?}", self.state);
+        invariant!(
+            mechanisms,
+            self.state.may_become(state),
+            "invalid driver state transition from {:?} to {state:?}",
+            self.state
+        );
         invariant!(
             mechanisms,
             self.propagator.is_some() || state <= DriverState::BecomeController,
-            "the driver enters {state:?} without having claimed /controller"
+            "the driver entered {state:?} without claiming /controller"
         );
         invariant!(
             mechanisms,
             self.znode.is_copied() || state <= DriverState::ZkMigration,
-            "the driver enters {state:?} before /migration records the copy"
+            "the driver entered {state:?} before /migration recorded the migration"
         );
         if std::mem::replace(&mut self.state, state) != state {
             emit(MigrationEvent::Transitioned(state), cx);
@@ -287,7 +296,7 @@ impl KRaftMigrationDriver {
 
     // -- events
 
-    /// `KRaftLeaderEvent`. `/controller` is never given back.
+    /// `KRaftLeaderEvent`. The `/controller` znode is never released.
     fn handle_leader_change(
         &mut self,
         leader: LeaderAndEpoch,
@@ -308,7 +317,8 @@ impl KRaftMigrationDriver {
         })
     }
 
-    /// `MetadataChangeEvent`: first ZooKeeper, then `/migration`, and only then the brokers.
+    /// `MetadataChangeEvent`: writes the change to ZooKeeper, updates `/migration`, and only then
+    /// notifies the brokers.
     fn handle_metadata_change(
         &mut self,
         change: RaftOutput,
@@ -387,7 +397,10 @@ impl KRaftMigrationDriver {
             DriverState::SyncKRaftToZk if self.is_behind_znode() => Ok(()),
             DriverState::SyncKRaftToZk => self.read_metadata(ZkMetadata::default(), Self::sync),
             DriverState::KRaftControllerToBrokerComm => {
-                self.propagator.as_mut().expect("it has a claim").send_image(&self.image, cx);
+                self.propagator
+                    .as_mut()
+                    .expect("the driver has claimed /controller")
+                    .send_image(&self.image, cx);
                 self.transition_to(DriverState::DualWrite, cx)
             }
         }
@@ -396,7 +409,9 @@ impl KRaftMigrationDriver {
     // -- states
 
     fn wait_for_quorum(&mut self, cx: &mut BrokerContext<'_>) -> EventResult {
-        let is_ready = |id| self.image.controllers.get(id).is_some_and(|it| it.zk_migration_ready);
+        let is_ready = |id| {
+            self.image.controllers.get(id).is_some_and(|controller| controller.zk_migration_ready)
+        };
         let next = match self.image.zk_migration_state {
             _ if self.image.features.is_empty() => self.state,
             ZkMigrationState::PreMigration
@@ -415,11 +430,13 @@ impl KRaftMigrationDriver {
         self.transition_to(next, cx)
     }
 
-    /// A registration counts even if it is fenced, or its broker is dead.
+    /// Waits until all ZooKeeper-mode brokers have registered with the quorum. A registration
+    /// counts even if the broker is fenced or dead.
     fn wait_for_brokers(&mut self, stored: ZkMetadata, cx: &mut BrokerContext<'_>) -> EventResult {
         let mut missing = stored.brokers();
-        missing
-            .retain(|id| !self.image.brokers.get(id).is_some_and(|it| it.is_migrating_zk_broker));
+        missing.retain(|id| {
+            !self.image.brokers.get(id).is_some_and(|broker| broker.is_migrating_zk_broker)
+        });
         if missing.is_empty() && !stored.children(BROKER_IDS).is_empty() {
             return self.transition_to(DriverState::BecomeController, cx);
         }
@@ -452,7 +469,8 @@ impl KRaftMigrationDriver {
                 epoch,
                 ControllerEpoch(own.0),
             ));
-            // Only a write tells the version: a read may be stale (KAFKA-16667).
+            // Only a write reliably returns the znode version, because a read may be stale
+            // (KAFKA-16667).
             let position = (driver.znode.kraft_metadata_epoch, driver.znode.kraft_metadata_offset);
             driver.write_znode(position, ANY_VERSION, |driver, (), cx| {
                 if !driver.znode.is_copied() {
@@ -498,7 +516,7 @@ impl KRaftMigrationDriver {
     fn sync(&mut self, stored: ZkMetadata, _: &mut BrokerContext<'_>) -> EventResult {
         let mut writer = self.writer();
         writer.add_group(
-            stored.children(DELETE_TOPICS).iter().map(|it| delete(znode::delete_path(it))),
+            stored.children(DELETE_TOPICS).iter().map(|topic| delete(znode::delete_path(topic))),
         );
         writer.add_difference(&stored.image(), &self.image);
         self.write_groups(writer.groups, |driver, (), cx| {
@@ -506,14 +524,14 @@ impl KRaftMigrationDriver {
         })
     }
 
-    // -- calls of ZooKeeper
+    // -- ZooKeeper calls
 
     fn call(
         &mut self,
         requests: Vec<Request>,
         then: impl Continuation<Vec<ZkReply>>,
     ) -> EventResult {
-        assert!(self.blocked_on.is_none(), "the driver has one thread");
+        assert!(self.blocked_on.is_none(), "the single-threaded driver is already blocked");
         self.blocked_on =
             Some(BlockingCall::ZooKeeper { replies: requests.len(), then: Box::new(then) });
         self.unsent = requests;
@@ -564,8 +582,8 @@ impl KRaftMigrationDriver {
         })
     }
 
-    /// `updateMigrationState`. If the answer is lost, the repetition fails, and with the old
-    /// version so does every later write.
+    /// `updateMigrationState`. If the reply is lost, the retry fails, and so does every later write
+    /// because the cached znode version is stale.
     fn write_znode(
         &mut self,
         position: (LeaderEpoch, i64),
@@ -592,7 +610,7 @@ impl KRaftMigrationDriver {
         }
     }
 
-    /// `retryMigrationRequestsUntilConnected`, for one group after the other.
+    /// Executes the groups of writes sequentially (`retryMigrationRequestsUntilConnected`).
     fn write_groups(
         &mut self,
         mut groups: VecDeque<WriteGroup>,
@@ -634,7 +652,7 @@ fn emit(event: MigrationEvent, cx: &mut BrokerContext<'_>) {
     cx.emit(BrokerEvent::Migration(event));
 }
 
-/// The version of the first znode that a request has set.
+/// The new version of the first znode that the request updated.
 fn new_version(reply: &ZkReply, path: &str) -> Result<i32, String> {
     let version = match reply.as_ref().map_err(|error| error.describe(path))? {
         Response::Stat(stat) => Some(stat.version),

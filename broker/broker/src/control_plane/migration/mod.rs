@@ -1,6 +1,6 @@
-//! The controller's side of the migration from ZooKeeper (KIP-866), as in Kafka 3.9.2. The
-//! [`driver`] copies what the [`zk_reader`] finds into the metadata log. From then on it passes
-//! each change to the [`zk_writer`], and then to the [`propagator`] for brokers in ZooKeeper mode.
+//! The controller side of the ZooKeeper to KRaft migration (KIP-866), as in Kafka 3.9.2. The
+//! [`driver`] copies the metadata read by the [`zk_reader`] into the metadata log. It then passes
+//! each change to the [`zk_writer`], followed by the [`propagator`] for ZooKeeper-mode brokers.
 //!
 //! Not simulated: ACLs, quotas, SCRAM credentials and delegation tokens.
 

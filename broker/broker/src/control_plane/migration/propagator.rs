@@ -1,6 +1,6 @@
-//! Tells brokers in ZooKeeper mode what the metadata log says, with the requests and channels of
-//! their former controller (`MigrationPropagator`). Only unfenced ones have a channel, and their
-//! answers are ignored.
+//! Propagates KRaft metadata to ZooKeeper-mode brokers, using the ZooKeeper controller's requests
+//! and channels (`MigrationPropagator`). Only unfenced brokers have a channel, and their responses
+//! are ignored.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::zk_controller::controller_context::{
     ControllerContext, LeaderIsrAndVersion, LiveBroker, PartitionContext, PartitionState,
 };
 
-/// `AbstractControlRequest.Type`. What a full request does not list is gone.
+/// `AbstractControlRequest.Type`. Anything that a full request omits is considered deleted.
 pub const FULL_REQUEST: i8 = 2;
 const INCREMENTAL_REQUEST: i8 = 1;
 const UNKNOWN_REQUEST: i8 = 0;
@@ -28,7 +28,7 @@ pub struct MigrationPropagator {
     config: Arc<KafkaConfig>,
     kraft_epoch: ControllerEpoch,
     context: ControllerContext,
-    /// The registrations for which there is a channel.
+    /// The broker epochs of the ZooKeeper-mode brokers that have a channel.
     zk_brokers: SortedMap<BrokerId, BrokerEpoch>,
 }
 
@@ -54,8 +54,8 @@ impl MigrationPropagator {
         self.send_everything(&all, image, FULL_REQUEST, cx);
     }
 
-    /// `sendRPCsToBrokersFromMetadataDelta`. A broker that returns gets no full request, so it
-    /// keeps the topics that were deleted in the meantime.
+    /// `sendRPCsToBrokersFromMetadataDelta`. A broker that rejoins does not receive a full request,
+    /// so it keeps topics that were deleted while it was offline.
     pub fn send_delta(
         &mut self,
         delta: &MetadataDelta,
@@ -78,10 +78,11 @@ impl MigrationPropagator {
         }
         let mut batch = ControllerBrokerRequestBatch::for_migration(INCREMENTAL_REQUEST);
         for name in delta.partitions.iter() {
-            let partition = image.partition(name).expect("it has changed");
+            let partition = image.partition(name).expect("a changed partition is in the image");
             self.add_to_context(&name.topic, partition);
             batch.add_leader_and_isr(partition.replicas.iter().copied(), name, true, &self.context);
-            let former = previous.partition(name).into_iter().flat_map(|it| &it.replicas);
+            let former =
+                previous.partition(name).into_iter().flat_map(|partition| &partition.replicas);
             for removed in former.filter(|id| !partition.replicas.contains(id)) {
                 batch.add_stop_replica(*removed, name, true);
             }
@@ -106,7 +107,7 @@ impl MigrationPropagator {
         self.context.topics_to_be_deleted.clear();
     }
 
-    /// The metadata comes first, so that followers know their leaders (KAFKA-14656).
+    /// Sends UpdateMetadata first, so that followers know their leaders (KAFKA-14656).
     fn send_everything(
         &mut self,
         brokers: &[BrokerId],
@@ -138,9 +139,11 @@ impl MigrationPropagator {
     /// Fenced brokers count as live, too (`MigrationControllerChannelContext`).
     fn publish_brokers(&mut self, image: &MetadataImage, cx: &mut BrokerContext<'_>) {
         self.context.live_brokers =
-            image.brokers.iter().map(|(id, it)| (*id, live_broker(it))).collect();
-        let unfenced = image.brokers.values().filter(|it| it.is_migrating_zk_broker && !it.fenced);
-        let now: SortedMap<_, _> = unfenced.map(|it| (it.broker_id, it.broker_epoch)).collect();
+            image.brokers.iter().map(|(id, broker)| (*id, live_broker(broker))).collect();
+        let unfenced =
+            image.brokers.values().filter(|broker| broker.is_migrating_zk_broker && !broker.fenced);
+        let now: SortedMap<_, _> =
+            unfenced.map(|broker| (broker.broker_id, broker.broker_epoch)).collect();
         for (id, _) in self.zk_brokers.iter().filter(|(id, epoch)| now.get(*id) != Some(*epoch)) {
             self.channels.remove_broker(*id, cx);
         }

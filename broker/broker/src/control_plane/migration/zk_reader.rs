@@ -1,4 +1,5 @@
-//! Reads Kafka's metadata from ZooKeeper, as records (`ZkMigrationClient.readAllMetadata`).
+//! Reads Kafka's metadata from ZooKeeper and converts it to metadata records
+//! (`ZkMigrationClient.readAllMetadata`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,12 +19,13 @@ use crate::zk::znode::{
     TopicPartitionState,
 };
 
-/// The replies so far, by path.
+/// The ZooKeeper replies received so far, keyed by path.
 #[derive(Default)]
 pub struct ZkMetadata(BTreeMap<Arc<str>, ZkReply>);
 
 impl ZkMetadata {
-    /// The reads that follow from those so far, each with its path. In the end there are none.
+    /// The next reads to issue, with their paths, given the replies so far. Empty once all metadata
+    /// has been read.
     pub fn next_reads(&self) -> Vec<(Arc<str>, Request)> {
         let mut paths = vec![LATEST_PRODUCER_ID_BLOCK.into()];
         for broker in self.children(BROKER_CONFIGS) {
@@ -33,11 +35,12 @@ impl ZkMetadata {
             paths.extend([znode::topic_path(&topic), znode::config_path(&topic)]);
             let numbers = self.assignment(&topic).into_keys();
             paths.extend(
-                numbers.map(|it| znode::state_path(&TopicPartition::new(topic.clone(), it))),
+                numbers
+                    .map(|number| znode::state_path(&TopicPartition::new(topic.clone(), number))),
             );
         }
         let lists = [BROKER_IDS, TOPICS, DELETE_TOPICS, BROKER_CONFIGS]
-            .map(|it| (it.into(), get_children(it, false)));
+            .map(|path| (path.into(), get_children(path, false)));
         let reads =
             paths.into_iter().map(|path| (path.clone(), get_data(path, false))).chain(lists);
         reads.filter(|(path, _)| !self.0.contains_key(path)).collect()
@@ -64,37 +67,41 @@ impl ZkMetadata {
         self.children(TOPICS).into_iter().filter(move |topic| !deleted.contains(topic))
     }
 
-    /// Those that are registered or have a replica, even if they are gone for good.
+    /// The brokers that are registered or appear in a replica assignment, including any that were
+    /// permanently removed.
     pub fn brokers(&self) -> SortedSet<BrokerId> {
         let registered = self.children(BROKER_IDS).into_iter().filter_map(|id| id.parse().ok());
-        let replicas =
-            self.remaining_topics().flat_map(|it| self.assignment(&it).into_values().flatten());
+        let replicas = self
+            .remaining_topics()
+            .flat_map(|topic| self.assignment(&topic).into_values().flatten());
         registered.map(BrokerId).chain(replicas).collect()
     }
 
-    /// The copy, in parts that stay together. It lacks the topics that are being deleted.
+    /// The records to migrate, in groups that must not be split. Topics that are being deleted are
+    /// omitted.
     pub fn records(&self) -> Vec<Vec<MetadataRecord>> {
         let topics = self.remaining_topics().map(|topic| self.topic_records(&topic));
         topics.chain([self.cluster_records()]).collect()
     }
 
-    /// What is stored: with topics that are being deleted, without partitions that lack a state.
+    /// The metadata stored in ZooKeeper as an image. Includes topics that are being deleted, but
+    /// not partitions without a state znode.
     pub fn image(&self) -> MetadataImage {
         let mut image = MetadataImage::default();
-        self.cluster_records().iter().for_each(|record| image.replay_at_once(record));
+        self.cluster_records().iter().for_each(|record| image.replay_immediately(record));
         for topic in self.children(TOPICS) {
             for record in self.topic_records(&topic) {
                 match &record {
-                    MetadataRecord::Partition(it)
-                        if self.state(&topic, it.partition_id).is_none() => {}
-                    _ => image.replay_at_once(&record),
+                    MetadataRecord::Partition(partition_record)
+                        if self.state(&topic, partition_record.partition_id).is_none() => {}
+                    _ => image.replay_immediately(&record),
                 }
             }
         }
         image
     }
 
-    /// With the version of its znode.
+    /// A partition's state and the version of its state znode.
     fn state(&self, topic: &str, number: i32) -> Option<(TopicPartitionState, i32)> {
         let path = znode::state_path(&TopicPartition::new(topic, number));
         let (json, stat) = data_and_stat(self.0.get(&path)?)?;

@@ -1,4 +1,5 @@
-//! The writes that bring ZooKeeper from one image to another (`KRaftMigrationZkWriter`).
+//! Computes the ZooKeeper writes for the difference between two metadata images
+//! (`KRaftMigrationZkWriter`).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,15 +16,16 @@ use crate::zk::requests::{create, create_sequential, delete, set_data};
 use crate::zk::znode::{self, LATEST_PRODUCER_ID_BLOCK, TopicPartitionState};
 
 pub enum WriteGroup {
-    /// Sent together, but not atomic. Each checks the versions of `/controller_epoch` and
-    /// `/migration`, and the last one also sets the latter.
+    /// Writes that are sent together but are not atomic. Each checks the versions of
+    /// `/controller_epoch` and `/migration`, and the last write also updates `/migration`.
     Fenced(Vec<MultiOp>),
     Unfenced(MultiOp),
 }
 
 pub struct KRaftMigrationZkWriter {
     pub groups: VecDeque<WriteGroup>,
-    /// States get the epoch of the quorum, not that in `/controller_epoch` (KAFKA-20488).
+    /// The controller epoch written to partition states. It is the quorum epoch, not the value in
+    /// `/controller_epoch` (KAFKA-20488).
     pub epoch: ControllerEpoch,
     pub release: &'static KafkaRelease,
 }
@@ -55,7 +57,7 @@ impl KRaftMigrationZkWriter {
         }
     }
 
-    /// The image always wins: a topic that it lacks is deleted.
+    /// The KRaft image is authoritative: a topic that is missing from it is deleted from ZooKeeper.
     pub fn add_difference(&mut self, stored: &MetadataImage, image: &MetadataImage) {
         for (name, topic) in &stored.topics {
             if image.topic_name(topic.id).is_none() {
@@ -71,7 +73,7 @@ impl KRaftMigrationZkWriter {
             }
             self.write_config(
                 &ConfigResource::Topic(name.to_string()),
-                was.map(|it| &it.config),
+                was.map(|topic| &topic.config),
                 Some(&topic.config),
             );
         }
@@ -90,9 +92,13 @@ impl KRaftMigrationZkWriter {
     }
 
     fn delete_topic(&mut self, name: &Arc<str>, topic: &TopicImage) {
-        let partitions =
-            topic.partitions.iter().map(|it| TopicPartition::new(name.clone(), it.partition_id));
-        let paths = partitions.flat_map(|it| [znode::state_path(&it), znode::partition_path(&it)]);
+        let partitions = topic
+            .partitions
+            .iter()
+            .map(|partition| TopicPartition::new(name.clone(), partition.partition_id));
+        let paths = partitions.flat_map(|partition| {
+            [znode::state_path(&partition), znode::partition_path(&partition)]
+        });
         let own = [znode::partitions_path(name), znode::config_path(name), znode::topic_path(name)];
         self.add_group(paths.chain(own).map(delete));
     }
@@ -105,8 +111,8 @@ impl KRaftMigrationZkWriter {
         self.add_group(own.into_iter().chain(self.new_partitions(name, &topic.partitions)));
     }
 
-    /// ZooKeeper has neither directories nor partition epochs. They are compared all the same, so
-    /// a failover rewrites the partitions of all KRaft brokers.
+    /// ZooKeeper stores neither directories nor partition epochs. Both are compared anyway, so a
+    /// failover rewrites the partitions of all KRaft brokers.
     fn update_topic(&mut self, name: &Arc<str>, was: &TopicImage, topic: &TopicImage) {
         let pairs = || was.partitions.iter().zip(&topic.partitions);
         if self.topic_json(was) != self.topic_json(topic)
@@ -140,9 +146,14 @@ impl KRaftMigrationZkWriter {
     }
 
     fn topic_json(&self, topic: &TopicImage) -> Vec<u8> {
-        let replicas = topic.partitions.iter().map(|it| (it.partition_id, it.replicas.clone()));
-        let ongoing =
-            topic.partitions.iter().filter_map(|it| Some((it.partition_id, reassignment(it)?)));
+        let replicas = topic
+            .partitions
+            .iter()
+            .map(|partition| (partition.partition_id, partition.replicas.clone()));
+        let ongoing = topic
+            .partitions
+            .iter()
+            .filter_map(|partition| Some((partition.partition_id, reassignment(partition)?)));
         znode::reassigning_topic_json(
             topic.id,
             &replicas.collect(),
@@ -151,7 +162,7 @@ impl KRaftMigrationZkWriter {
         )
     }
 
-    /// The notification is the only way in which brokers in ZooKeeper mode learn of it.
+    /// ZooKeeper-mode brokers learn of the new config only through the change notification.
     fn write_config(
         &mut self,
         resource: &ConfigResource,

@@ -1,7 +1,7 @@
 //! Controlled shutdown (`KafkaServer.controlledShutdown`): before a broker stops, it asks the
-//! controller to move its leadership to other brokers. It looks up the controller in ZooKeeper,
-//! sends the request over a separate connection, and retries after a pause while partitions remain.
-//! After the last attempt, it stops in any case.
+//! controller to move its partition leadership to other brokers. It looks up the controller in
+//! ZooKeeper, sends the request over a separate connection, and retries after a backoff while it
+//! still leads partitions. After the last attempt, it stops regardless.
 
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::BrokerEpoch;
@@ -84,8 +84,8 @@ impl ControlledShutdown {
         Some(NextStep::FindController)
     }
 
-    /// `address` is `None` if there is no controller. With an error, ZooKeeper is not available:
-    /// then Kafka gives up.
+    /// `address` is `None` if there is no controller. An error means that ZooKeeper is unavailable,
+    /// in which case Kafka abandons the controlled shutdown.
     pub fn controller_found(
         &mut self,
         address: Result<Option<String>, String>,
@@ -107,7 +107,7 @@ impl ControlledShutdown {
         }
     }
 
-    /// Handles inputs of the connection, and timeouts.
+    /// Handles connection events and timeouts.
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         let own = self.connection.as_ref().map(|(conn, ..)| *conn);
         match input {

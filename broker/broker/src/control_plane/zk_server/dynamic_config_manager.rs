@@ -1,9 +1,9 @@
-//! Topic configs from ZooKeeper (`DynamicConfigManager`). They are read at startup, when
-//! `/config/changes` has a notification, and before a new partition is hosted (because the creation
-//! of a topic causes no notification).
+//! Loads topic configs from ZooKeeper (`DynamicConfigManager`). They are read at startup, after a
+//! notification in `/config/changes`, and before the broker hosts a new partition (because topic
+//! creation does not write a notification).
 //!
-//! The config of a broker is only read after a notification. Unlike in Kafka, these never expire,
-//! so that a starting broker finds them. Configs of clients and users are not modelled.
+//! Broker configs are only read after a notification. Unlike in Kafka, those notifications never
+//! expire, so that a starting broker finds them. Client and user configs are not modelled.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::zk::requests::{data_and_stat, delete, get_children, get_data, write};
 use crate::zk::znode::{self, CONFIG_CHANGES, TOPICS};
 use crate::zk::{KafkaZkClient, RequestOwner, ZkError};
 
-/// Older notifications are deleted by any broker that reads them.
+/// Notifications older than this are deleted by any broker that reads them.
 const CHANGE_EXPIRATION_MS: i64 = 15 * 60 * 1_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,9 +26,9 @@ pub enum DynamicConfigEvent {
     ConfigsLoaded,
     /// All existing notifications were processed.
     ChangesProcessed,
-    /// `unclean`: the topic's own config enables unclean leader election.
+    /// `unclean` is true if a topic override enables unclean leader election.
     TopicConfigChanged { topic: String, unclean: bool },
-    /// Topics may have other defaults now.
+    /// The dynamic broker config changed, so topic defaults may have changed.
     BrokerConfigChanged(DynamicBrokerConfig),
 }
 
@@ -43,7 +43,7 @@ enum ConfigRequest {
 }
 
 impl ConfigRequest {
-    /// Whether [`DynamicConfigEvent::ConfigsLoaded`] waits for this request.
+    /// Whether this request must complete before [`DynamicConfigEvent::ConfigsLoaded`] is emitted.
     fn is_loading(&self) -> bool {
         matches!(self, Self::ListTopics | Self::GetTopicConfig { is_changed: false, .. })
     }
@@ -53,11 +53,11 @@ impl ConfigRequest {
 pub struct DynamicConfigManager {
     config: Arc<KafkaConfig>,
     broker_config: DynamicBrokerConfig,
-    /// The own values of the topics that are loaded.
+    /// The config overrides of each loaded topic.
     topic_overrides: SortedMap<String, SortedMap<String, String>>,
     pending_requests: VecDeque<ConfigRequest>,
     last_executed_change: i64,
-    /// The creation times of notifications, by number, in ms of ZooKeeper's clock.
+    /// Notification creation times in ms on ZooKeeper's clock, keyed by sequence number.
     change_times_ms: SortedMap<i64, i64>,
     loading: bool,
     processing_changes: bool,
@@ -88,13 +88,15 @@ impl DynamicConfigManager {
             .topic_config(self.topic_overrides.get(topic).unwrap_or(&none), &self.config)
     }
 
-    /// Reads the configs of all topics: [`DynamicConfigEvent::ConfigsLoaded`] follows.
+    /// Reads the configs of all topics. Completion is signalled by
+    /// [`DynamicConfigEvent::ConfigsLoaded`].
     pub fn load_all(&mut self, zk_client: &mut KafkaZkClient, cx: &mut BrokerContext<'_>) {
         self.send(ConfigRequest::ListTopics, get_children(TOPICS, false), zk_client, cx);
     }
 
-    /// Whether the configs of these topics are loaded. Those of new partitions are always read
-    /// again. If it returns false, [`DynamicConfigEvent::ConfigsLoaded`] follows.
+    /// Returns whether the configs of these topics are loaded. Topics with new partitions are
+    /// always reloaded. If the result is false, [`DynamicConfigEvent::ConfigsLoaded`] signals
+    /// completion.
     pub fn ensure_loaded<'a>(
         &mut self,
         topics: impl Iterator<Item = (&'a str, bool)>,
@@ -134,7 +136,8 @@ impl DynamicConfigManager {
     ) {
         let Some(request) = self.pending_requests.pop_front() else { return };
         if reply == Err(ZkError::SessionExpired) {
-            // A notification may be half processed. The next session reads them again.
+            // A notification may be partially processed, so the next session rereads all
+            // notifications.
             self.last_executed_change = -1;
         }
         match (request, &reply) {

@@ -10,9 +10,9 @@ use crate::zk::requests::{create_sequential, write};
 use crate::zk::znode;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(2_500);
-/// Changes are not propagated if the last one is more recent than this …
+/// Propagation is postponed while the latest ISR change is more recent than this.
 const ISR_CHANGE_PROPAGATION_BLACK_OUT: Duration = Duration::from_millis(5_000);
-/// … unless nothing was propagated for this long.
+/// If nothing has been propagated for this interval, changes are propagated despite the blackout.
 const ISR_CHANGE_PROPAGATION_INTERVAL: Duration = Duration::from_millis(60_000);
 
 #[derive(Clone, Debug, Default)]
@@ -81,8 +81,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn notifications_wait_for_a_pause_but_not_longer_than_a_minute() {
-        /// The seconds at which changes are reported, given the seconds at which they happen.
+    fn notifications_are_debounced_for_at_most_a_minute() {
+        /// Given the times of ISR changes, returns the times at which they are propagated, in
+        /// seconds.
         fn reported(changes: impl Iterator<Item = u64>) -> Vec<u64> {
             let mut notifier = IsrChangeNotifier::default();
             notifier.start(Instant::ZERO);

@@ -1,6 +1,6 @@
-//! What a broker in ZooKeeper mode has of KRaft during a migration: it registers and sends
-//! heartbeats. It fetches the metadata log only to know its leader and its end
-//! (`OffsetTrackingListener`), and serves without waiting for any of this.
+//! The KRaft components of a ZooKeeper-mode broker during a migration. The broker registers with
+//! the quorum and sends heartbeats. It fetches the metadata log only to track the leader and the
+//! end offset (`OffsetTrackingListener`), and serves requests without waiting for any of this.
 
 use kafka_wire::id::{BrokerEpoch, Offset, Uuid};
 use kraft::raft::{KafkaRaftClient, RaftOutput};
@@ -51,13 +51,13 @@ impl QuorumObserver {
         Instant::earliest([self.raft.wake_at(), self.lifecycle_manager.wake_at()])
     }
 
-    /// Ignores the inputs of others.
+    /// Ignores inputs that belong to other components.
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         cx.with_component("raft", BrokerEvent::Raft, |cx| self.raft.handle(input, cx));
         self.lifecycle_manager.channel.handle(input, cx);
     }
 
-    /// Returns whether it has to be called again.
+    /// Returns whether the caller must poll again.
     pub fn poll(&mut self, broker: &mut KafkaBroker, cx: &mut BrokerContext<'_>) -> bool {
         while let Some(output) = self.raft.next_output() {
             match output {

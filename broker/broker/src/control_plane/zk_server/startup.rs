@@ -7,8 +7,8 @@
 //! serving ─► controlled shutdown ─► connections closed ─► logs closed ─► session closed ─► exit 0
 //! ```
 //!
-//! As in Kafka, any failure during startup ends the process with exit code 1. The session may
-//! expire at any time: this is a failure only if a startup request is in progress.
+//! As in Kafka, any failure during startup terminates the process with exit code 1. The session may
+//! expire at any time, but that is a failure only if a startup request is in progress.
 
 use kafka_wire::id::{BrokerEpoch, Uuid};
 use machine::{Input, Instant, SortedMap, WorkTime, defect};
@@ -28,8 +28,8 @@ use crate::zk::ZkCall;
 
 pub(super) enum BrokerState {
     NotRunning,
-    /// With a chroot there are two sessions: the first one creates the chroot, the second one is
-    /// the broker's.
+    /// With a chroot there are two sessions: a temporary session that creates the chroot, then the
+    /// broker's own session.
     ConnectingToZooKeeper {
         deadline: Instant,
         chroot: bool,
@@ -48,9 +48,9 @@ pub(super) enum BrokerState {
     /// Processes config changes that were reported since the configs were loaded.
     ProcessingConfigChanges,
     Serving,
-    /// Requests are still answered while the controller moves leadership to other brokers.
+    /// The broker still serves requests while the controller moves leadership to other brokers.
     PendingControlledShutdown(Box<ControlledShutdown>),
-    /// The same under a KRaft controller, which is asked with heartbeats.
+    /// Controlled shutdown under a KRaft controller, which is requested through heartbeats.
     PendingShutdownByHeartbeats,
     ClosingLogs(ShutdownReason),
     ClosingSession(ShutdownReason),
@@ -112,7 +112,7 @@ impl ZkServer {
         self.zk_client.start(cx);
     }
 
-    /// Executes a ZooKeeper call and continues with the result. An error ends the startup.
+    /// Executes a ZooKeeper call and continues with the result. An error aborts the startup.
     fn startup_call<T: Send + 'static>(
         &mut self,
         call: ZkCall<T, String>,
@@ -153,7 +153,7 @@ impl ZkServer {
                 let mut previous = self.registration_session;
                 defect!(cx, Kafka7165 => previous = SessionId::NONE);
                 let register = register_broker(&self.broker.config, now, previous);
-                // As in Kafka, a broker that cannot register again continues without a
+                // As in Kafka, a broker that fails to re-register keeps running without a
                 // registration.
                 self.call_zk(register, cx, |server, epoch, cx| {
                     if let Ok(epoch) = epoch {
@@ -178,11 +178,11 @@ impl ZkServer {
         });
     }
 
-    /// The registration was deleted with the session.
+    /// Handles session expiry, which deletes the broker's registration.
     pub(super) fn handle_session_expired(&mut self, cx: &mut BrokerContext<'_>) {
         if matches!(self.state, BrokerState::LoadingConfigs | BrokerState::ProcessingConfigChanges)
         {
-            return self.fail_startup("session expired while configs were read".into(), cx);
+            return self.fail_startup("session expired while reading configs".into(), cx);
         }
         if self.broker.epoch() != BrokerEpoch::UNKNOWN {
             self.controller.session_expired(cx);
@@ -246,8 +246,8 @@ impl ZkServer {
         self.startup_call(register, cx, Self::handle_registered);
     }
 
-    /// The error if `meta.properties` belongs to another broker or, since 2.4 (KAFKA-7335), to
-    /// another cluster.
+    /// Returns an error message if `meta.properties` belongs to another broker or, since 2.4
+    /// (KAFKA-7335), to another cluster.
     fn meta_properties_mismatch(&self) -> Option<String> {
         let meta = self.broker.replica_manager.log_manager.meta_properties();
         if is_formatted_for_kraft(meta) && self.broker.config.migration.is_none() {
@@ -274,7 +274,7 @@ impl ZkServer {
         ))
     }
 
-    /// Returns the id of the disk, which it only needs in a migration.
+    /// Returns the directory id, which the broker only needs during a migration.
     fn write_meta_properties(&mut self, cx: &mut BrokerContext<'_>) -> Option<Uuid> {
         let id = self.broker.config.id.to_string();
         let mut meta = SortedMap::from([("version".into(), "0".into()), ("broker.id".into(), id)]);
@@ -316,7 +316,7 @@ impl ZkServer {
         }
     }
 
-    /// SIGTERM
+    /// Handles SIGTERM.
     pub(super) fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {
         match self.state {
             BrokerState::Serving => {
@@ -330,7 +330,7 @@ impl ZkServer {
                     self.broker.replica_manager.begin_controlled_shutdown();
                     self.state = BrokerState::PendingShutdownByHeartbeats;
                 } else if controlled {
-                    self.ask_zk_controller_for_shutdown(cx);
+                    self.request_controlled_shutdown(cx);
                 } else {
                     self.shutdown_logs(ShutdownReason::StopRequested, cx);
                 }
@@ -344,14 +344,14 @@ impl ZkServer {
         }
     }
 
-    fn ask_zk_controller_for_shutdown(&mut self, cx: &mut BrokerContext<'_>) {
+    fn request_controlled_shutdown(&mut self, cx: &mut BrokerContext<'_>) {
         self.broker.replica_manager.begin_controlled_shutdown();
         let shutdown = ControlledShutdown::new(&self.broker.config, self.broker.epoch());
         self.state = BrokerState::PendingControlledShutdown(Box::new(shutdown));
         self.advance_controlled_shutdown(cx, |_, _| {});
     }
 
-    /// Returns whether it has to be called again.
+    /// Returns whether the caller must poll again.
     pub(super) fn poll_quorum_observer(&mut self, cx: &mut BrokerContext<'_>) -> bool {
         let Some(observer) = &mut self.quorum_observer else { return false };
         let is_busy = observer.poll(&mut self.broker, cx);
@@ -362,7 +362,7 @@ impl ZkServer {
         if self.broker.replica_manager.has_quorum_controller() {
             self.shutdown_logs(ShutdownReason::StopRequested, cx);
         } else {
-            self.ask_zk_controller_for_shutdown(cx);
+            self.request_controlled_shutdown(cx);
         }
         true
     }
@@ -438,13 +438,14 @@ impl ZkServer {
     }
 
     /// Closes everything as in a normal shutdown: `KafkaServer.startup` catches all exceptions,
-    /// calls `shutdown` and throws them again. So the logs are marked as cleanly closed, and the
-    /// session ends at once.
+    /// calls `shutdown` and rethrows. The logs are therefore marked as cleanly closed, and the
+    /// session ends immediately.
     fn fail_startup(&mut self, reason: String, cx: &mut BrokerContext<'_>) {
         cx.emit(BrokerEvent::StartupFailed(reason.clone()));
         self.zk_calls.clear();
         match self.state {
-            // There is no session yet, or only the one for the chroot, which Kafka does not close.
+            // Either there is no session yet, or there is only the chroot session, which Kafka does
+            // not close.
             BrokerState::NotRunning
             | BrokerState::ConnectingToZooKeeper { .. }
             | BrokerState::CreatingChroot => self.broker.exit(1, &reason, cx),
@@ -458,7 +459,7 @@ impl ZkServer {
     }
 }
 
-/// A start never changes the version of `meta.properties`.
+/// Startup never changes the version in `meta.properties`.
 fn is_formatted_for_kraft(meta: &SortedMap<String, String>) -> bool {
     meta.get("version").is_some_and(|version| version == "1")
 }

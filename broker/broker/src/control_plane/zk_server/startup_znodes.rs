@@ -1,6 +1,6 @@
-//! The ZooKeeper writes of a starting broker, in this order: the top-level znodes, the cluster id,
-//! the registration, and a block of producer ids (`KafkaZkClient`, `ProducerIdManager`). Errors are
-//! texts, because they end the startup.
+//! The ZooKeeper writes during broker startup, in order: the top-level znodes, the cluster id, the
+//! registration, and a producer id block (`KafkaZkClient`, `ProducerIdManager`). Errors are plain
+//! strings, because they abort the startup.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -72,7 +72,7 @@ pub fn get_or_generate_cluster_id(new_id: String) -> Call<String> {
     read(CLUSTER_ID.into()).and_then(|found| match found {
         Some((json, _)) => {
             let id = znode::cluster_id_from_json(&json);
-            ZkCall::Done(id.ok_or_else(|| format!("{CLUSTER_ID} holds no cluster id")))
+            ZkCall::Done(id.ok_or_else(|| format!("{CLUSTER_ID} does not contain a cluster id")))
         }
         None => {
             let json = znode::cluster_id_json(&new_id);
@@ -99,7 +99,7 @@ pub fn allocate_producer_ids(broker: BrokerId) -> Call<Range<i64>> {
         let Some((json, stat)) = found else { return failed(path, ErrorCode(NO_NODE)) };
         let next = znode::next_producer_id_block_start(&json);
         let Some(start) = next.or(json.is_empty().then_some(0)) else {
-            return ZkCall::Done(Err(format!("{path} holds no block of producer ids")));
+            return ZkCall::Done(Err(format!("{path} does not contain a producer id block")));
         };
         let block = set_data(path, znode::producer_id_block_json(broker, start), stat.version);
         ZkCall::request(write(block), move |reply, _| match reply {
@@ -146,13 +146,14 @@ fn addresses(endpoints: &[Endpoint]) -> Vec<String> {
     endpoints.iter().map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port)).collect()
 }
 
-/// Creates the znode below `/brokers/ids` and returns its epoch, which is its czxid (KIP-380).
+/// Creates the znode below `/brokers/ids` and returns the broker epoch, which is the znode's czxid
+/// (KIP-380).
 ///
-/// One transaction creates the znode and sets its data, so that its version is 1
-/// (`CheckedEphemeral`). If the znode already exists, its owner decides. If that is our session,
-/// the first attempt had succeeded. If it is our `previous_session`, the znode is deleted and
-/// created again (KAFKA-7165, because of ZOOKEEPER-2985). Otherwise registration fails, so a broker
-/// that was killed cannot start again before its old session has expired, unless
+/// A single transaction creates the znode and sets its data, so its version is 1
+/// (`CheckedEphemeral`). If the znode already exists, the outcome depends on its owner. If the
+/// current session owns it, an earlier attempt succeeded. If `previous_session` owns it, the znode
+/// is deleted and recreated (KAFKA-7165, a workaround for ZOOKEEPER-2985). Otherwise registration
+/// fails, so a killed broker cannot restart until its old session has expired, unless
 /// [`KafkaConfig::replaces_registration`] is set.
 pub fn register_broker(
     config: &KafkaConfig,
@@ -168,15 +169,16 @@ pub fn register_broker(
     let info = BrokerInfo { endpoints, security_protocols, timestamp, rack };
     let registration =
         create_registration(znode::broker_path(config.id), info.to_json(), previous_session);
-    // A new session has nothing to replace.
+    // Only the initial registration replaces an existing one. Re-registration in a new session does
+    // not.
     if !config.replaces_registration || previous_session != SessionId::NONE {
         return registration;
     }
     delete_registration(znode::broker_path(config.id)).and_then(|()| registration)
 }
 
-/// Deletes the registration of a broker that no longer runs. If it was the controller, another one
-/// can be elected at once.
+/// Deletes the registration of a broker that is no longer running. If that broker was the
+/// controller, a new controller can be elected immediately.
 fn delete_registration(path: Arc<str>) -> Call<()> {
     read(path.clone()).and_then(|found| {
         let Some((_, registration)) = found else { return ZkCall::Done(Ok(())) };

@@ -1,5 +1,5 @@
-//! The requests that need ZooKeeper or its controller, or come from it (`KafkaApis` with
-//! `ZkSupport`).
+//! Handles requests that need ZooKeeper or the ZooKeeper controller, and requests from that
+//! controller (`KafkaApis` with `ZkSupport`).
 
 use std::mem::take;
 
@@ -130,9 +130,10 @@ impl ZkServer {
         self.broker.socket_server.release_handler(id);
     }
 
-    /// Applies a request, after the previous ones (`replicaStateChangeLock`). This takes time if
-    /// the broker becomes a leader, which writes and syncs its epochs. So followers usually ask it
-    /// too early, get UNKNOWN_LEADER_EPOCH, and wait for `replica.fetch.backoff.ms`.
+    /// Applies LeaderAndIsr requests one at a time (`replicaStateChangeLock`). Becoming leader
+    /// takes time, because the broker writes and syncs the leader epoch checkpoint. Followers
+    /// therefore usually contact the new leader too early, receive UNKNOWN_LEADER_EPOCH, and wait
+    /// for `replica.fetch.backoff.ms`.
     fn handle_leader_and_isr(
         &mut self,
         id: RequestId,
@@ -163,7 +164,8 @@ impl ZkServer {
         }
     }
 
-    /// `LogManager.findStrayReplicas`. Kafka keeps their files in folders that end with `-stray`.
+    /// `LogManager.findStrayReplicas`. Kafka keeps the files of stray replicas in directories with
+    /// the suffix `-stray`.
     fn remove_stray_logs(&mut self, full: &m::LeaderAndIsrRequest, cx: &mut BrokerContext<'_>) {
         let replicas = &mut self.broker.replica_manager;
         if replicas.is_outdated(full) {
@@ -175,7 +177,11 @@ impl ZkServer {
         let listed: SortedSet<_> = listed.collect();
         let mut commands = Vec::new();
         for name in replicas.log_manager.log_sizes().into_keys() {
-            let id = replicas.log_manager.get(&name).expect("it has a size").topic_id();
+            let id = replicas
+                .log_manager
+                .get(&name)
+                .expect("a partition with a log size has a log")
+                .topic_id();
             if !id.is_nil() && !listed.contains(&(id, name.partition)) {
                 cx.emit(BrokerEvent::Migration(MigrationEvent::StrayLog(name.clone())));
                 commands.push((name, PartitionCommand::StopReplica { delete: true }));
@@ -229,12 +235,12 @@ impl ZkServer {
                 let mut gone = Vec::new();
                 if body.is_k_raft_controller && body.r#type == FULL_REQUEST {
                     let listed: SortedSet<_> =
-                        body.topic_states.iter().map(|it| it.topic_id).collect();
+                        body.topic_states.iter().map(|topic| topic.topic_id).collect();
                     gone.extend(
                         cache
                             .topics
                             .keys()
-                            .filter(|it| !listed.contains(&cache.topic_id(it)))
+                            .filter(|topic| !listed.contains(&cache.topic_id(topic)))
                             .cloned(),
                     );
                     gone.iter().for_each(|topic| cache.remove_topic(topic));
@@ -285,7 +291,8 @@ impl ZkServer {
             result.is_ok_and(|leader| known.map(|known| known.leader) != Some(leader))
         };
         let is_done = |(operation, results): &mut (ElectLeadersOperation, ElectLeadersResults)| {
-            operation.deadline <= now || !results.iter().any(|(name, it)| is_pending(name, it))
+            operation.deadline <= now
+                || !results.iter().any(|(name, result)| is_pending(name, result))
         };
         for (operation, mut results) in self.delayed_elections.extract_if(.., is_done) {
             for (name, result) in &mut results {

@@ -1,5 +1,5 @@
-//! What a group can use while it handles an input, and what it leaves to the broker: responses,
-//! records for the offsets topic, and the time of its next input.
+//! The context in which a group handles an input, and the effects that the broker carries out
+//! afterwards: responses, records for the offsets topic, and the next wake-up time.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::config::GroupConfig;
 use crate::event::{BrokerContext, BrokerEvent, GroupEvent};
 use crate::replica::RequestId;
 
-/// What identifies a request and its client.
+/// Identifies a request and its client.
 pub struct ClientRequest {
     pub id: RequestId,
     pub version: i16,
@@ -32,7 +32,7 @@ pub struct GroupContext<'a, 'c> {
 pub struct GroupEffects {
     pub responses: Vec<(RequestId, Response)>,
     pub appends: Vec<GroupAppend>,
-    /// Not later than the first timeout of any group.
+    /// The next wake-up time, which is no later than the earliest timeout of any group.
     pub next_timeout: Option<Instant>,
 }
 
@@ -44,29 +44,29 @@ pub struct GroupAppend {
     pub then: AfterAppend,
 }
 
-/// What follows when the records are committed or have failed.
+/// The action to take once an append is committed or has failed.
 #[derive(Debug)]
 pub enum AfterAppend {
     Nothing,
-    /// The members receive their assignments.
+    /// Send the members their assignments.
     Assign {
         group: Arc<str>,
         generation: i32,
         assignments: SortedMap<String, Bytes>,
     },
-    /// A static member that has restarted receives its new id.
+    /// Send a restarted static member its new member id.
     ReplaceStaticMember {
         group: Arc<str>,
         replacement: StaticMemberReplacement,
     },
-    /// The offsets become visible, and the client gets this response. It contains the errors of the
+    /// Make the offsets visible and send this response, which already contains the errors for
     /// offsets that were not appended.
     CommitOffsets {
         group: Arc<str>,
         partition: i32,
         request: RequestId,
         offsets: SortedMap<TopicPartition, OffsetAndMetadata>,
-        /// The offsets are pending until the transaction of this producer ends.
+        /// If set, the offsets remain pending until this producer's transaction completes.
         producer: Option<ProducerIdAndEpoch>,
         response: m::OffsetCommitResponse,
     },
@@ -97,7 +97,7 @@ impl GroupContext<'_, '_> {
         self.effects.appends.push(GroupAppend { partition, records, then });
     }
 
-    /// Requests an input at this time.
+    /// Schedules a wake-up at this time.
     pub fn schedule(&mut self, at: Instant) {
         let next = &mut self.effects.next_timeout;
         *next = Some(next.map_or(at, |known| known.min(at)));

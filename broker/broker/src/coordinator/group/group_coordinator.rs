@@ -1,6 +1,6 @@
-//! The groups whose partition of `__consumer_offsets` this broker leads (`GroupCoordinator`,
-//! `GroupMetadataManager`): answers the requests of their members, stores their state, and loads it
-//! when the broker becomes the leader of a partition.
+//! Coordinates the groups whose `__consumer_offsets` partition this broker leads
+//! (`GroupCoordinator`, `GroupMetadataManager`). It handles member requests, persists group state,
+//! and loads that state when the broker becomes leader of a partition.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -44,8 +44,8 @@ use crate::replica::{InternalSender, ReplicaManager, RequestId};
 use crate::topic_names::{CONSUMER_OFFSETS, MAX_NAME_LENGTH, partition_for};
 use crate::wire_lists::group_by_topic;
 
-/// READ, DELETE and DESCRIBE as bits (`AclOperation`): everything that is allowed for a group
-/// without an authorizer.
+/// The authorized operations for a group when there is no authorizer: READ, DELETE and DESCRIBE, as
+/// `AclOperation` bits.
 const ALL_GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8;
 /// DESCRIBE_CONFIGS and ALTER_CONFIGS, for releases in which groups have configs.
 const CONFIG_OPERATIONS: i32 = 1 << 10 | 1 << 11;
@@ -54,21 +54,22 @@ const CONFIG_OPERATIONS: i32 = 1 << 10 | 1 << 11;
 #[derive(Debug)]
 pub enum GroupOutput {
     Response(RequestId, Response),
-    /// Append these records with this internal request.
+    /// Append the records in this internal produce request.
     Append(RequestId, ProduceRequest),
 }
 
 pub struct GroupCoordinator {
     config: GroupConfig,
     release: &'static KafkaRelease,
-    /// The partitions of the offsets topic that this broker leads; `None` if they are loaded.
+    /// The offsets topic partitions that this broker leads. The value is the load in progress, or
+    /// `None` once the partition is loaded.
     partitions: SortedMap<i32, Option<(PartitionReader, PartitionLoad)>>,
-    /// By loaded partition.
+    /// Pending transactional offsets, keyed by loaded partition.
     pending_offsets: SortedMap<i32, PendingOffsets>,
     groups: SortedMap<Arc<str>, GroupMetadata>,
     consumer_groups: ConsumerGroupManager,
     effects: GroupEffects,
-    /// Appends in progress, by their internal requests.
+    /// Appends in progress, keyed by internal request id.
     appends: SortedMap<RequestId, AfterAppend>,
     last_append: u64,
     next_expiration: Option<Instant>,
@@ -178,7 +179,7 @@ impl GroupCoordinator {
             self.appends.insert(id, then);
             let timeout = self.config.offsets_commit_timeout;
             let mut request = append_request(CONSUMER_OFFSETS, partition, batch, timeout);
-            // The coordinator learns the result of its own append also with acks=0.
+            // The coordinator needs the result of its own append, even with acks=0.
             request.acks = match self.config.offsets_commit_acks {
                 0 => 1,
                 acks => acks,
@@ -186,7 +187,7 @@ impl GroupCoordinator {
             outputs.push(GroupOutput::Append(id, request));
         }
         for (id, partition, records) in of_consumer_groups {
-            // The responses have timeouts of their own.
+            // Deferred responses have their own timeouts.
             let timeout = Duration::from_secs(u32::MAX.into());
             let request =
                 append_request(CONSUMER_OFFSETS, partition, build_batch(&records), timeout);
@@ -202,13 +203,14 @@ impl GroupCoordinator {
         TopicPartition::new(CONSUMER_OFFSETS, partition_for(group, count))
     }
 
-    /// Answers TxnOffsetCommit with an error for all partitions.
-    pub fn refuse_commit(&mut self, id: RequestId, request: m::TxnOffsetCommitRequest, code: i16) {
+    /// Responds to TxnOffsetCommit with an error for all partitions.
+    pub fn reject_commit(&mut self, id: RequestId, request: m::TxnOffsetCommitRequest, code: i16) {
         let topics = plain_request(request).topics.into_iter().map(|topic| {
-            let partitions = topic.partitions.iter().map(|it| OffsetCommitResponsePartition {
-                partition_index: it.partition_index,
-                error_code: code,
-            });
+            let partitions =
+                topic.partitions.iter().map(|requested| OffsetCommitResponsePartition {
+                    partition_index: requested.partition_index,
+                    error_code: code,
+                });
             OffsetCommitResponseTopic {
                 partitions: partitions.collect(),
                 name: topic.name,
@@ -219,7 +221,7 @@ impl GroupCoordinator {
         self.effects.responses.push((id, commit_response(response, true)));
     }
 
-    /// Handles a request of a group member or an admin client.
+    /// Handles a request from a group member or an admin client.
     pub fn handle_request(
         &mut self,
         client: ClientRequest,
@@ -257,13 +259,13 @@ impl GroupCoordinator {
             Request::OffsetFetch(body) => {
                 let require_stable = body.require_stable;
                 let mut groups = Vec::new();
-                // Each only once: a short request could ask for a large group a million times.
+                // Deduplicate, because a small request could name a large group a million times.
                 let mut seen = BTreeSet::new();
-                for asked in requested_groups(body, client.version) {
-                    if seen.insert(asked.group_id.clone()) {
+                for requested in requested_groups(body, client.version) {
+                    if seen.insert(requested.group_id.clone()) {
                         let group = self.fetch_offsets(
                             client.version,
-                            &asked,
+                            &requested,
                             require_stable,
                             partitions,
                             metadata,
@@ -282,12 +284,13 @@ impl GroupCoordinator {
             }
             Request::ListGroups(body) => self.list_groups(&body).into(),
             Request::DeleteGroups(body) => self.delete_groups(&body, partitions, cx).into(),
-            other => unreachable!("{} is answered elsewhere", other.api().name()),
+            other => unreachable!("{} is handled elsewhere", other.api().name()),
         };
         self.effects.responses.push((id, response));
     }
 
-    /// The records of an internal request are committed, or have failed with this error.
+    /// Handles the result of an internal append request: `code` is NONE if the records were
+    /// committed.
     pub fn append_completed(&mut self, id: RequestId, code: i16, cx: &mut BrokerContext<'_>) {
         match self.appends.remove(&id) {
             None | Some(AfterAppend::Nothing) => {}
@@ -323,15 +326,18 @@ impl GroupCoordinator {
                         }
                     }
                 } else {
-                    let partitions = response.topics.iter_mut().flat_map(|it| &mut it.partitions);
-                    for partition in partitions.filter(|it| it.error_code == error::NONE) {
+                    let partitions =
+                        response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+                    for partition in
+                        partitions.filter(|partition| partition.error_code == error::NONE)
+                    {
                         partition.error_code = commit_error(code);
                     }
                 }
-                let mut results = response.topics.iter().flat_map(|it| &it.partitions);
-                if producer.is_none() && results.any(|it| it.error_code == error::NONE) {
-                    for (name, it) in offsets {
-                        let event = GroupEvent::CommitAcknowledged(name, it.offset);
+                let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
+                if producer.is_none() && results.any(|result| result.error_code == error::NONE) {
+                    for (name, committed) in offsets {
+                        let event = GroupEvent::CommitAcknowledged(name, committed.offset);
                         cx.emit(BrokerEvent::Group(group.clone(), event));
                     }
                 }
@@ -342,7 +348,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// The same for the records of consumer groups. Call [`Self::load`] next.
+    /// Handles the result of appending consumer group records. Call [`Self::load`] next.
     pub fn group_records_appended(&mut self, id: RequestId, code: i16, cx: &mut BrokerContext<'_>) {
         let (consumer_groups, mut ctx) = self.split_consumer_groups(cx);
         if let Some(partition) = consumer_groups.append_completed(id, code, &mut ctx) {
@@ -351,7 +357,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// A marker is committed in a partition of the offsets topic (`handleTxnCompletion`).
+    /// Handles a committed transaction marker in an offsets topic partition
+    /// (`handleTxnCompletion`).
     pub fn transaction_completed(
         &mut self,
         partition: i32,
@@ -426,15 +433,16 @@ impl GroupCoordinator {
     }
 }
 
-/// Partitions of the offsets topic.
+/// Loading and unloading offsets topic partitions.
 impl GroupCoordinator {
-    /// This broker has become the leader of a partition (`onElection`). Call [`Self::load`] next.
+    /// Called when this broker becomes the leader of a partition (`onElection`). Call
+    /// [`Self::load`] next.
     pub fn leader_elected(&mut self, partition: i32) {
         let load = PartitionLoad::default();
         self.partitions.insert(partition, Some((PartitionReader::default(), load)));
     }
 
-    /// This broker no longer leads a partition (`onResignation`).
+    /// Called when this broker stops leading a partition (`onResignation`).
     pub fn leader_resigned(&mut self, partition: i32, cx: &mut BrokerContext<'_>) {
         defect!(cx, KeepsGroupsAfterResigning => return);
         self.partitions.remove(&partition);
@@ -446,25 +454,27 @@ impl GroupCoordinator {
         consumer_groups.unload(partition, &mut ctx);
     }
 
-    /// Whether a partition can be read further after this disk response.
+    /// Whether a partition load is waiting for this disk operation.
     pub fn awaits(&self, ticket: Ticket) -> bool {
         let mut loads = self.partitions.values().flatten();
         loads.any(|(reader, _)| reader.blocked_on == Some(ticket))
     }
 
-    /// Reads all partitions that are not loaded yet, until the disk has to be waited for.
+    /// Reads all partitions that are not loaded yet, until each load finishes or blocks on the
+    /// disk.
     pub fn load(&mut self, replicas: &ReplicaManager, cx: &mut BrokerContext<'_>) {
         let is_loading =
             |(partition, load): (&i32, &Option<_>)| load.is_some().then_some(*partition);
         let loading: Vec<_> = self.partitions.iter().filter_map(is_loading).collect();
         for partition in loading {
             let Some(Some((reader, load))) = self.partitions.get_mut(&partition) else {
-                unreachable!("only its own load ends the loading of a partition")
+                unreachable!("the partition was listed as loading")
             };
             let name = TopicPartition::new(CONSUMER_OFFSETS, partition);
             let max_bytes = self.config.load_buffer_bytes;
-            if reader.read(&name, max_bytes, replicas, cx, |it, batch| load.apply_batch(it, batch))
-            {
+            if reader.read(&name, max_bytes, replicas, cx, |partition, batch| {
+                load.apply_batch(partition, batch)
+            }) {
                 let mut load = std::mem::take(load);
                 defect!(cx, LoadsNoOffsets => load.offsets.clear());
                 self.partitions.insert(partition, None);
@@ -490,9 +500,9 @@ impl GroupCoordinator {
             group.offsets.insert(partition_of_offset, offset);
         }
         let mut found: SortedMap<_, _> =
-            loaded.values().map(|it| (it.id.clone(), it.as_loaded())).collect();
+            loaded.values().map(|group| (group.id.clone(), group.as_loaded())).collect();
         for group in consumer_groups.groups().filter(|group| group.partition == partition) {
-            let offsets = found.remove(&group.id).map(|it| it.offsets).unwrap_or_default();
+            let offsets = found.remove(&group.id).map(|group| group.offsets).unwrap_or_default();
             let id = group.id.clone();
             let described = LoadedGroup {
                 id,
@@ -520,7 +530,8 @@ impl GroupCoordinator {
     /// Removes expired offsets, and groups that have neither members nor offsets.
     fn remove_expired_groups(&mut self, cx: &mut BrokerContext<'_>) {
         let by_subscription = self.release.broker.expires_unsubscribed_offsets;
-        // A deletion would follow the pending commit in the log, and undo it.
+        // Skip groups with pending commits: a tombstone would follow the commit in the log and undo
+        // it.
         let committing = self.groups.keys().filter(|id| !self.unstable_partitions(id).is_empty());
         let committing: Vec<_> = committing.cloned().collect();
         let Self { config, groups, consumer_groups, effects, .. } = self;
@@ -529,22 +540,27 @@ impl GroupCoordinator {
             if committing.contains(id) {
                 return true;
             }
-            let is_in_use =
-                |topic: &str| consumer_groups.get(id).is_some_and(|it| it.is_subscribed_to(topic));
+            let is_in_use = |topic: &str| {
+                consumer_groups.get(id).is_some_and(|group| group.is_subscribed_to(topic))
+            };
             let expired = group.remove_expired_offsets(by_subscription, is_in_use, &ctx);
             ctx.delete_records(group, expired, Removal::Expiration);
             !group.is_unused()
         });
         let ids = consumer_groups.groups().map(|group| group.id.clone());
         for id in ids.filter(|id| !groups.contains_key(id)).collect::<Vec<_>>() {
-            if !self.pending_offsets.values().any(|it| it.partitions_of(&id).next().is_some()) {
+            if !self
+                .pending_offsets
+                .values()
+                .any(|pending| pending.partitions_of(&id).next().is_some())
+            {
                 consumer_groups.delete_if_empty(&id, &mut ctx);
             }
         }
     }
 
-    /// A new topic with the same name must not be read from the old offsets
-    /// (`handleDeletedPartitions`).
+    /// Deletes a topic's committed offsets, so that consumers of a recreated topic do not resume
+    /// from them (`handleDeletedPartitions`).
     pub fn topic_deleted(&mut self, topic: &str, cx: &mut BrokerContext<'_>) {
         defect!(cx, KeepsOffsetsOfDeletedTopic => return);
         for append in self.appends.values_mut() {
@@ -565,12 +581,12 @@ impl GroupCoordinator {
 enum Removal {
     Offsets,
     Group,
-    /// Expired offsets, and the group if nothing is left of it.
+    /// Deletes expired offsets, and the group itself if nothing remains.
     Expiration,
 }
 
 impl GroupContext<'_, '_> {
-    /// Appends records that delete these offsets, and the group itself if it is no longer kept.
+    /// Appends tombstones for these offsets, and for the group itself if it has been removed.
     fn delete_records(
         &mut self,
         group: &GroupMetadata,
@@ -587,7 +603,7 @@ impl GroupContext<'_, '_> {
         let offset = |partition| GroupRecord::Offset { group: id(), partition, value: None };
         let mut records: Vec<_> = offsets.into_iter().map(offset).collect();
         defect!(self.cx, DeletesOffsetsOnlyInMemory => records.clear());
-        // A group that never had a generation was not stored.
+        // A group that never completed a generation has no record in the log.
         if is_deleted && group.generation > 0 {
             self.emit(&group.id, GroupEvent::Removed);
             records.push(GroupRecord::Group { group: id(), value: None });
@@ -598,10 +614,10 @@ impl GroupContext<'_, '_> {
     }
 }
 
-/// Requests of members.
+/// Member requests.
 impl GroupCoordinator {
-    /// Checks that this broker coordinates the group (`validateGroupStatus`). Returns the partition
-    /// of the group, or the error code.
+    /// Checks that this broker coordinates the group (`validateGroupStatus`). Returns the group's
+    /// partition or an error code.
     fn find_partition(&self, group: &str, partitions: i32) -> Result<i32, i16> {
         let partition = partition_for(group, partitions);
         match self.partitions.get(&partition) {
@@ -611,7 +627,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// The same for requests that need a name. Only committed offsets can belong to the group ``.
+    /// Like [`Self::find_partition`], but rejects an empty group id, which is only valid for
+    /// committed offsets.
     fn find_named(&self, group: &str, partitions: i32) -> Result<i32, i16> {
         match group {
             "" => Err(error::INVALID_GROUP_ID),
@@ -633,7 +650,7 @@ impl GroupCoordinator {
         let session_timeout = duration(body.session_timeout_ms);
         let allowed = self.config.session_timeout_min..=self.config.session_timeout_max;
         let has_other_protocol =
-            self.consumer_groups.get(group_id).is_some_and(|it| !it.is_empty());
+            self.consumer_groups.get(group_id).is_some_and(|group| !group.is_empty());
         let partition = match self.find_named(group_id, partitions) {
             Ok(_) if !allowed.contains(&session_timeout) => Err(error::INVALID_SESSION_TIMEOUT),
             Ok(_) if has_other_protocol => Err(error::INCONSISTENT_GROUP_PROTOCOL),
@@ -661,9 +678,11 @@ impl GroupCoordinator {
                 0 => session_timeout,
                 _ => duration(body.rebalance_timeout_ms),
             },
-            // Copied, because the bytes keep the whole request in memory.
+            // Copy the metadata, because a slice would keep the whole request in memory.
             protocols: (body.protocols.iter())
-                .map(|it| (it.name.to_string(), Bytes::copy_from_slice(&it.metadata)))
+                .map(|protocol| {
+                    (protocol.name.to_string(), Bytes::copy_from_slice(&protocol.metadata))
+                })
                 .collect(),
             assignment: Bytes::new(),
             awaiting_join: None,
@@ -697,7 +716,7 @@ impl GroupCoordinator {
         let code = match (found, groups.get_mut(&*body.group_id.0)) {
             (Ok(_), Some(group)) => return group.sync(request, body, &mut ctx),
             (Ok(_), None) => error::UNKNOWN_MEMBER_ID,
-            // The rebalance was lost with the old coordinator, so the member has to join again.
+            // The rebalance state was lost with the old coordinator, so the member must rejoin.
             (Err(error::COORDINATOR_LOAD_IN_PROGRESS), _) => error::REBALANCE_IN_PROGRESS,
             (Err(code), _) => code,
         };
@@ -727,8 +746,8 @@ impl GroupCoordinator {
         m::HeartbeatResponse::default().with_error_code(code_of(result))
     }
 
-    /// Before version 3, a request contains one member. Admin clients also remove the members of
-    /// consumer groups in this way.
+    /// Handles LeaveGroup. Before version 3, a request contains a single member. Admin clients also
+    /// use this request to remove consumer group members.
     fn leave(
         &mut self,
         client: &ClientRequest,
@@ -771,7 +790,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// An empty classic group makes way for a consumer group, and leaves it its offsets.
+    /// An empty classic group is converted to a consumer group, which inherits its offsets.
     fn consumer_group_heartbeat(
         &mut self,
         client: &ClientRequest,
@@ -787,7 +806,7 @@ impl GroupCoordinator {
         let id = body.group_id.as_str();
         let partition = self.find_partition(id, partitions)?;
         let (groups, mut ctx) = self.split(cx);
-        if let Some(classic) = groups.get_mut(id).filter(|it| it.protocol_type.is_some()) {
+        if let Some(classic) = groups.get_mut(id).filter(|group| group.protocol_type.is_some()) {
             if body.member_epoch != 0 {
                 return Err(ApiError::new(
                     error::GROUP_ID_NOT_FOUND,
@@ -837,7 +856,7 @@ impl GroupCoordinator {
         let now = cx.wall_time().as_millis();
         let found = self.find_partition(group_id, partitions);
         let allowed = found.and_then(|partition| {
-            if producer.is_some_and(|it| it.id < 0) {
+            if producer.is_some_and(|producer| producer.id < 0) {
                 return Err(error::INVALID_REQUEST);
             }
             if let Some(group) = self.consumer_groups.get(group_id) {
@@ -848,7 +867,7 @@ impl GroupCoordinator {
             match groups.get_mut(group_id) {
                 Some(group) if producer.is_some() => group.check_transactional_commit(body)?,
                 Some(group) => group.check_commit(body, &mut ctx)?,
-                // A client without a group: it only stores its offsets here.
+                // A standalone consumer that only uses the group to store offsets.
                 None if body.generation_id_or_member_epoch < 0 => {}
                 None if names_group => return Err(error::GROUP_ID_NOT_FOUND),
                 None => return Err(error::ILLEGAL_GENERATION),
@@ -900,7 +919,10 @@ impl GroupCoordinator {
             Ok(partition) if !offsets.is_empty() => {
                 let event = GroupEvent::CommitAccepted {
                     generation: body.generation_id_or_member_epoch,
-                    offsets: offsets.iter().map(|(name, it)| (name.clone(), it.offset)).collect(),
+                    offsets: offsets
+                        .iter()
+                        .map(|(name, committed)| (name.clone(), committed.offset))
+                        .collect(),
                 };
                 cx.emit(BrokerEvent::Group(group_id.into(), event));
                 let record = |(partition, offset): (&TopicPartition, &OffsetAndMetadata)| {
@@ -928,10 +950,10 @@ impl GroupCoordinator {
         }
     }
 
-    /// The partitions for which a group has offsets in open transactions, or is appending some.
+    /// The partitions for which a group has offsets in open transactions or in uncommitted appends.
     fn unstable_partitions<'a>(&'a self, id: &'a str) -> Vec<&'a TopicPartition> {
         let mut unstable: Vec<_> =
-            self.pending_offsets.values().flat_map(|it| it.partitions_of(id)).collect();
+            self.pending_offsets.values().flat_map(|pending| pending.partitions_of(id)).collect();
         for append in self.appends.values() {
             if let AfterAppend::CommitOffsets { group, offsets, .. } = append
                 && **group == *id
@@ -942,49 +964,50 @@ impl GroupCoordinator {
         unstable
     }
 
-    /// Without topics, returns all offsets of the group.
+    /// Returns all of the group's offsets if the request lists no topics.
     fn fetch_offsets(
         &self,
         version: i16,
-        asked: &OffsetFetchRequestGroup,
+        requested: &OffsetFetchRequestGroup,
         require_stable: bool,
         partitions: i32,
         metadata: &MetadataCache,
     ) -> OffsetFetchResponseGroup {
-        let id = asked.group_id.as_str();
+        let id = requested.group_id.as_str();
         let code = code_of(self.find_partition(id, partitions).and_then(|_| {
             let group = self.consumer_groups.get(id);
-            group
-                .map_or(Ok(()), |it| it.check_fetch(asked.member_id.as_deref(), asked.member_epoch))
+            group.map_or(Ok(()), |group| {
+                group.check_fetch(requested.member_id.as_deref(), requested.member_epoch)
+            })
         }));
         let offsets = self.groups.get(id).map(|group| &group.offsets);
-        // KIP-447: the consumer asks again until the transaction has ended.
+        // KIP-447: the consumer retries until the transaction completes.
         let unstable = if require_stable { self.unstable_partitions(id) } else { Vec::new() };
         let partition = |topic: &str, index: i32, code: i16| {
             let is_unstable =
-                unstable.iter().any(|it| it.partition == index && *it.topic == *topic);
+                unstable.iter().any(|name| name.partition == index && *name.topic == *topic);
             let code = if is_unstable { error::UNSTABLE_OFFSET_COMMIT } else { code };
             let offset = if code == error::NONE && topic.len() <= MAX_NAME_LENGTH {
-                offsets.and_then(|it| it.get(&TopicPartition::new(topic, index)))
+                offsets.and_then(|offsets| offsets.get(&TopicPartition::new(topic, index)))
             } else {
                 None
             };
             OffsetFetchResponsePartitions {
                 partition_index: index,
-                committed_offset: offset.map_or(-1, |it| it.offset.0),
-                committed_leader_epoch: offset.map_or(-1, |it| it.leader_epoch.0),
-                metadata: Some(text(offset.map_or("", |it| &it.metadata))),
+                committed_offset: offset.map_or(-1, |committed| committed.offset.0),
+                committed_leader_epoch: offset.map_or(-1, |committed| committed.leader_epoch.0),
+                metadata: Some(text(offset.map_or("", |committed| &committed.metadata))),
                 error_code: code,
             }
         };
         let mut topics = Vec::new();
-        // Each only once: every repetition would add its metadata to the response.
+        // Deduplicate, because every duplicate would add its metadata to the response.
         let mut seen = BTreeSet::new();
-        match &asked.topics {
-            // Since version 2, an error is reported once.
+        match &requested.topics {
+            // Since version 2, the error is reported at group level rather than per partition.
             _ if code != error::NONE && version >= 2 => {}
-            Some(asked) => {
-                for topic in asked {
+            Some(requested) => {
+                for topic in requested {
                     let topic_id = topic.topic_id;
                     let name = metadata.topic_name(topic_id).unwrap_or(&topic.name);
                     let is_unknown = name.is_empty() && !topic_id.is_nil();
@@ -992,7 +1015,7 @@ impl GroupCoordinator {
                     let indexes = topic
                         .partition_indexes
                         .iter()
-                        .filter(|it| seen.insert((name, topic_id, **it)));
+                        .filter(|index| seen.insert((name, topic_id, **index)));
                     let partitions = indexes.map(|index| partition(name, *index, code)).collect();
                     topics.push(OffsetFetchResponseTopics {
                         name: name.clone(),
@@ -1003,17 +1026,18 @@ impl GroupCoordinator {
             }
             None => {
                 let all = offsets.into_iter().flat_map(SortedMap::keys);
-                let all = all.map(|it| (it.clone(), partition(&it.topic, it.partition, code)));
+                let all =
+                    all.map(|name| (name.clone(), partition(&name.topic, name.partition, code)));
                 for (name, partitions) in group_by_topic(all) {
                     let topic_id = metadata.topic_id(&name);
-                    // Version 10 has only the ids.
+                    // Version 10 identifies topics only by id.
                     if version < 10 || !topic_id.is_nil() {
                         topics.push(OffsetFetchResponseTopics { name, topic_id, partitions });
                     }
                 }
             }
         }
-        OffsetFetchResponseGroup { group_id: asked.group_id.clone(), topics, error_code: code }
+        OffsetFetchResponseGroup { group_id: requested.group_id.clone(), topics, error_code: code }
     }
 
     /// The offsets of a topic to which the group is subscribed cannot be deleted (KIP-496).
@@ -1041,8 +1065,8 @@ impl GroupCoordinator {
             return failed(error::NON_EMPTY_GROUP);
         }
         let mut unused =
-            group.unsubscribed(body.topics.iter().map(|it| it.name.to_string()).collect());
-        unused.retain(|topic| consumer_group.is_none_or(|it| !it.is_subscribed_to(topic)));
+            group.unsubscribed(body.topics.iter().map(|topic| topic.name.to_string()).collect());
+        unused.retain(|topic| consumer_group.is_none_or(|group| !group.is_subscribed_to(topic)));
         let mut deleted = Vec::new();
         let topics = body.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| {
@@ -1070,7 +1094,7 @@ impl GroupCoordinator {
     }
 }
 
-/// Requests of admin clients.
+/// Admin requests.
 impl GroupCoordinator {
     fn describe_groups(
         &self,
@@ -1078,7 +1102,7 @@ impl GroupCoordinator {
         version: i16,
         partitions: i32,
     ) -> m::DescribeGroupsResponse {
-        // Each only once: a short request could ask for a large group a million times.
+        // Deduplicate, because a small request could name a large group a million times.
         let mut seen = BTreeSet::new();
         let groups = body.groups.iter().filter(|id| seen.insert(id.as_str())).map(|id| {
             let described = DescribedGroup::default().with_group_id(id.clone());
@@ -1145,7 +1169,8 @@ impl GroupCoordinator {
     fn list_groups(&self, body: &m::ListGroupsRequest) -> m::ListGroupsResponse {
         let is_loading = self.partitions.values().any(Option::is_some);
         let code = if is_loading { error::COORDINATOR_LOAD_IN_PROGRESS } else { error::NONE };
-        let classic = self.groups.values().filter(|it| self.consumer_groups.get(&it.id).is_none());
+        let classic =
+            self.groups.values().filter(|group| self.consumer_groups.get(&group.id).is_none());
         let classic = classic.map(|group| ListedGroup {
             group_id: text(&group.id).into(),
             protocol_type: text(group.protocol_type.as_deref().unwrap_or_default()),
@@ -1159,11 +1184,12 @@ impl GroupCoordinator {
             group_type: "consumer".into(),
         });
         let passes = |filter: &[m::StrBytes], name: &str| {
-            filter.is_empty() || filter.iter().any(|it| it.trim().eq_ignore_ascii_case(name))
+            filter.is_empty()
+                || filter.iter().any(|wanted| wanted.trim().eq_ignore_ascii_case(name))
         };
-        let groups = classic.chain(consumer).filter(|it| {
-            passes(&body.states_filter, &it.group_state)
-                && passes(&body.types_filter, &it.group_type)
+        let groups = classic.chain(consumer).filter(|group| {
+            passes(&body.states_filter, &group.group_state)
+                && passes(&body.types_filter, &group.group_type)
         });
         m::ListGroupsResponse::default().with_error_code(code).with_groups(groups.collect())
     }
@@ -1231,10 +1257,10 @@ fn report_fetched(
 ) {
     let group: Arc<str> = response.group_id.as_str().into();
     for topic in &response.topics {
-        for it in topic.partitions.iter().filter(|it| it.error_code == error::NONE) {
-            if metadata.partition_metadata(&topic.name, it.partition_index).is_some() {
-                let name = TopicPartition::new(topic.name.as_str(), it.partition_index);
-                let event = GroupEvent::OffsetFetched(name, Offset(it.committed_offset));
+        for result in topic.partitions.iter().filter(|result| result.error_code == error::NONE) {
+            if metadata.partition_metadata(&topic.name, result.partition_index).is_some() {
+                let name = TopicPartition::new(topic.name.as_str(), result.partition_index);
+                let event = GroupEvent::OffsetFetched(name, Offset(result.committed_offset));
                 cx.emit(BrokerEvent::Group(group.clone(), event));
             }
         }
@@ -1245,7 +1271,7 @@ fn code_of(result: Result<(), i16>) -> i16 {
     result.err().unwrap_or(error::NONE)
 }
 
-/// The error for a commit whose records could not be appended (`storeOffsets`).
+/// The error code for an offset commit whose records could not be appended (`storeOffsets`).
 fn commit_error(code: i16) -> i16 {
     match code {
         error::UNKNOWN_TOPIC_OR_PARTITION
@@ -1259,7 +1285,8 @@ fn commit_error(code: i16) -> i16 {
     }
 }
 
-/// The same for the assignments of a generation (`storeGroup`).
+/// Maps the result of appending a generation's assignments to the result for the members
+/// (`storeGroup`).
 fn assignment_result(code: i16) -> Result<(), i16> {
     match commit_error(code) {
         error::NONE => Ok(()),

@@ -1,15 +1,15 @@
-//! One classic group (`GroupMetadata`, and the steps of a rebalance in `GroupCoordinator`): its
-//! members, its generation and its committed offsets.
+//! A classic group (`GroupMetadata`, and the rebalance logic in `GroupCoordinator`): its members,
+//! generation and committed offsets.
 //!
 //! ```text
-//!            first member joins                all have joined, or the time is over
+//!            first member joins                all members join, or timeout
 //!   Empty ───────────────────► PreparingRebalance ───────────────────► CompletingRebalance
 //!     ▲                          │    ▲      ▲                               │     │ the leader's
-//!     └── nobody has joined ─────┘    │      └── a member joins or leaves ───┘     ▼ assignment
+//!     └── no member joins ───────┘    │      └── a member joins or leaves ───┘     ▼ assignment
 //!                                     └── a member joins, leaves or fails ──── Stable  is stored
 //! ```
-//! A group that is no longer kept is what Kafka calls `Dead`. The offsets of a consumer group
-//! (KIP-848) are kept in an empty one with the same id.
+//! A removed group corresponds to Kafka's `Dead` state. The offsets of a KIP-848 consumer group are
+//! stored in an empty classic group with the same id.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,11 +29,12 @@ use crate::coordinator::internal_topic::{FieldReader, fits};
 use crate::event::{GroupEvent, LoadedGroup};
 use crate::replica::RequestId;
 
-/// How long a new member may wait for the end of a rebalance: it cannot send heartbeats yet
+/// How long a new member, which cannot send heartbeats yet, may wait for a rebalance to complete
 /// (`NewMemberJoinTimeoutMs`).
 const NEW_MEMBER_JOIN_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// The maximum number of assignors of one member. Clients have a few; a real broker has no limit.
+/// The maximum number of assignors per member. Clients use only a few, and a real broker has no
+/// limit.
 const PROTOCOLS_MAX: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +43,7 @@ pub enum GroupState {
     Empty,
     /// Waiting for the members to join.
     PreparingRebalance,
-    /// Waiting for the assignment of the group's leader.
+    /// Waiting for the group leader to send the assignment.
     CompletingRebalance,
     Stable,
 }
@@ -82,19 +83,19 @@ pub struct MemberMetadata {
     pub client_host: String,
     pub session_timeout: Duration,
     pub rebalance_timeout: Duration,
-    /// Assignors by preference, with the member's subscription for each.
+    /// Assignors in order of preference, with the member's subscription for each.
     pub protocols: Vec<(String, Bytes)>,
     pub assignment: Bytes,
     pub awaiting_join: Option<DelayedRequest>,
     pub awaiting_sync: Option<DelayedRequest>,
-    /// It has not yet received the response to its first JoinGroup.
+    /// True until the member receives its first JoinGroup response.
     pub is_new: bool,
     pub last_heartbeat: Instant,
 }
 
 impl MemberMetadata {
-    /// When the member is removed unless it sends something. `None` while the coordinator owes it a
-    /// response (`shouldKeepAlive`).
+    /// When the member's session expires. `None` while the member is waiting for a response from
+    /// the coordinator (`shouldKeepAlive`).
     pub fn expires_at(&self) -> Option<Instant> {
         match (self.awaiting_join, self.awaiting_sync) {
             (Some(_), _) => self.is_new.then(|| self.last_heartbeat + NEW_MEMBER_JOIN_TIMEOUT),
@@ -117,32 +118,33 @@ pub struct JoinRequest {
     pub member: MemberMetadata,
 }
 
-/// The time for members to join (`DelayedJoin`).
+/// The deadline for members to join (`DelayedJoin`).
 #[derive(Clone, Copy, Debug)]
 struct JoinDeadline {
     at: Instant,
-    /// In the first rebalance of a group (`InitialDelayedJoin`): by how much new members can still
-    /// postpone its end. It does not end early, because more members are probably about to start.
+    /// During a group's initial rebalance (`InitialDelayedJoin`), how much longer new members can
+    /// extend the deadline. That rebalance never completes early, because more members are probably
+    /// about to start.
     postponable: Option<Duration>,
 }
 
 #[derive(Debug)]
 pub struct GroupMetadata {
     pub id: Arc<str>,
-    /// The partition of the offsets topic.
+    /// The `__consumer_offsets` partition that stores the group.
     pub partition: i32,
     pub state: GroupState,
-    /// ms since 1970; -1 if unknown
+    /// The time of the last state change in milliseconds since the Unix epoch, or -1 if unknown.
     state_since: i64,
     pub generation: i32,
     pub protocol_type: Option<String>,
     pub protocol_name: Option<String>,
     leader: Option<String>,
     pub members: SortedMap<String, MemberMetadata>,
-    /// Members that have received their id but have not joined with it yet (KIP-394), and until
-    /// when they may do so.
+    /// Members that have received a member id but not yet joined with it (KIP-394), with their join
+    /// deadlines.
     pending_members: SortedMap<String, Instant>,
-    /// The ids of static members by `group.instance.id`.
+    /// Static member ids, keyed by `group.instance.id`.
     static_members: SortedMap<String, String>,
     join_deadline: Option<JoinDeadline>,
     new_member_added: bool,
@@ -169,8 +171,8 @@ impl GroupMetadata {
         }
     }
 
-    /// The group as another coordinator has stored it. Its members have a whole session to contact
-    /// this one.
+    /// Restores the group from the state stored by the previous coordinator. Each member has a full
+    /// session timeout to contact this coordinator.
     pub fn restore(&mut self, stored: StoredGroup, ctx: &mut GroupContext<'_, '_>) {
         let protocol = stored.protocol.clone().unwrap_or_default();
         let duration = |ms: i32| Duration::from_millis(u64::try_from(ms).unwrap_or(0));
@@ -211,11 +213,15 @@ impl GroupMetadata {
             id: self.id.clone(),
             generation: self.generation,
             members: u32::try_from(self.members.len()).unwrap_or(u32::MAX),
-            offsets: self.offsets.iter().map(|(name, it)| (name.clone(), it.offset)).collect(),
+            offsets: self
+                .offsets
+                .iter()
+                .map(|(name, committed)| (name.clone(), committed.offset))
+                .collect(),
         }
     }
 
-    /// The record that contains the group with these assignments.
+    /// Builds the group metadata record with these assignments.
     fn record(&self, assignments: &SortedMap<String, Bytes>) -> GroupRecord {
         let ms = |duration: Duration| i32::try_from(duration.as_millis()).unwrap_or(i32::MAX);
         let protocol = self.protocol_name.as_deref().unwrap_or_default();
@@ -243,7 +249,7 @@ impl GroupMetadata {
     fn transition_to(&mut self, state: GroupState, ctx: &GroupContext<'_, '_>) {
         assert!(
             self.state.can_transition_to(state),
-            "group {} cannot go from {:?} to {state:?}",
+            "group {} cannot transition from {:?} to {state:?}",
             self.id,
             self.state
         );
@@ -251,7 +257,8 @@ impl GroupMetadata {
         self.state_since = ctx.cx.wall_time().as_millis();
     }
 
-    /// What holds between two requests. A request that waits in the wrong state is never answered.
+    /// Asserts the conditions that hold between requests. A request left waiting in the wrong state
+    /// would never receive a response.
     #[track_caller]
     fn assert_consistent(&self, ctx: &GroupContext<'_, '_>) {
         let id = &self.id;
@@ -260,7 +267,7 @@ impl GroupMetadata {
         invariant!(
             ctx.cx,
             self.join_deadline.is_some() == is_preparing,
-            "group {id} is {state:?}, and its time to join ends at {:?}",
+            "group {id} is {state:?}, but its join deadline is {:?}",
             self.join_deadline
         );
         invariant!(
@@ -274,19 +281,19 @@ impl GroupMetadata {
             invariant!(
                 ctx.cx,
                 member.awaiting_join.is_none() || is_preparing || may_await_new_id,
-                "group {id} is {state:?}, and a JoinGroup waits"
+                "group {id} is {state:?}, but has a pending JoinGroup"
             );
             invariant!(
                 ctx.cx,
                 member.awaiting_sync.is_none() || state == GroupState::CompletingRebalance,
-                "group {id} is {state:?}, and a SyncGroup waits"
+                "group {id} is {state:?}, but has a pending SyncGroup"
             );
         }
     }
 
     // -- joining
 
-    /// Handles JoinGroup. The response may follow only at the end of the rebalance.
+    /// Handles JoinGroup. The response may be delayed until the join phase of the rebalance ends.
     pub fn join(&mut self, join: JoinRequest, ctx: &mut GroupContext<'_, '_>) {
         let is_new = join.member_id.is_empty();
         if is_new && self.members.len() >= ctx.config.members_max {
@@ -312,8 +319,8 @@ impl GroupMetadata {
         } else if let Some(old_id) = known.cloned() {
             self.replace_static_member(&old_id, id, join, ctx);
         } else if join.request.version >= 4 && instance.is_none() {
-            // The client has to join again with its id, so that members whose response was lost do
-            // not stay in the group (KIP-394).
+            // The client must rejoin with the assigned id, so that a member whose response was lost
+            // does not linger in the group (KIP-394).
             let until = ctx.now() + join.member.session_timeout;
             ctx.schedule(until);
             ctx.fail_join(join.request, &id, error::MEMBER_ID_REQUIRED);
@@ -334,12 +341,12 @@ impl GroupMetadata {
             return ctx.fail_join(join.request, &join.member_id, code);
         }
         let is_leader = self.leader.as_ref() == Some(&join.member_id);
-        let member = self.members.get_mut(&join.member_id).expect("it was checked above");
+        let member = self.members.get_mut(&join.member_id).expect("the member was validated above");
         let has_changed = member.protocols != join.member.protocols;
         let must_rebalance = match self.state {
             GroupState::PreparingRebalance => true,
             GroupState::Empty | GroupState::CompletingRebalance => has_changed,
-            // The leader asks for a rebalance in this way, for example if there are new partitions.
+            // The leader rejoins to trigger a rebalance, for example when partitions are added.
             GroupState::Stable => has_changed || is_leader,
         };
         if !must_rebalance {
@@ -352,7 +359,7 @@ impl GroupMetadata {
         self.maybe_prepare_rebalance(phrase!("rebalance-rejoin", "a member rejoins"), ctx);
     }
 
-    /// Whether all members support one of the new member's protocols.
+    /// Whether at least one of the new member's protocols is supported by every member.
     fn supports_protocols(&self, join: &JoinRequest) -> bool {
         if join.member.protocols.len() > PROTOCOLS_MAX {
             return false;
@@ -366,11 +373,11 @@ impl GroupMetadata {
 
     fn is_supported_by_all(&self, protocol: &str) -> bool {
         let supports =
-            |member: &MemberMetadata| member.protocols.iter().any(|(it, _)| it == protocol);
+            |member: &MemberMetadata| member.protocols.iter().any(|(name, _)| name == protocol);
         self.members.values().all(supports)
     }
 
-    /// The protocol that most members prefer, of those that all support.
+    /// Of the protocols that all members support, the one with the most votes.
     fn select_protocol(&self) -> Option<String> {
         let (_, first) = self.members.first_key_value()?;
         let names = first.protocols.iter().map(|(name, _)| name.as_str());
@@ -378,7 +385,8 @@ impl GroupMetadata {
             names.filter(|name| self.is_supported_by_all(name)).map(|name| (name, 0)).collect();
         for member in self.members.values() {
             let mut names = member.protocols.iter().map(|(name, _)| name.as_str());
-            let vote = names.find_map(|name| votes.iter().position(|(it, _)| *it == name));
+            let vote =
+                names.find_map(|name| votes.iter().position(|(candidate, _)| *candidate == name));
             vote.into_iter().for_each(|index| votes[index].1 += 1);
         }
         let most = votes.iter().map(|(_, count)| *count).max()?;
@@ -408,8 +416,9 @@ impl GroupMetadata {
         self.maybe_prepare_rebalance(phrase!("rebalance-new-member", "a new member joins"), ctx);
     }
 
-    /// A static member has restarted: it gets a new id and keeps its assignment, without a
-    /// rebalance if the group is stable (KIP-345). Kafka responds only when the group is stored.
+    /// Handles a restarted static member, which gets a new member id and keeps its assignment. A
+    /// stable group does not rebalance (KIP-345). Kafka responds only after the group metadata is
+    /// stored.
     fn replace_static_member(
         &mut self,
         old_id: &str,
@@ -417,7 +426,7 @@ impl GroupMetadata {
         join: JoinRequest,
         ctx: &mut GroupContext<'_, '_>,
     ) {
-        let old = self.members.remove(old_id).expect("static members are members");
+        let old = self.members.remove(old_id).expect("every static member is in the member map");
         if let Some(request) = old.awaiting_join {
             ctx.fail_join(request, old_id, error::FENCED_INSTANCE_ID);
         }
@@ -436,9 +445,10 @@ impl GroupMetadata {
             );
         }
         defect!(ctx.cx, StaticMemberLosesAssignment => {
-            self.members.get_mut(&id).expect("it was inserted").assignment.clear();
+            self.members.get_mut(&id).expect("the member was just inserted").assignment.clear();
         });
-        let assignments = self.members.iter().map(|(id, it)| (id.clone(), it.assignment.clone()));
+        let assignments =
+            self.members.iter().map(|(id, member)| (id.clone(), member.assignment.clone()));
         let record = self.record(&assignments.collect());
         let replacement =
             StaticMemberReplacement { old_id: old_id.to_owned(), new_id: id, old_leader };
@@ -446,16 +456,16 @@ impl GroupMetadata {
         ctx.append(self.partition, vec![record], then);
     }
 
-    /// The new id of a static member is stored, or cannot be. Only now is its JoinGroup answered,
-    /// so that the next coordinator does not fence it (`updateStaticMemberAndRebalance`,
-    /// KAFKA-10284).
+    /// Called when storing a static member's new id succeeds or fails. The JoinGroup response is
+    /// delayed until then, so that the next coordinator does not fence the member
+    /// (`updateStaticMemberAndRebalance`, KAFKA-10284).
     pub fn complete_replacement(
         &mut self,
         StaticMemberReplacement { old_id, new_id, old_leader }: StaticMemberReplacement,
         result: Result<(), i16>,
         ctx: &mut GroupContext<'_, '_>,
     ) {
-        // A rebalance, or the next restart of the member, may have answered it.
+        // A rebalance or another restart of the member may already have completed the request.
         let member = self.members.get_mut(&new_id);
         let Some(request) = member.and_then(|member| member.awaiting_join.take()) else { return };
         self.record_heartbeat(&new_id, ctx);
@@ -465,10 +475,11 @@ impl GroupMetadata {
         }
         let mut response = self.join_response(&new_id);
         if request.version >= 9 {
-            // A leader learns that it is one, and watches for new partitions (KIP-814).
+            // Tell the group leader that it is the leader, so that it watches for new partitions
+            // (KIP-814).
             response.skip_assignment = response.leader == response.member_id;
         } else {
-            // With the old leader's id, the member does not compute an assignment.
+            // Return the old leader's id, so that the member does not compute an assignment.
             response.leader = text(old_leader.as_deref().unwrap_or_default());
             response.members.clear();
         }
@@ -477,7 +488,7 @@ impl GroupMetadata {
 
     /// `GroupMetadata.replaceStaticMember`
     fn change_member_id(&mut self, old_id: &str, new_id: String) {
-        let member = self.members.remove(old_id).expect("it is a member");
+        let member = self.members.remove(old_id).expect("the old id belongs to a member");
         if self.leader.as_deref() == Some(old_id) {
             self.leader = Some(new_id.clone());
         }
@@ -496,7 +507,7 @@ impl GroupMetadata {
         ctx.respond(request.id, self.join_response(member_id));
     }
 
-    /// Only the leader gets the members.
+    /// Builds a JoinGroup response. Only the leader's response lists the members.
     fn join_response(&self, member_id: &str) -> m::JoinGroupResponse {
         let protocol = self.protocol_name.as_deref().unwrap_or_default();
         let is_leader = self.leader.as_deref() == Some(member_id);
@@ -522,7 +533,7 @@ impl GroupMetadata {
         if self.state == GroupState::PreparingRebalance {
             return;
         }
-        // Members that wait for their assignments have to join again.
+        // Members that are waiting for their assignments must rejoin.
         self.fail_syncs(error::REBALANCE_IN_PROGRESS, ctx);
         let timeout = self.rebalance_timeout();
         let deadline = if self.state == GroupState::Empty {
@@ -543,7 +554,7 @@ impl GroupMetadata {
         ctx.schedule(deadline.at);
     }
 
-    /// The longest one of any member.
+    /// The maximum rebalance timeout of all members.
     fn rebalance_timeout(&self) -> Duration {
         self.members.values().map(|member| member.rebalance_timeout).max().unwrap_or_default()
     }
@@ -580,7 +591,7 @@ impl GroupMetadata {
             self.remove_member(&id);
         }
         if !self.members.is_empty() && !self.elect_joined_leader() {
-            // Wait until the sessions of the static members are over. Their timeout may be 0.
+            // Wait for the static members' sessions to expire. Their rebalance timeout may be 0.
             let timeout = self.rebalance_timeout().max(Duration::from_millis(100));
             let deadline = JoinDeadline { at: ctx.now() + timeout, postponable: None };
             return self.set_join_deadline(deadline, ctx);
@@ -605,14 +616,15 @@ impl GroupMetadata {
             ctx.schedule(now + member.session_timeout);
         }
         let awaiting = self.members.iter_mut();
-        let awaiting = awaiting.filter_map(|(id, it)| Some((id.clone(), it.awaiting_join.take()?)));
+        let awaiting =
+            awaiting.filter_map(|(id, member)| Some((id.clone(), member.awaiting_join.take()?)));
         for (id, request) in awaiting.collect::<Vec<_>>() {
             self.respond_to_join(request, &id, ctx);
         }
     }
 
-    /// If the leader has not joined again, any member that has becomes the leader. Returns whether
-    /// there is one.
+    /// If the leader has not rejoined, elects a member that has. Returns whether the group now has
+    /// a leader that has rejoined.
     fn elect_joined_leader(&mut self) -> bool {
         let has_joined = |member: &MemberMetadata| member.awaiting_join.is_some();
         let leader = self.leader.as_ref().and_then(|leader| self.members.get(leader));
@@ -676,18 +688,20 @@ impl GroupMetadata {
         body: &m::SyncGroupRequest,
         ctx: &mut GroupContext<'_, '_>,
     ) {
-        let member = self.members.get_mut(&*body.member_id).expect("the caller has checked it");
+        let member =
+            self.members.get_mut(&*body.member_id).expect("the caller validated the member");
         if let Some(replaced) = member.awaiting_sync.replace(request) {
             ctx.respond_to_sync(replaced, Err(error::REBALANCE_IN_PROGRESS));
         }
         if self.leader.as_deref() != Some(&*body.member_id) {
             return;
         }
-        let given = body.assignments.iter().filter(|it| self.members.contains_key(&*it.member_id));
-        // Copied, because the bytes keep the whole request in memory.
+        let given =
+            body.assignments.iter().filter(|entry| self.members.contains_key(&*entry.member_id));
+        // Copy the bytes, because a slice would keep the whole request in memory.
         let copied = |bytes: &Bytes| Bytes::copy_from_slice(bytes);
         let assignments: SortedMap<_, _> =
-            given.map(|it| (it.member_id.to_string(), copied(&it.assignment))).collect();
+            given.map(|entry| (entry.member_id.to_string(), copied(&entry.assignment))).collect();
         let record = self.record(&assignments);
         let group = self.id.clone();
         let generation = self.generation;
@@ -695,7 +709,7 @@ impl GroupMetadata {
         ctx.append(self.partition, vec![record], then);
     }
 
-    /// The assignments of this generation are stored, or could not be.
+    /// Called when storing this generation's assignments succeeds or fails.
     pub fn assign(
         &mut self,
         generation: i32,
@@ -719,7 +733,8 @@ impl GroupMetadata {
             member.assignment = assignments.remove(id).unwrap_or_default();
         }
         let awaiting = self.members.iter_mut();
-        let awaiting = awaiting.filter_map(|(id, it)| Some((id.clone(), it.awaiting_sync.take()?)));
+        let awaiting =
+            awaiting.filter_map(|(id, member)| Some((id.clone(), member.awaiting_sync.take()?)));
         for (id, request) in awaiting.collect::<Vec<_>>() {
             self.record_heartbeat(&id, ctx);
             ctx.respond_to_sync(request, Ok(self.sync_response(&id)));
@@ -740,8 +755,8 @@ impl GroupMetadata {
 
     // -- members
 
-    /// Whether this member is in the group. Two clients with the same `group.instance.id` exclude
-    /// each other.
+    /// Checks that the member belongs to the group. Two clients with the same `group.instance.id`
+    /// fence each other.
     fn check_member(&self, member_id: &str, instance: Option<&str>) -> Result<(), i16> {
         let known = instance.map(|instance| self.static_members.get(instance));
         match known {
@@ -792,7 +807,7 @@ impl GroupMetadata {
         }
     }
 
-    /// Whether this member may commit offsets. Clients without a group use the generation -1.
+    /// Checks that the member may commit offsets. Standalone consumers use generation -1.
     pub fn check_commit(
         &mut self,
         body: &m::OffsetCommitRequest,
@@ -813,7 +828,8 @@ impl GroupMetadata {
         Ok(())
     }
 
-    /// The same in a transaction. Only clients since 2.5 name a member and a generation (KIP-447).
+    /// Checks a transactional offset commit. Only clients since 2.5 send a member id and generation
+    /// (KIP-447).
     pub fn check_transactional_commit(&self, body: &m::OffsetCommitRequest) -> Result<(), i16> {
         if !body.member_id.is_empty() {
             self.check_member(&body.member_id, body.group_instance_id.as_deref())?;
@@ -824,7 +840,7 @@ impl GroupMetadata {
         }
     }
 
-    /// Handles LeaveGroup for one member, which may be given only by its `group.instance.id`.
+    /// Handles LeaveGroup for one member, which may be identified by its `group.instance.id` alone.
     pub fn leave(
         &mut self,
         member_id: &str,
@@ -883,7 +899,7 @@ impl GroupMetadata {
         Some(member)
     }
 
-    // -- time
+    // -- timeouts
 
     pub fn next_timeout(&self) -> Option<Instant> {
         let members = self.members.values().filter_map(MemberMetadata::expires_at);
@@ -892,7 +908,7 @@ impl GroupMetadata {
         members.chain(pending).chain(join).min()
     }
 
-    /// Removes the members that were silent for too long, and ends a rebalance whose time is over.
+    /// Removes members whose sessions have expired, and completes a rebalance that has timed out.
     pub fn handle_timeouts(&mut self, ctx: &mut GroupContext<'_, '_>) {
         let now = ctx.now();
         if self.pending_members.extract_if(|_, until| *until <= now).count() > 0 {
@@ -917,8 +933,8 @@ impl GroupMetadata {
         self.assert_consistent(ctx);
     }
 
-    /// Those of `topics` to which no member is subscribed. None of them if a subscription is not in
-    /// the format of consumers (`computeSubscribedTopics`).
+    /// Returns the subset of `topics` to which no member subscribes. The result is empty if a
+    /// subscription is not in the consumer protocol format (`computeSubscribedTopics`).
     pub fn unsubscribed(&self, mut topics: BTreeSet<String>) -> BTreeSet<String> {
         let protocol = self.protocol_name.as_deref().unwrap_or_default();
         let is_consumer = self.protocol_type.as_deref() == Some("consumer");
@@ -928,7 +944,7 @@ impl GroupMetadata {
             }
             let subscription = member.subscription(protocol);
             let mut fields = FieldReader(&subscription);
-            // All versions begin with the topics.
+            // All versions start with the topic list.
             let _version = fields.i16()?;
             for _ in 0..fields.i32()? {
                 topics.remove(&fields.text()?);
@@ -938,10 +954,10 @@ impl GroupMetadata {
         are_known.map(|()| topics).unwrap_or_default()
     }
 
-    /// Removes the offsets that are no longer kept (KIP-211): `offsets.retention.minutes` after the
-    /// last member has left, or after the commit if there never were members. With
-    /// `by_subscription`, also those of topics that a stable group no longer reads (KIP-496).
-    /// `is_in_use` tells the topics that the members of a consumer group (KIP-848) read.
+    /// Removes expired offsets (KIP-211). Offsets expire `offsets.retention.minutes` after the last
+    /// member left, or after the commit if the group never had members. With `by_subscription`,
+    /// offsets of topics that a stable group no longer consumes also expire (KIP-496). `is_in_use`
+    /// returns whether the members of a KIP-848 consumer group consume a topic.
     pub fn remove_expired_offsets(
         &mut self,
         by_subscription: bool,
@@ -968,12 +984,12 @@ impl GroupMetadata {
         expired.map(|(partition, _)| partition).collect()
     }
 
-    /// Whether no member has ever joined, or is about to, and there are no offsets.
+    /// Whether the group has never had members, and has no pending members and no offsets.
     pub fn was_never_used(&self) -> bool {
         self.generation == 0 && self.is_unused()
     }
 
-    /// Whether nothing is lost if the group is forgotten.
+    /// Whether the group can be removed without losing any state.
     pub fn is_unused(&self) -> bool {
         self.state == GroupState::Empty
             && self.offsets.is_empty()
@@ -1000,7 +1016,7 @@ pub fn text(text: &str) -> StrBytes {
 
 impl GroupContext<'_, '_> {
     pub fn fail_join(&mut self, request: DelayedRequest, member_id: &str, code: i16) {
-        // Since version 7, there is no protocol in an error response; before, it is empty.
+        // In an error response, the protocol name is null since version 7 and empty before that.
         let protocol = (request.version < 7).then(StrBytes::default);
         let response = m::JoinGroupResponse::default()
             .with_error_code(code)

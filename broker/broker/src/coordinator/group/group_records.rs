@@ -1,5 +1,5 @@
-//! The records of `__consumer_offsets` in Kafka's binary format (`GroupMetadataManager`): committed
-//! offsets and the state of groups. Without a value, a record deletes what its key names.
+//! The `__consumer_offsets` records in Kafka's binary format (`GroupMetadataManager`): committed
+//! offsets and group metadata. A record without a value is a tombstone.
 
 use bytes::{BufMut, Bytes};
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
@@ -7,22 +7,22 @@ use kafka_wire::record_batch::Record;
 
 use crate::coordinator::internal_topic::{FieldReader, put_text};
 
-/// The versions that are written since Kafka 2.3. Older ones can be read.
+/// The schema versions that Kafka has written since 2.3. Older versions can still be read.
 const OFFSET_KEY_VERSION: i16 = 1;
 const GROUP_KEY_VERSION: i16 = 2;
 const OFFSET_VALUE_VERSION: i16 = 3;
-/// With an explicit expiration, which clients could request before 2.1.
+/// The value version with an explicit expiry time, which clients could request before 2.1.
 const EXPIRING_OFFSET_VALUE_VERSION: i16 = 1;
 const GROUP_VALUE_VERSION: i16 = 3;
 
-/// A committed offset. Times are in ms since 1970.
+/// A committed offset. Times are in milliseconds since the Unix epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetAndMetadata {
     pub offset: Offset,
     pub leader_epoch: LeaderEpoch,
     pub metadata: String,
     pub committed_at: i64,
-    /// `None` for `offsets.retention.minutes`
+    /// An explicit expiry time, or `None` to use `offsets.retention.minutes`.
     pub expires_at: Option<i64>,
 }
 
@@ -33,7 +33,7 @@ pub struct StoredGroup {
     pub generation: i32,
     pub protocol: Option<String>,
     pub leader: Option<String>,
-    /// ms since 1970; -1 if unknown
+    /// The time of the last state change in milliseconds since the Unix epoch, or -1 if unknown.
     pub state_since: i64,
     pub members: Vec<StoredMember>,
 }
@@ -69,7 +69,7 @@ fn put_bytes(bytes: &mut Vec<u8>, content: &Bytes) {
 }
 
 impl GroupRecord {
-    /// `timestamp` is in ms since 1970.
+    /// `timestamp` is in milliseconds since the Unix epoch.
     pub fn to_record(&self, timestamp: i64) -> Record {
         let mut key = Vec::new();
         let mut value = Vec::new();
@@ -92,7 +92,7 @@ impl GroupRecord {
         Record { timestamp, key: Some(key.into()), value: has_value.then(|| value.into()) }
     }
 
-    /// `None` for records that no known version of Kafka writes.
+    /// Returns `None` for records that no known Kafka version writes.
     pub fn from_record(record: &Record) -> Option<Self> {
         let mut key = FieldReader(record.key.as_deref()?);
         let version = key.i16()?;
@@ -161,7 +161,9 @@ impl StoredGroup {
         put_nullable(value, self.protocol.as_deref());
         put_nullable(value, self.leader.as_deref());
         value.put_i64(self.state_since);
-        value.put_i32(i32::try_from(self.members.len()).expect("fewer members than 2^31"));
+        value.put_i32(
+            i32::try_from(self.members.len()).expect("a group has fewer than 2^31 members"),
+        );
         for member in &self.members {
             put_text(value, &member.id);
             put_nullable(value, member.instance_id.as_deref());
@@ -211,12 +213,16 @@ mod tests {
     use super::*;
 
     fn hex(bytes: Option<&Bytes>) -> String {
-        bytes.expect("a record of a group has both").iter().map(|it| format!("{it:02x}")).collect()
+        bytes
+            .expect("a group record has a key and a value")
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect()
     }
 
-    /// Written by hand from the schemas in `GroupMetadataManager`.
+    /// The expected bytes were derived by hand from the schemas in `GroupMetadataManager`.
     #[test]
-    fn records_have_the_format_of_kafka() {
+    fn records_match_the_kafka_format() {
         let value = OffsetAndMetadata {
             offset: Offset(7),
             leader_epoch: LeaderEpoch(2),

@@ -1,18 +1,18 @@
 //! Consumer groups (`kafka.coordinator.group`).
 //!
 //! ```text
-//!   group_coordinator    the groups of this broker: requests in, responses and records out
-//!   offset_fetch         the two forms of OffsetFetch
-//!   consumer             the groups with the protocol of KIP-848, without their offsets
-//!   group_metadata       one classic group: its members, its generation; the offsets of any group
-//!   group_context        what a group can use while it handles an input
-//!   transactional_offsets    offsets that wait for the end of their transactions
-//!   group_records        the records of __consumer_offsets
+//!   group_coordinator      request handling and record appends for this broker's groups
+//!   offset_fetch           single-group and multi-group OffsetFetch
+//!   consumer               KIP-848 consumer groups, excluding their offsets
+//!   group_metadata         classic group state, and committed offsets for both group types
+//!   group_context          the context in which a group handles an input
+//!   transactional_offsets  pending transactional offset commits
+//!   group_records          the __consumer_offsets record format
 //! ```
-//! Imports go down.
+//! Each module imports only from modules listed below it.
 //!
-//! If the offsets topic gets more partitions, groups move and lose their offsets at once. In Kafka
-//! that happens only as the brokers are restarted.
+//! If partitions are added to the offsets topic, groups move to other partitions and lose their
+//! offsets immediately. In Kafka, this happens only as the brokers restart.
 
 mod consumer;
 mod group_context;

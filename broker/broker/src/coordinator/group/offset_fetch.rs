@@ -1,5 +1,5 @@
-//! The two forms of OffsetFetch: for one group up to version 7, and for a list of groups since then
-//! (KIP-709). The coordinator works with the later one.
+//! Converts between the two forms of OffsetFetch: a single group up to version 7, and a list of
+//! groups in later versions (KIP-709). The coordinator uses the list form.
 
 use kafka_wire::messages as m;
 use m::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
@@ -34,15 +34,16 @@ pub fn fetch_response(
     if version >= GROUPS_SINCE {
         return m::OffsetFetchResponse::default().with_groups(groups);
     }
-    let group = groups.pop().expect("such a request has one group");
+    let group = groups.pop().expect("a request before version 8 has one group");
     let topics = group.topics.into_iter().map(|topic| {
-        let partitions = topic.partitions.into_iter().map(|it| OffsetFetchResponsePartition {
-            partition_index: it.partition_index,
-            committed_offset: it.committed_offset,
-            committed_leader_epoch: it.committed_leader_epoch,
-            metadata: it.metadata,
-            error_code: it.error_code,
-        });
+        let partitions =
+            topic.partitions.into_iter().map(|partition| OffsetFetchResponsePartition {
+                partition_index: partition.partition_index,
+                committed_offset: partition.committed_offset,
+                committed_leader_epoch: partition.committed_leader_epoch,
+                metadata: partition.metadata,
+                error_code: partition.error_code,
+            });
         OffsetFetchResponseTopic { name: topic.name, partitions: partitions.collect() }
     });
     m::OffsetFetchResponse::default()

@@ -1,5 +1,5 @@
-//! Offsets that are committed in transactions (TxnOffsetCommit). They take effect with the marker,
-//! unless the offsets topic has a later offset for their partition by then
+//! Transactional offset commits (TxnOffsetCommit). They take effect when the commit marker is
+//! written, unless the offsets topic contains a later commit for the same partition by then
 //! (`GroupMetadata.completePendingTxnOffsetCommit`).
 
 use kafka_wire::id::{TopicPartition, TransactionResult};
@@ -15,8 +15,8 @@ use super::group_records::OffsetAndMetadata;
 /// A group and a partition that it consumes.
 pub type OffsetKey = (String, TopicPartition);
 
-/// The offsets of open transactions in one partition of the offsets topic, with their producer ids
-/// and in the order of the log.
+/// The offsets of open transactions in one offsets topic partition, with their producer ids, in log
+/// order.
 #[derive(Debug, Default)]
 pub struct PendingOffsets(SortedMap<OffsetKey, Vec<(i64, OffsetAndMetadata)>>);
 
@@ -27,7 +27,7 @@ impl PendingOffsets {
         pending.push((producer_id, offset));
     }
 
-    /// An offset was committed without a transaction.
+    /// Drops the pending offsets that a non-transactional commit has superseded.
     pub fn supersede(&mut self, key: &OffsetKey) {
         self.0.remove(key);
     }
@@ -36,7 +36,7 @@ impl PendingOffsets {
         self.0.keys().filter(move |(id, _)| id == group).map(|(_, partition)| partition)
     }
 
-    /// Ends the transaction of a producer. Returns the offsets that take effect.
+    /// Completes a producer's transaction. Returns the offsets that take effect.
     pub fn complete(
         &mut self,
         producer_id: i64,
@@ -57,15 +57,15 @@ impl PendingOffsets {
     }
 }
 
-/// The same request without its transaction.
+/// Converts a TxnOffsetCommit request to the equivalent OffsetCommit request.
 pub fn plain_request(request: m::TxnOffsetCommitRequest) -> m::OffsetCommitRequest {
     let topics = request.topics.into_iter().map(|topic| {
-        let partitions = topic.partitions.into_iter().map(|it| {
+        let partitions = topic.partitions.into_iter().map(|requested| {
             OffsetCommitRequestPartition::default()
-                .with_partition_index(it.partition_index)
-                .with_committed_offset(it.committed_offset)
-                .with_committed_leader_epoch(it.committed_leader_epoch)
-                .with_committed_metadata(it.committed_metadata)
+                .with_partition_index(requested.partition_index)
+                .with_committed_offset(requested.committed_offset)
+                .with_committed_leader_epoch(requested.committed_leader_epoch)
+                .with_committed_metadata(requested.committed_metadata)
         });
         OffsetCommitRequestTopic::default()
             .with_name(topic.name)
@@ -80,7 +80,7 @@ pub fn plain_request(request: m::TxnOffsetCommitRequest) -> m::OffsetCommitReque
         .with_topics(topics.collect())
 }
 
-/// The response to a commit, which may have been made by [`plain_request`].
+/// Builds the response to an offset commit, which may have been converted by [`plain_request`].
 pub fn commit_response(
     response: m::OffsetCommitResponse,
     is_transactional: bool,
@@ -89,10 +89,10 @@ pub fn commit_response(
         return response.into();
     }
     let topics = response.topics.into_iter().map(|topic| {
-        let partitions = topic.partitions.iter().map(|it| {
+        let partitions = topic.partitions.iter().map(|requested| {
             TxnOffsetCommitResponsePartition::default()
-                .with_partition_index(it.partition_index)
-                .with_error_code(it.error_code)
+                .with_partition_index(requested.partition_index)
+                .with_error_code(requested.error_code)
         });
         TxnOffsetCommitResponseTopic::default()
             .with_partitions(partitions.collect())

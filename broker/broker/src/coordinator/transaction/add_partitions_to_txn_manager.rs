@@ -1,6 +1,7 @@
-//! Asks the coordinator of a transaction before a leader appends its first batch to a partition
-//! (`AddPartitionsToTxnManager`, KIP-890): whether the partition is in the transaction or, with
-//! version 2, to add it. A coordinator gets one request at a time.
+//! Contacts the transaction coordinator before a leader appends a transaction's first batch to a
+//! partition (`AddPartitionsToTxnManager`, KIP-890). The request verifies that the partition is in
+//! the transaction or, with transaction version 2, adds it. At most one request per coordinator is
+//! in flight.
 
 use kafka_wire::id::{BrokerId, ProducerIdAndEpoch, TopicPartition};
 use kafka_wire::messages as m;
@@ -17,13 +18,14 @@ use crate::replica::RequestId;
 use crate::topic_names::{TRANSACTION_STATE, partition_for};
 use crate::wire_lists::group_by_topic;
 
-/// A question to a coordinator, on behalf of a client's request.
+/// A verification to send to a coordinator on behalf of a client request.
 #[derive(Clone, Debug)]
 pub struct Verification {
     pub transactional_id: m::TransactionalId,
     pub producer: ProducerIdAndEpoch,
     pub partitions: Vec<TopicPartition>,
-    /// Version 2.
+    /// True with transaction version 2, where the coordinator adds the partitions instead of
+    /// verifying them.
     pub adds_partitions: bool,
 }
 
@@ -34,17 +36,18 @@ pub struct AddPartitionsToTxnManager {
     channels: ChannelManager,
     listener: String,
     topic_partitions: i32,
-    /// With the time before which each is not sent.
+    /// Queued verifications, each with its earliest send time.
     waiting: Vec<(RequestId, Verification, Instant)>,
     in_flight: SortedMap<BrokerId, Vec<(RequestId, Verification)>>,
     completed: Vec<(RequestId, VerificationResult)>,
-    /// The earliest of the times in `waiting` that was not reached at the last poll.
+    /// The earliest send time in `waiting` that was still in the future at the last poll.
     next_attempt: Option<Instant>,
 }
 
 impl Verification {
     fn to_transaction(&self) -> AddPartitionsToTxnTransaction {
-        let topics = group_by_topic(self.partitions.iter().map(|it| (it.clone(), it.partition)));
+        let topics =
+            group_by_topic(self.partitions.iter().map(|name| (name.clone(), name.partition)));
         let topics = topics.map(|(name, partitions)| AddPartitionsToTxnTopic { name, partitions });
         AddPartitionsToTxnTransaction {
             transactional_id: self.transactional_id.clone(),
@@ -62,11 +65,12 @@ impl Verification {
     fn result_in(&self, response: &m::AddPartitionsToTxnResponse) -> VerificationResult {
         let mut result = self.failed(error::NETWORK_EXCEPTION);
         let own = response.results_by_transaction.iter();
-        let own = own.filter(|it| it.transactional_id == self.transactional_id);
-        for topic in own.flat_map(|it| &it.topic_results) {
-            for it in &topic.results_by_partition {
-                let name = TopicPartition::new(topic.name.as_str(), it.partition_index);
-                result.insert(name, it.partition_error_code);
+        let own = own.filter(|result| result.transactional_id == self.transactional_id);
+        for topic in own.flat_map(|result| &result.topic_results) {
+            for partition_result in &topic.results_by_partition {
+                let name =
+                    TopicPartition::new(topic.name.as_str(), partition_result.partition_index);
+                result.insert(name, partition_result.partition_error_code);
             }
         }
         result
@@ -105,27 +109,27 @@ impl AddPartitionsToTxnManager {
         self.waiting.push((request, verification, not_before));
     }
 
-    /// Handles inputs of the connections, and timeouts.
+    /// Handles connection events and timeouts.
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         let mut responses = Vec::new();
         self.channels.handle(input, cx, &mut responses);
         for (broker, _, response) in responses {
             let Response::AddPartitionsToTxn(response) = response else { continue };
-            for (request, asked) in self.in_flight.remove(&broker).unwrap_or_default() {
-                self.completed.push((request, asked.result_in(&response)));
+            for (request, verification) in self.in_flight.remove(&broker).unwrap_or_default() {
+                self.completed.push((request, verification.result_in(&response)));
             }
         }
         let failed = self.in_flight.extract_if(|to, _| self.channels.queued(*to) == Some(0));
         for (broker, requests) in failed.collect::<Vec<_>>() {
-            // The broker may return at another address.
+            // The broker may restart with a different address.
             self.channels.remove_broker(broker, cx);
-            for (request, asked) in requests {
-                self.completed.push((request, asked.failed(error::NETWORK_EXCEPTION)));
+            for (request, verification) in requests {
+                self.completed.push((request, verification.failed(error::NETWORK_EXCEPTION)));
             }
         }
     }
 
-    /// Sends what is due. Returns the requests that have their answers.
+    /// Sends the verifications that are due. Returns the requests whose verification has completed.
     pub fn poll(
         &mut self,
         metadata: &MetadataCache,
@@ -133,25 +137,29 @@ impl AddPartitionsToTxnManager {
     ) -> Vec<(RequestId, VerificationResult)> {
         let now = cx.now();
         let mut batches: SortedMap<BrokerId, Vec<(RequestId, Verification)>> = SortedMap::new();
-        for (request, asked, not_before) in std::mem::take(&mut self.waiting) {
-            let Some((leader, address)) = self.coordinator(&asked.transactional_id, metadata)
+        for (request, verification, not_before) in std::mem::take(&mut self.waiting) {
+            let Some((leader, address)) =
+                self.coordinator(&verification.transactional_id, metadata)
             else {
-                self.completed.push((request, asked.failed(error::COORDINATOR_NOT_AVAILABLE)));
+                self.completed
+                    .push((request, verification.failed(error::COORDINATOR_NOT_AVAILABLE)));
                 continue;
             };
             let mut batch = batches.get(&leader).into_iter().flatten();
-            let is_repeated = batch.any(|(_, it)| it.transactional_id == asked.transactional_id);
-            if not_before > now || is_repeated || self.in_flight.contains_key(&leader) {
-                self.waiting.push((request, asked, not_before));
+            let is_duplicate =
+                batch.any(|(_, queued)| queued.transactional_id == verification.transactional_id);
+            if not_before > now || is_duplicate || self.in_flight.contains_key(&leader) {
+                self.waiting.push((request, verification, not_before));
                 continue;
             }
             if self.channels.queued(leader).is_none() {
                 self.channels.add_broker(leader, address);
             }
-            batches.entry(leader).or_default().push((request, asked));
+            batches.entry(leader).or_default().push((request, verification));
         }
         for (leader, batch) in batches {
-            let transactions = batch.iter().map(|(_, asked)| asked.to_transaction()).collect();
+            let transactions =
+                batch.iter().map(|(_, verification)| verification.to_transaction()).collect();
             let request = m::AddPartitionsToTxnRequest::default().with_transactions(transactions);
             self.channels.send_request(leader, request.into(), cx);
             self.in_flight.insert(leader, batch);
@@ -167,7 +175,7 @@ impl AddPartitionsToTxnManager {
         Some((leader, metadata.broker_address(leader, &self.listener)?))
     }
 
-    /// Drops all questions, because the connections of their clients are closed.
+    /// Drops all verifications, because their client connections are closed.
     pub fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {
         self.channels.close_all(cx);
         self.waiting.clear();

@@ -1,5 +1,5 @@
-//! DescribeTransactions and ListTransactions (KIP-664), with which operators find transactions that
-//! hang.
+//! DescribeTransactions and ListTransactions (KIP-664), which operators use to find hanging
+//! transactions.
 
 use kafka_wire::error;
 use kafka_wire::id::TransactionResult::{Abort, Commit};
@@ -33,7 +33,7 @@ pub fn describe_transaction(
         Ok(known) => known,
         Err(code) => return described.with_error_code(code),
     };
-    let topics = group_by_topic(known.partitions.iter().map(|it| (it.clone(), it.partition)));
+    let topics = group_by_topic(known.partitions.iter().map(|name| (name.clone(), name.partition)));
     described
         .with_transaction_state(state_name(known.state).into())
         .with_transaction_timeout_ms(known.timeout_ms)
@@ -43,14 +43,14 @@ pub fn describe_transaction(
         .with_topics(topics.map(|(topic, partitions)| TopicData { topic, partitions }).collect())
 }
 
-/// `TransactionStateManager.listTransactionStates`; `now` is in ms since 1970.
+/// `TransactionStateManager.listTransactionStates`. `now` is in milliseconds since the Unix epoch.
 pub fn list_transactions<'a>(
     request: &m::ListTransactionsRequest,
     transactions: impl Iterator<Item = (&'a str, &'a TransactionMetadata)>,
     now: i64,
 ) -> m::ListTransactionsResponse {
     let mut response = m::ListTransactionsResponse::default();
-    let pattern = request.transactional_id_pattern.as_deref().filter(|it| !it.is_empty());
+    let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
     let Ok(pattern) = pattern.map(name_pattern).transpose() else {
         return response.with_error_code(error::INVALID_REGULAR_EXPRESSION);
     };
@@ -59,11 +59,12 @@ pub fn list_transactions<'a>(
     let is_known = |name: &str| {
         STATES.map(state_name).contains(&name) || ["Dead", "PrepareEpochFence"].contains(&name)
     };
-    response.unknown_state_filters = states.iter().filter(|it| !is_known(it)).cloned().collect();
+    response.unknown_state_filters =
+        states.iter().filter(|state| !is_known(state)).cloned().collect();
     for (id, known) in transactions {
         let state = state_name(known.state);
         let producer_id = known.producer.id.into();
-        if (states.is_empty() || states.iter().any(|it| it == state))
+        if (states.is_empty() || states.iter().any(|wanted| wanted == state))
             && (producers.is_empty() || producers.contains(&producer_id))
             && (request.duration_filter < 0 || now - known.started_at > request.duration_filter)
             && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))

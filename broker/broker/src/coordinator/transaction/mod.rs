@@ -1,19 +1,20 @@
 //! Transactions (`kafka.coordinator.transaction`, KIP-98).
 //!
 //! ```text
-//!   transaction_coordinator    the transactional ids of this broker: requests, loading, timeouts
-//!   add_partitions_to_txn_manager    the side of a leader, which asks the coordinators
-//!   describe_transactions      the answers to admin clients
-//!   transaction_marker_channel_manager    sends markers to the leaders of partitions
-//!   transaction_log            the records of __transaction_state
-//!   transaction_metadata       one transactional id and its transitions
+//!   transaction_coordinator             request handling, partition loading and timeouts
+//!   add_partitions_to_txn_manager       leader-side partition verification
+//!   describe_transactions               admin requests
+//!   transaction_marker_channel_manager  marker delivery to partition leaders
+//!   transaction_log                     the __transaction_state record format
+//!   transaction_metadata                the state machine of one transactional id
 //! ```
-//! Imports go down.
+//! Each module imports only from modules listed below it.
 //!
-//! Before 3.6, a leader does not ask the coordinator whether its partition is in a transaction. A
-//! batch that arrives after its marker, in the same epoch, becomes a part of the producer's next
-//! transaction, and blocks consumers if there is none. KIP-890 mends that in two steps: leaders
-//! verify partitions (3.6), and with version 2 (4.0) every transaction has an epoch of its own.
+//! Before 3.6, a leader does not check with the coordinator that its partition is in a transaction.
+//! A batch that arrives after the marker, in the same epoch, becomes part of the producer's next
+//! transaction. If there is no next transaction, the batch blocks consumers. KIP-890 fixes this in
+//! two steps: leaders verify partitions (3.6), and transaction version 2 bumps the epoch for every
+//! transaction (4.0).
 
 mod add_partitions_to_txn_manager;
 mod describe_transactions;

@@ -1,9 +1,10 @@
-//! The transactional ids whose partition of `__transaction_state` this broker leads
+//! Coordinates the transactional ids whose `__transaction_state` partition this broker leads
 //! (`TransactionCoordinator`, `TransactionStateManager`).
 //!
-//! Every change is appended with acks=all before it takes effect and is answered. Until then, other
-//! requests for the id get CONCURRENT_TRANSACTIONS. EndTxn is answered as soon as the decision is
-//! stored: if this broker fails after that, the next coordinator writes the markers.
+//! Every state change is appended with acks=all before it takes effect and the response is sent.
+//! Until then, other requests for the same id fail with CONCURRENT_TRANSACTIONS. The EndTxn
+//! response is sent as soon as the decision is stored. If this broker fails after that, the next
+//! coordinator writes the markers.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -36,25 +37,25 @@ use crate::topic_names::{self, CONSUMER_OFFSETS, TRANSACTION_STATE, partition_fo
 #[derive(Debug)]
 pub enum TransactionOutput {
     Response(RequestId, Response),
-    /// Append these records with this internal request.
+    /// Append the records in this internal produce request.
     Append(RequestId, ProduceRequest),
 }
 
 pub struct TransactionCoordinator {
     config: Box<KafkaConfig>,
     partitions: SortedMap<i32, OwnedPartition>,
-    /// Changes that are being appended, by their internal requests.
+    /// Transitions that are being appended, keyed by internal request id.
     transitions: SortedMap<RequestId, Transition>,
     last_append: u64,
-    /// The level of the feature `transaction.version`.
+    /// The `transaction.version` feature level.
     transaction_version: i16,
-    /// The requests of leaders, each for several transactions: how many results are missing, and
-    /// the others.
+    /// Batched AddPartitionsToTxn requests from partition leaders, each with the number of
+    /// outstanding results and the response so far.
     batches: SortedMap<RequestId, (usize, m::AddPartitionsToTxnResponse)>,
     markers: TransactionMarkerChannelManager,
     timers: Timers<PeriodicTask>,
     outputs: Vec<TransactionOutput>,
-    /// Whether anything has happened since [`Self::take_outputs`].
+    /// Whether anything has happened since the last call to [`Self::take_outputs`].
     has_work: bool,
     next_wake: Option<Instant>,
 }
@@ -62,29 +63,29 @@ pub struct TransactionCoordinator {
 /// A partition of `__transaction_state` that this broker leads.
 struct OwnedPartition {
     coordinator_epoch: LeaderEpoch,
-    /// `None` once it is loaded.
+    /// `None` once the partition is loaded.
     reader: Option<PartitionReader>,
     transactions: SortedMap<Arc<str>, TransactionMetadata>,
-    /// The transactional ids with a [`Transition`].
+    /// The transactional ids with a pending [`Transition`].
     changing: SortedSet<Arc<str>>,
 }
 
 struct Transition {
     partition: i32,
     id: Arc<str>,
-    /// `None` if the id has expired.
+    /// The new state, or `None` if the transactional id has expired.
     to: Option<TransactionMetadata>,
     reply: Option<Reply>,
 }
 
-/// A request, with its response if it succeeds.
+/// A request and the response to send if it succeeds.
 struct Reply {
     request: RequestId,
     version: i16,
     response: Response,
 }
 
-/// The partition of a transactional id and its next state, `None` if it stays; or an error code.
+/// A transactional id's partition and next state (`None` if unchanged), or an error code.
 type TxnTransition = Result<(i32, Option<TransactionMetadata>), i16>;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -123,7 +124,8 @@ impl TransactionCoordinator {
         self.has_work
     }
 
-    /// Sends the markers that are due, and completes the transactions that have all of theirs.
+    /// Sends the markers that are due, and completes transactions whose markers have all been
+    /// written.
     pub fn take_outputs(
         &mut self,
         metadata: &MetadataCache,
@@ -131,7 +133,8 @@ impl TransactionCoordinator {
     ) -> Vec<TransactionOutput> {
         self.transaction_version = metadata.feature_level("transaction.version");
         for id in self.markers.poll(metadata, cx) {
-            // After partitions were added to the topic, an id can be in two of them.
+            // After partitions are added to `__transaction_state`, an id can appear in two
+            // partitions.
             let is_ready =
                 |owned: &OwnedPartition| owned.reader.is_none() && !owned.changing.contains(&id);
             let mut ready = self.partitions.iter().filter(|(_, owned)| is_ready(owned));
@@ -147,7 +150,7 @@ impl TransactionCoordinator {
         std::mem::take(&mut self.outputs)
     }
 
-    /// Handles inputs of its connections, and timeouts.
+    /// Handles connection events and timeouts.
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         self.has_work = true;
         self.markers.handle(input, cx);
@@ -175,7 +178,9 @@ impl TransactionCoordinator {
             now.saturating_sub_unsigned(self.config.transaction.id_expiration.as_millis());
         defect!(cx, KeepsTransactionsOpen => return);
         let mut transitions = Vec::new();
-        for (&partition, owned) in self.partitions.iter().filter(|(_, it)| it.reader.is_none()) {
+        for (&partition, owned) in
+            self.partitions.iter().filter(|(_, owned)| owned.reader.is_none())
+        {
             for (id, known) in &owned.transactions {
                 let to = match task {
                     _ if owned.changing.contains(id) => continue,
@@ -203,9 +208,10 @@ impl TransactionCoordinator {
     }
 }
 
-/// Partitions of `__transaction_state`.
+/// Loading and unloading `__transaction_state` partitions.
 impl TransactionCoordinator {
-    /// This broker has become the leader of a partition (`onElection`). Call [`Self::load`] next.
+    /// Called when this broker becomes the leader of a partition (`onElection`). Call
+    /// [`Self::load`] next.
     pub fn leader_elected(&mut self, partition: i32, coordinator_epoch: LeaderEpoch) {
         self.leader_resigned(partition);
         let owned = OwnedPartition {
@@ -217,28 +223,33 @@ impl TransactionCoordinator {
         self.partitions.insert(partition, owned);
     }
 
-    /// This broker no longer leads a partition (`onResignation`).
+    /// Called when this broker stops leading a partition (`onResignation`).
     pub fn leader_resigned(&mut self, partition: i32) {
         let Some(owned) = self.partitions.remove(&partition) else { return };
         owned.transactions.keys().for_each(|id| self.markers.remove(id));
-        let dropped = self.transitions.extract_if(|_, it| it.partition == partition);
-        for reply in dropped.filter_map(|(_, it)| it.reply).collect::<Vec<_>>() {
+        let dropped =
+            self.transitions.extract_if(|_, transition| transition.partition == partition);
+        for reply in dropped.filter_map(|(_, transition)| transition.reply).collect::<Vec<_>>() {
             self.respond(reply, error::NOT_COORDINATOR);
         }
     }
 
-    /// Gives up all partitions, because the logs are about to be closed.
+    /// Unloads all partitions, because the logs are about to be closed.
     pub fn shutdown(&mut self, cx: &mut BrokerContext<'_>) {
         self.markers.channels.close_all(cx);
         *self = Self::new(&self.config);
     }
 
-    /// Whether a partition can be read further after this disk response.
+    /// Whether a partition load is waiting for this disk operation.
     pub fn awaits(&self, ticket: Ticket) -> bool {
-        self.partitions.values().flat_map(|it| &it.reader).any(|it| it.blocked_on == Some(ticket))
+        self.partitions
+            .values()
+            .flat_map(|owned| &owned.reader)
+            .any(|reader| reader.blocked_on == Some(ticket))
     }
 
-    /// Reads all partitions that are not loaded yet, until the disk has to be waited for.
+    /// Reads all partitions that are not loaded yet, until each load finishes or blocks on the
+    /// disk.
     pub fn load(&mut self, replicas: &ReplicaManager, cx: &mut BrokerContext<'_>) {
         self.has_work = true;
         self.schedule_tasks(cx.now());
@@ -289,7 +300,10 @@ impl TransactionCoordinator {
         )]);
         let mut request = append_request(TRANSACTION_STATE, *partition, batch, timeout);
         defect!(cx, StoresTransactionsWithoutReplicas => request.acks = 1);
-        let owned = self.partitions.get_mut(partition).expect("the id was found there");
+        let owned = self
+            .partitions
+            .get_mut(partition)
+            .expect("the transactional id was found in this partition");
         owned.assert_valid_transition(id, to.as_ref(), &self.config);
         owned.changing.insert(id.clone());
         self.last_append += 1;
@@ -299,16 +313,20 @@ impl TransactionCoordinator {
         self.has_work = true;
     }
 
-    /// The record of an internal request is committed, or has failed with this error.
+    /// Handles the result of an internal append request: `code` is NONE if the record was
+    /// committed.
     pub fn append_completed(&mut self, append: RequestId, code: i16, cx: &mut BrokerContext<'_>) {
         let Some(Transition { partition, id, to, reply }) = self.transitions.remove(&append) else {
             return;
         };
         self.has_work = true;
-        let owned = self.partitions.get_mut(&partition).expect("transitions end with it");
+        let owned = self
+            .partitions
+            .get_mut(&partition)
+            .expect("transitions are dropped when their partition is unloaded");
         owned.changing.remove(&id);
         match to {
-            // No client repeats the last step of a transaction, so the coordinator does.
+            // No client retries the final step of a transaction, so the coordinator must.
             _ if code != error::NONE => owned.send_markers(&id, &[], &mut self.markers, cx.now()),
             None => drop(owned.transactions.remove(&id)),
             Some(to) => {
@@ -329,7 +347,8 @@ impl TransactionCoordinator {
 }
 
 impl OwnedPartition {
-    /// What `TransactionMetadata.prepareTransitionTo` throws an `IllegalStateException` for.
+    /// Asserts the conditions for which `TransactionMetadata.prepareTransitionTo` throws an
+    /// `IllegalStateException`.
     fn assert_valid_transition(
         &self,
         id: &str,
@@ -341,25 +360,25 @@ impl OwnedPartition {
         invariant!(
             mechanisms,
             self.reader.is_none(),
-            "{id} changes before its partition is loaded"
+            "{id} changed state before its partition was loaded"
         );
         invariant!(
             mechanisms,
             !self.changing.contains(id),
-            "{id} changes while its last change is being stored"
+            "{id} changed state while another transition was pending"
         );
         invariant!(
             mechanisms,
             TransactionMetadata::is_valid_transition(from, to),
-            "{id} cannot go from {:?} to {:?}",
-            from.map(|it| it.state),
-            to.map(|it| it.state)
+            "{id} cannot transition from {:?} to {:?}",
+            from.map(|txn| txn.state),
+            to.map(|txn| txn.state)
         );
         if let (Some(from), Some(to)) = (from, to) {
             invariant!(
                 mechanisms,
                 from.may_pass_to(to.producer),
-                "{id} cannot pass from {:?} to {:?}",
+                "{id} cannot change its producer from {:?} to {:?}",
                 from.producer,
                 to.producer
             );
@@ -372,7 +391,7 @@ impl OwnedPartition {
                 } else {
                     to.partitions.is_empty()
                 },
-                "{id} goes to {:?} with the partitions {:?}, after {:?}",
+                "{id} transitioned to {:?} with partitions {:?}, after {:?}",
                 to.state,
                 to.partitions,
                 from.partitions
@@ -384,12 +403,12 @@ impl OwnedPartition {
                 !ends_with_bump
                     || to.producer.epoch > from.producer.epoch
                     || from.producer.epoch == i16::MAX,
-                "{id} ends a transaction of version 2 without a new epoch"
+                "{id} ended a version 2 transaction without an epoch bump"
             );
             invariant!(
                 mechanisms,
                 from.state != TransactionState::Ongoing || to.started_at == from.started_at,
-                "the timeout of {id} begins again within a transaction"
+                "the timeout of {id} restarted during a transaction"
             );
         }
     }
@@ -412,8 +431,8 @@ impl OwnedPartition {
         });
     }
 
-    /// If a transaction is decided but not complete, completes it after these partitions have got
-    /// their markers.
+    /// If a transaction is prepared but not complete, sends markers to these partitions so that it
+    /// can complete.
     fn send_markers(
         &self,
         id: &Arc<str>,
@@ -430,9 +449,9 @@ impl OwnedPartition {
     }
 }
 
-/// Requests of producers.
+/// Producer requests.
 impl TransactionCoordinator {
-    /// Handles InitProducerId. At most one of the `producer_ids` is used, and there must be one.
+    /// Handles InitProducerId. `producer_ids` must not be empty, and at most one id is consumed.
     pub fn init_producer_id(
         &mut self,
         request: RequestId,
@@ -444,7 +463,7 @@ impl TransactionCoordinator {
     ) {
         let has_ids = !producer_ids.is_empty();
         let mut new_producer = || {
-            let id = producer_ids.next().expect("there are ids");
+            let id = producer_ids.next().expect("a producer id is available");
             cx.emit(BrokerEvent::ProducerIdGenerated(id));
             ProducerIdAndEpoch { id, epoch: 0 }
         };
@@ -473,9 +492,12 @@ impl TransactionCoordinator {
                 Err(error::CONCURRENT_TRANSACTIONS)
             }
             Ok((partition, owned)) => {
-                let current = Some(current).filter(|it| *it != ProducerIdAndEpoch::NONE);
+                let current =
+                    Some(current).filter(|producer| *producer != ProducerIdAndEpoch::NONE);
                 let mut to = match owned.transactions.get(&*id.0) {
-                    known if !has_ids && known.is_none_or(|it| it.producer.epoch >= EPOCH_MAX) => {
+                    known
+                        if !has_ids && known.is_none_or(|txn| txn.producer.epoch >= EPOCH_MAX) =>
+                    {
                         Err(error::COORDINATOR_LOAD_IN_PROGRESS)
                     }
                     Some(known) => known.prepare_init(
@@ -496,7 +518,7 @@ impl TransactionCoordinator {
             Ok((_, Some(to))) if to.state == TransactionState::Empty => {
                 reply(to.producer, error::NONE)
             }
-            // The producer asks again, and gets its epoch when the abort is complete.
+            // The producer retries, and receives its epoch once the abort is complete.
             Ok((_, to)) => {
                 to.iter().for_each(|to| report_fence(id, to, false, cx));
                 reply(ProducerIdAndEpoch::NONE, error::CONCURRENT_TRANSACTIONS)
@@ -514,8 +536,7 @@ impl TransactionCoordinator {
             .into()
     }
 
-    /// Handles the requests within a transaction, and those of admin clients. EndTxn may need one
-    /// of the `producer_ids`.
+    /// Handles transactional and admin requests. EndTxn may consume one of the `producer_ids`.
     pub fn handle_request(
         &mut self,
         request: RequestId,
@@ -538,8 +559,8 @@ impl TransactionCoordinator {
                     TopicPartition::new(CONSUMER_OFFSETS, partition_for(&body.group_id, count));
                 let id = body.transactional_id;
                 let decision =
-                    self.decide(&id, body.producer_id, body.producer_epoch, metadata, |it| {
-                        it.prepare_add_partitions([added].into(), now)
+                    self.decide(&id, body.producer_id, body.producer_epoch, metadata, |txn| {
+                        txn.prepare_add_partitions([added].into(), now)
                     });
                 self.carry_out(
                     &id,
@@ -561,8 +582,8 @@ impl TransactionCoordinator {
                 } else {
                     let result = TransactionResult::from_committed(body.committed);
                     let id = &body.transactional_id;
-                    self.decide(id, body.producer_id, body.producer_epoch, metadata, |it| {
-                        it.prepare_end(result)
+                    self.decide(id, body.producer_id, body.producer_epoch, metadata, |txn| {
+                        txn.prepare_end(result)
                     })
                 };
                 defect!(cx, RefusesAborts if !body.committed => {
@@ -571,7 +592,8 @@ impl TransactionCoordinator {
                 self.carry_out(&body.transactional_id, decision, reply(response.into()), cx);
             }
             Request::DescribeTransactions(body) => {
-                // Each only once: a short request could ask for a large one a million times.
+                // Deduplicate, because a small request could name a large transaction a million
+                // times.
                 let ids: SortedSet<_> = body.transactional_ids.into_iter().collect();
                 let described = ids.iter().map(|id| {
                     let found = self.find(id, metadata).and_then(|(_, owned)| {
@@ -593,11 +615,12 @@ impl TransactionCoordinator {
                 };
                 self.respond(reply(response.into()), error::NONE);
             }
-            other => unreachable!("{} is answered elsewhere", other.api().name()),
+            other => unreachable!("{} is handled elsewhere", other.api().name()),
         }
     }
 
-    /// A producer's request has one transaction. Since version 4, the request is a leader's.
+    /// Handles AddPartitionsToTxn. A producer's request contains one transaction. Version 4 and
+    /// later are sent by partition leaders.
     fn handle_add_partitions(
         &mut self,
         request: RequestId,
@@ -622,23 +645,27 @@ impl TransactionCoordinator {
             return self.respond(Reply { request, version, response }, error::NONE);
         }
         self.batches.insert(request, (body.transactions.len(), Default::default()));
-        for asked in body.transactions {
-            let (partitions, result) = partitions_to_add(&asked, is_from_leader, metadata);
-            let id = &asked.transactional_id;
+        for requested in body.transactions {
+            let (partitions, result) = partitions_to_add(&requested, is_from_leader, metadata);
+            let id = &requested.transactional_id;
             let decision = partitions.and_then(|added| {
-                if asked.verify_only {
-                    let (partition, known) =
-                        self.find_producer(id, asked.producer_id, asked.producer_epoch, metadata)?;
+                if requested.verify_only {
+                    let (partition, known) = self.find_producer(
+                        id,
+                        requested.producer_id,
+                        requested.producer_epoch,
+                        metadata,
+                    )?;
                     return known.verify(&added).map(|()| (partition, None));
                 }
                 if is_from_leader {
                     self.check_unchanging(id, metadata)?;
                 }
-                self.decide(id, asked.producer_id, asked.producer_epoch, metadata, |it| {
-                    defect!(cx, KeepsTransactionStartTime if it.started_at >= 0 => {
-                        return it.prepare_add_partitions(added, it.started_at);
+                self.decide(id, requested.producer_id, requested.producer_epoch, metadata, |txn| {
+                    defect!(cx, KeepsTransactionStartTime if txn.started_at >= 0 => {
+                        return txn.prepare_add_partitions(added, txn.started_at);
                     });
-                    it.prepare_add_partitions(added, now)
+                    txn.prepare_add_partitions(added, now)
                 })
             });
             let response =
@@ -647,7 +674,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// EndTxn with version 2 of transactions. The `response` gets the producer of the next one.
+    /// Handles EndTxn with transaction version 2. Sets the producer id and epoch for the next
+    /// transaction in `response`.
     fn decide_end_with_epoch_bump(
         &self,
         body: &m::EndTxnRequest,
@@ -694,7 +722,8 @@ impl TransactionCoordinator {
         if owned.changing.contains(id) { Err(error::CONCURRENT_TRANSACTIONS) } else { Ok(()) }
     }
 
-    /// The partition and the state of a transactional id, if this is its current producer.
+    /// Returns a transactional id's partition and state, if the given producer is its current
+    /// producer.
     fn find_producer(
         &self,
         id: &str,
@@ -703,7 +732,7 @@ impl TransactionCoordinator {
         metadata: &MetadataCache,
     ) -> Result<(i32, &TransactionMetadata), i16> {
         let (partition, owned) = self.find(id, metadata)?;
-        let known = owned.transactions.get(id).filter(|it| it.producer.id == producer_id.0);
+        let known = owned.transactions.get(id).filter(|txn| txn.producer.id == producer_id.0);
         let known = known.ok_or(error::INVALID_PRODUCER_ID_MAPPING)?;
         defect!(self.config.mechanisms, AcceptsFencedProducers => epoch = known.producer.epoch);
         if epoch == known.producer.epoch {
@@ -713,7 +742,7 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Calls `prepare` if this is the current producer of the transactional id.
+    /// Calls `prepare` if the given producer is the transactional id's current producer.
     fn decide(
         &self,
         id: &str,
@@ -752,9 +781,9 @@ impl TransactionCoordinator {
         match &mut response {
             Response::AddPartitionsToTxn(body) => {
                 let topics =
-                    body.results_by_transaction.iter_mut().flat_map(|it| &mut it.topic_results);
-                let results = topics.flat_map(|it| &mut it.results_by_partition);
-                for result in results.filter(|it| it.partition_error_code == error::NONE) {
+                    body.results_by_transaction.iter_mut().flat_map(|txn| &mut txn.topic_results);
+                let results = topics.flat_map(|topic| &mut topic.results_by_partition);
+                for result in results.filter(|result| result.partition_error_code == error::NONE) {
                     result.partition_error_code = code;
                 }
                 if !self.complete_batch(request, body) {
@@ -770,8 +799,8 @@ impl TransactionCoordinator {
         self.has_work = true;
     }
 
-    /// Takes the result for one transaction of a request. If that was the last one, makes it the
-    /// whole response, for all versions, and returns true.
+    /// Records the result for one transaction of a batched request. After the last result, builds
+    /// the complete response, in the layouts of all versions, and returns true.
     fn complete_batch(
         &mut self,
         request: RequestId,
@@ -790,17 +819,17 @@ impl TransactionCoordinator {
     }
 }
 
-/// The partitions for one transaction and their result. If one cannot be added, none is
-/// (`KafkaApis.handleAddPartitionsToTxnRequest`).
+/// The partitions to add to one transaction, and the result to report for them. If any partition
+/// cannot be added, no partition is added (`KafkaApis.handleAddPartitionsToTxnRequest`).
 fn partitions_to_add(
-    asked: &AddPartitionsToTxnTransaction,
+    requested: &AddPartitionsToTxnTransaction,
     is_from_leader: bool,
     metadata: &MetadataCache,
 ) -> (Result<SortedSet<TopicPartition>, i16>, AddPartitionsToTxnResult) {
     let mut added = Ok(SortedSet::new());
-    let mut response =
-        AddPartitionsToTxnResult::default().with_transactional_id(asked.transactional_id.clone());
-    for topic in &asked.topics {
+    let mut response = AddPartitionsToTxnResult::default()
+        .with_transactional_id(requested.transactional_id.clone());
+    for topic in &requested.topics {
         let results = topic.partitions.iter().map(|&index| {
             let code = match metadata.partition_metadata(&topic.name, index) {
                 _ if topic_names::is_internal(&topic.name) && !is_from_leader => {

@@ -1,5 +1,5 @@
-//! The records of `__transaction_state` in Kafka's binary format (`TransactionLog`). Without a
-//! value, a record deletes its transactional id.
+//! The `__transaction_state` records in Kafka's binary format (`TransactionLog`). A record without
+//! a value is a tombstone for its transactional id.
 
 use kafka_wire::codec::Encoding;
 use kafka_wire::id::TransactionResult::{Abort, Commit};
@@ -12,7 +12,7 @@ use crate::coordinator::internal_topic::{read_versioned, write_versioned};
 use crate::event::TransactionState::{self, Complete, Empty, Ongoing, Prepare};
 use crate::wire_lists::group_by_topic;
 
-/// By their numbers in records.
+/// The transaction states, indexed by the id that records store.
 pub const STATES: [TransactionState; 6] =
     [Empty, Ongoing, Prepare(Commit), Prepare(Abort), Complete(Commit), Complete(Abort)];
 
@@ -41,7 +41,7 @@ fn encoding(version: i16) -> Encoding {
     Encoding { version, is_flexible: version > 0 }
 }
 
-/// `level` is that of `transaction.version`. `timestamp` is in ms since 1970.
+/// `level` is the `transaction.version` level. `timestamp` is in milliseconds since the Unix epoch.
 pub fn to_record(
     id: &str,
     metadata: Option<&TransactionMetadata>,
@@ -49,18 +49,22 @@ pub fn to_record(
     timestamp: i64,
 ) -> Record {
     let key = write_versioned(&id.to_owned(), encoding(0));
-    let value = metadata.map(|it| write_versioned(&to_value(it), encoding(level.min(1))));
+    let value = metadata.map(|txn| write_versioned(&to_value(txn), encoding(level.min(1))));
     Record { timestamp, key: Some(key), value }
 }
 
 fn to_value(metadata: &TransactionMetadata) -> TransactionLogValue {
-    let topics = group_by_topic(metadata.partitions.iter().map(|it| (it.clone(), it.partition)));
+    let topics =
+        group_by_topic(metadata.partitions.iter().map(|name| (name.clone(), name.partition)));
     let topics = topics.map(|(name, partitions)| TransactionTopic { name, partitions });
     TransactionLogValue {
         producer_id: metadata.producer.id,
         producer_epoch: metadata.producer.epoch,
         timeout_ms: metadata.timeout_ms,
-        state: STATES.iter().position(|it| *it == metadata.state).expect("all are listed") as i8,
+        state: STATES
+            .iter()
+            .position(|state| *state == metadata.state)
+            .expect("all states are listed") as i8,
         topics: (metadata.state != Empty).then(|| topics.collect()),
         updated_at: metadata.updated_at,
         started_at: metadata.started_at,
@@ -97,9 +101,9 @@ pub fn from_record(record: &Record) -> Option<(String, Option<TransactionMetadat
 mod tests {
     use super::*;
 
-    /// Written by hand from the schemas in `TransactionLog`.
+    /// The expected bytes were derived by hand from the schemas in `TransactionLog`.
     #[test]
-    fn records_have_the_format_of_kafka() {
+    fn records_match_the_kafka_format() {
         let metadata = TransactionMetadata {
             state: Prepare(Abort),
             partitions: [1, 2].map(|number| TopicPartition::new("t", number)).into(),
@@ -108,7 +112,7 @@ mod tests {
             ..TransactionMetadata::new(ProducerIdAndEpoch { id: 7, epoch: 8 }, 9)
         };
         let value = write_versioned(&to_value(&metadata), encoding(0));
-        let hex: String = value.iter().map(|it| format!("{it:02x}")).collect();
+        let hex: String = value.iter().map(|byte| format!("{byte:02x}")).collect();
         let expected = "0000 0000000000000007 0008 00000009 03 00000001 0001 74 00000002 00000001 \
                         00000002 0000000000000006 0000000000000005";
         assert_eq!(hex, expected.replace(' ', ""));

@@ -1,5 +1,5 @@
-//! Sends the markers of decided transactions to the leaders of their partitions, until each has
-//! committed them (`TransactionMarkerChannelManager`). A broker gets one request at a time.
+//! Sends the markers of prepared transactions to the partition leaders, retrying until each marker
+//! is committed (`TransactionMarkerChannelManager`). At most one request per broker is in flight.
 
 use std::sync::Arc;
 
@@ -17,15 +17,15 @@ use crate::event::BrokerContext;
 use crate::metadata_cache::MetadataCache;
 use crate::topic_names::TRANSACTION_STATE;
 
-/// The pause after a failure. Kafka has it only before it connects again.
+/// The backoff after any failure. Kafka backs off only before reconnecting.
 const BACKOFF: Duration = Duration::from_millis(50);
 
 pub struct TransactionMarkerChannelManager {
     pub channels: ChannelManager,
     listener: String,
-    /// By transactional id.
+    /// Pending markers, keyed by transactional id.
     pending: SortedMap<Arc<str>, PendingMarkers>,
-    /// Not later than the next attempt for any partition.
+    /// The next wake-up time, which is no later than the next attempt for any partition.
     next_attempt: Option<Instant>,
 }
 
@@ -33,9 +33,9 @@ struct PendingMarkers {
     producer: ProducerIdAndEpoch,
     transaction_version: i16,
     marker: EndTransactionMarker,
-    /// Those that do not have the marker yet.
+    /// The partitions that do not have the marker yet.
     partitions: SortedMap<TopicPartition, MarkerDelivery>,
-    /// When they are reported as written, at the earliest.
+    /// The earliest time at which the markers are reported as written.
     complete_at: Instant,
 }
 
@@ -59,7 +59,8 @@ impl TransactionMarkerChannelManager {
         Instant::earliest([self.channels.wake_at(), self.next_attempt])
     }
 
-    /// Without partitions, the transaction is only reported as written after a pause.
+    /// Queues a transaction's markers. If there are no partitions, the markers are reported as
+    /// written after a backoff.
     pub fn add(
         &mut self,
         id: Arc<str>,
@@ -70,7 +71,7 @@ impl TransactionMarkerChannelManager {
     ) {
         let complete_at = if partitions.is_empty() { now + BACKOFF } else { now };
         let partitions =
-            partitions.iter().map(|it| (it.clone(), MarkerDelivery::Due(now))).collect();
+            partitions.iter().map(|name| (name.clone(), MarkerDelivery::Due(now))).collect();
         let TransactionMetadata { producer, version: transaction_version, .. } = *transaction;
         let pending =
             PendingMarkers { producer, transaction_version, marker, partitions, complete_at };
@@ -81,7 +82,7 @@ impl TransactionMarkerChannelManager {
         self.pending.remove(id);
     }
 
-    /// Handles inputs of the connections, and timeouts.
+    /// Handles connection events and timeouts.
     pub fn handle(&mut self, input: &Input, cx: &mut BrokerContext<'_>) {
         let mut responses = Vec::new();
         self.channels.handle(input, cx, &mut responses);
@@ -90,8 +91,11 @@ impl TransactionMarkerChannelManager {
             let Response::WriteTxnMarkers(response) = response else { continue };
             self.pending.retain(|_, pending| pending.handle_response(broker, &response, retry));
         }
-        // What is left has failed with its connection. The broker may return at another address.
-        for delivery in self.pending.values_mut().flat_map(|it| it.partitions.values_mut()) {
+        // Markers that are still in flight were lost with their connection. The broker may restart
+        // with a different address.
+        for delivery in
+            self.pending.values_mut().flat_map(|markers| markers.partitions.values_mut())
+        {
             if let MarkerDelivery::InFlight(broker) = *delivery
                 && self.channels.queued(broker).unwrap_or(0) == 0
             {
@@ -141,8 +145,9 @@ impl TransactionMarkerChannelManager {
         for (leader, request) in requests {
             self.channels.send_request(leader, request.into(), cx);
         }
-        let written =
-            self.pending.extract_if(|_, it| it.partitions.is_empty() && it.complete_at <= now);
+        let written = self
+            .pending
+            .extract_if(|_, markers| markers.partitions.is_empty() && markers.complete_at <= now);
         let written = written.map(|(id, _)| id).collect();
         self.next_attempt = (!self.pending.is_empty()).then(|| now + BACKOFF);
         written
@@ -159,7 +164,7 @@ impl PendingMarkers {
             .with_transaction_version(self.transaction_version as i8)
     }
 
-    /// Returns `false` if a later coordinator has taken over
+    /// Returns `false` if a newer coordinator has taken over
     /// (`TransactionMarkerRequestCompletionHandler`).
     fn handle_response(
         &mut self,
@@ -167,8 +172,9 @@ impl PendingMarkers {
         response: &m::WriteTxnMarkersResponse,
         retry: MarkerDelivery,
     ) -> bool {
-        let results = response.markers.iter().filter(|it| it.producer_id.0 == self.producer.id);
-        for topic in results.flat_map(|it| &it.topics) {
+        let results =
+            response.markers.iter().filter(|marker| marker.producer_id.0 == self.producer.id);
+        for topic in results.flat_map(|marker| &marker.topics) {
             for result in &topic.partitions {
                 let name = TopicPartition::new(&*topic.name.0, result.partition_index);
                 if self.partitions.get(&name) != Some(&MarkerDelivery::InFlight(broker)) {

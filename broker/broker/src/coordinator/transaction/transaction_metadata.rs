@@ -7,10 +7,11 @@
 //!                    │                        └───────────────────────────────────────┘  │
 //!                    └─────────────────────────── InitProducerId ────────────────────────┘
 //! ```
-//! With version 2 (KIP-890), the step to `Prepare` begins a new epoch, and an abort needs no
-//! partitions.
+//! With transaction version 2 (KIP-890), the transition to `Prepare` bumps the epoch, and a
+//! transaction without partitions can be aborted.
 //!
-//! Methods return the next state or an error code. It takes effect when it is committed in the log.
+//! Methods return the next state or an error code. The new state takes effect once it is committed
+//! to the log.
 
 use kafka_wire::error;
 use kafka_wire::id::{ProducerIdAndEpoch, TopicPartition, TransactionResult};
@@ -18,29 +19,29 @@ use machine::SortedSet;
 
 use crate::event::TransactionState;
 
-/// The last epoch that a producer gets. One more is needed to fence it.
+/// The highest epoch that is given to a producer. The epoch above it is reserved for fencing.
 pub const EPOCH_MAX: i16 = i16::MAX - 1;
 
-/// The level of `transaction.version` since which every transaction has an epoch of its own.
+/// The first `transaction.version` level that bumps the epoch for every transaction.
 pub const EPOCH_BUMP_VERSION: i16 = 2;
 
-/// Times are in ms since 1970.
+/// The state of a transactional id. Times are in milliseconds since the Unix epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionMetadata {
     pub producer: ProducerIdAndEpoch,
-    /// The producer before it asked for a new epoch itself, to recognise a repeated request
-    /// (KIP-360). Not stored.
+    /// The producer id and epoch before the producer requested an epoch bump, used to detect a
+    /// retried request (KIP-360). Not persisted.
     pub last_producer: Option<ProducerIdAndEpoch>,
-    /// The id before the last change, -1 if unknown.
+    /// The producer id before the last change, or -1 if unknown.
     pub previous_producer_id: i64,
-    /// The id after this transaction, which has used the last epoch; otherwise -1.
+    /// The producer id to use after this transaction if the epochs are exhausted, otherwise -1.
     pub next_producer_id: i64,
-    /// The version of the transaction that has ended last.
+    /// The transaction version of the most recently ended transaction.
     pub version: i16,
     pub timeout_ms: i32,
     pub state: TransactionState,
     pub partitions: SortedSet<TopicPartition>,
-    /// -1 without a transaction.
+    /// The transaction's start time, or -1 if there is no transaction.
     pub started_at: i64,
     pub updated_at: i64,
 }
@@ -61,8 +62,8 @@ impl TransactionMetadata {
         }
     }
 
-    /// For InitProducerId: the next epoch, or first the abort of an ongoing transaction. A producer
-    /// that only wants a new epoch names its `current` one.
+    /// The transition for InitProducerId: bumps the epoch, or first aborts an ongoing transaction.
+    /// A producer that only wants an epoch bump passes its `current` id and epoch.
     pub fn prepare_init(
         &self,
         current: Option<ProducerIdAndEpoch>,
@@ -70,15 +71,15 @@ impl TransactionMetadata {
         version: i16,
         new_producer: impl FnOnce() -> ProducerIdAndEpoch,
     ) -> Result<Self, i16> {
-        let is_repeated = current.is_some() && current == self.last_producer;
+        let is_retry = current.is_some() && current == self.last_producer;
         let producer = match self.state {
-            _ if !is_repeated && current.is_some_and(|it| it.id != self.producer.id) => {
+            _ if !is_retry && current.is_some_and(|producer| producer.id != self.producer.id) => {
                 return Err(error::PRODUCER_FENCED);
             }
             TransactionState::Prepare(_) => return Err(error::CONCURRENT_TRANSACTIONS),
             TransactionState::Ongoing => return Ok(self.prepare_fence(version)),
-            _ if is_repeated => self.producer,
-            _ if current.is_some_and(|it| it != self.producer) => {
+            _ if is_retry => self.producer,
+            _ if current.is_some_and(|producer| producer != self.producer) => {
                 return Err(error::PRODUCER_FENCED);
             }
             _ if self.producer.epoch >= EPOCH_MAX => new_producer(),
@@ -87,8 +88,8 @@ impl TransactionMetadata {
         Ok(Self { last_producer: current, ..Self::new(producer, timeout_ms) })
     }
 
-    /// Aborts the ongoing transaction in a new epoch. The markers bring it to the partitions, which
-    /// then reject the producer.
+    /// Aborts the ongoing transaction with a bumped epoch. The markers carry that epoch to the
+    /// partitions, which then reject the old producer.
     pub fn prepare_fence(&self, version: i16) -> Self {
         let state = TransactionState::Prepare(TransactionResult::Abort);
         let last_producer = (version >= EPOCH_BUMP_VERSION).then_some(self.producer);
@@ -99,7 +100,7 @@ impl TransactionMetadata {
         ProducerIdAndEpoch { epoch: self.producer.epoch.saturating_add(1), ..self.producer }
     }
 
-    /// `None` if the partitions were added before.
+    /// Returns `None` if the partitions are already in the transaction.
     pub fn prepare_add_partitions(
         &self,
         mut partitions: SortedSet<TopicPartition>,
@@ -131,9 +132,9 @@ impl TransactionMetadata {
         }
     }
 
-    /// The same for version 2 (`TransactionCoordinator.endTransaction`). A request in the epoch
-    /// before the current one counts as a repetition. `new_producer_id` is only called if the
-    /// epochs are used up.
+    /// Like [`Self::prepare_end`], for transaction version 2
+    /// (`TransactionCoordinator.endTransaction`). A request with the previous epoch is treated as a
+    /// retry. `new_producer_id` is only called if the epochs are exhausted.
     pub fn prepare_end_with_epoch_bump(
         &self,
         from: ProducerIdAndEpoch,
@@ -148,12 +149,12 @@ impl TransactionMetadata {
         if from.id != self.producer.id && !has_changed_id {
             return Err(error::INVALID_PRODUCER_ID_MAPPING);
         }
-        let is_repeated = has_changed_id || from.epoch.checked_add(1) == Some(self.producer.epoch);
+        let is_retry = has_changed_id || from.epoch.checked_add(1) == Some(self.producer.epoch);
         let started_at = match self.state {
-            // Its completion is pending, which Kafka checks before the epoch (KAFKA-18464).
+            // Kafka checks for a pending completion before it checks the epoch (KAFKA-18464).
             Prepare(_) => return Err(error::CONCURRENT_TRANSACTIONS),
-            Complete(known) if is_repeated && known == result => return Ok(None),
-            Complete(_) if is_repeated => return Err(error::INVALID_TXN_STATE),
+            Complete(known) if is_retry && known == result => return Ok(None),
+            Complete(_) if is_retry => return Err(error::INVALID_TXN_STATE),
             _ if from != self.producer => return Err(error::PRODUCER_FENCED),
             Ongoing => self.started_at,
             Empty | Complete(_) if result == TransactionResult::Abort => now,
@@ -165,7 +166,7 @@ impl TransactionMetadata {
         Ok(Some(Self { state: Prepare(result), started_at, next_producer_id, ..fenced }))
     }
 
-    /// The producer that may begin the next transaction.
+    /// The producer id and epoch for the next transaction.
     pub fn next_producer(&self) -> ProducerIdAndEpoch {
         match self.next_producer_id {
             -1 => self.producer,
@@ -186,7 +187,7 @@ impl TransactionMetadata {
         })
     }
 
-    /// Whether leaders may append for these partitions
+    /// Whether the transaction's records may be appended to these partitions
     /// (`TransactionCoordinator.handleVerifyPartitionsInTransaction`).
     pub fn verify(&self, partitions: &SortedSet<TopicPartition>) -> Result<(), i16> {
         match self.state {
@@ -196,22 +197,24 @@ impl TransactionMetadata {
         }
     }
 
-    /// `TransactionMetadata.validPreviousStates`. `None` is an id that is unknown or expires.
+    /// `TransactionMetadata.validPreviousStates`. `None` represents an unknown or expired
+    /// transactional id.
     pub fn is_valid_transition(from: Option<&Self>, to: Option<&Self>) -> bool {
         use TransactionState::{Complete, Empty, Ongoing, Prepare};
-        match (from.map(|it| it.state), to.map(|it| it.state)) {
+        match (from.map(|txn| txn.state), to.map(|txn| txn.state)) {
             (None, Some(Empty)) => true,
             (Some(Empty | Complete(_)), None | Some(Empty | Ongoing)) => true,
             (Some(Ongoing), Some(Ongoing | Prepare(_))) => true,
             (Some(Empty | Complete(_)), Some(Prepare(TransactionResult::Abort))) => {
-                to.is_some_and(|it| it.version >= EPOCH_BUMP_VERSION)
+                to.is_some_and(|txn| txn.version >= EPOCH_BUMP_VERSION)
             }
             (Some(Prepare(decided)), Some(Complete(result))) => decided == result,
             _ => false,
         }
     }
 
-    /// Whether this producer may come next: epochs never go back, and the id stays until they end.
+    /// Whether `next` is a valid successor: the epoch never decreases, and the producer id changes
+    /// only when the epochs are exhausted.
     pub fn may_pass_to(&self, next: ProducerIdAndEpoch) -> bool {
         self.producer.epoch >= EPOCH_MAX
             || (next.id == self.producer.id && next.epoch >= self.producer.epoch)
@@ -222,7 +225,7 @@ impl TransactionMetadata {
             && now.saturating_sub(self.started_at) > self.timeout_ms.into()
     }
 
-    /// Whether there is no transaction, and was none after this time.
+    /// Whether the transactional id has no open transaction and has been idle since this time.
     pub fn is_unused_since(&self, time: i64) -> bool {
         matches!(self.state, TransactionState::Empty | TransactionState::Complete(_))
             && self.updated_at <= time

@@ -1,4 +1,4 @@
-//! The znodes are the same, byte for byte, as in a real cluster of 2.3.0.
+//! Checks that the znodes match those of a real Kafka 2.3.0 cluster byte for byte.
 
 use kafka_wire::release::table;
 use machine::SortedMap;
@@ -30,7 +30,7 @@ fn registered(endpoints: Vec<Endpoint>, rack: Option<&str>) -> BrokerInfo {
 }
 
 #[test]
-fn the_registration_of_a_broker() {
+fn broker_registration_json() {
     let broker = registered(vec![plain(9091)], None);
     let json = concat!(
         r#"{"listener_security_protocol_map":{"PLAINTEXT":"PLAINTEXT"},"#,
@@ -42,7 +42,7 @@ fn the_registration_of_a_broker() {
 }
 
 #[test]
-fn the_registration_of_a_broker_with_a_rack_and_two_listeners() {
+fn broker_registration_json_with_a_rack_and_two_listeners() {
     let outside = Endpoint { name: "OUTSIDE".into(), host: "::1".into(), port: 19092 };
     let mut broker = registered(vec![outside, plain(9092)], Some("r1"));
     broker.security_protocols.insert("OUTSIDE".into(), "SSL".into());
@@ -58,7 +58,7 @@ fn the_registration_of_a_broker_with_a_rack_and_two_listeners() {
 }
 
 #[test]
-fn the_state_of_a_partition() {
+fn partition_state_json() {
     let json = r#"{"controller_epoch":2,"leader":-1,"version":1,"leader_epoch":1,"isr":[1,2]}"#;
     let state = TopicPartitionState {
         controller_epoch: ControllerEpoch(2),
@@ -76,7 +76,7 @@ fn the_state_of_a_partition() {
 }
 
 #[test]
-fn partitions_have_the_order_of_scala_maps() {
+fn partitions_are_in_scala_map_order() {
     let six: [(i32, &[i32]); 6] = [
         (0, &[2, 3, 1]),
         (1, &[3, 1, 2]),
@@ -101,13 +101,16 @@ fn partitions_have_the_order_of_scala_maps() {
 }
 
 #[test]
-fn the_topic_znode_of_2_5_also_lists_reassignments() {
-    let one = assignment(&[(0, &[1])]);
-    assert_eq!(text(topic_json(&one, table::V2_3)), r#"{"version":1,"partitions":{"0":[1]}}"#);
+fn the_topic_znode_lists_reassignments_in_2_5() {
+    let single_partition = assignment(&[(0, &[1])]);
+    assert_eq!(
+        text(topic_json(&single_partition, table::V2_3)),
+        r#"{"version":1,"partitions":{"0":[1]}}"#
+    );
     let json =
         r#"{"version":2,"partitions":{"0":[1]},"adding_replicas":{},"removing_replicas":{}}"#;
-    assert_eq!(text(topic_json(&one, table::V2_5)), json);
-    assert_eq!(topic_from_json(json.as_bytes()), Some(one));
+    assert_eq!(text(topic_json(&single_partition, table::V2_5)), json);
+    assert_eq!(topic_from_json(json.as_bytes()), Some(single_partition));
     assert_eq!(topic_from_json(br#"{"partitions":{"x":[1]}}"#), None);
 }
 
@@ -132,7 +135,7 @@ fn small_znodes() {
 }
 
 #[test]
-fn a_cluster_id_has_22_letters() {
+fn a_cluster_id_has_22_characters() {
     let json = r#"{"version":"1","id":"igYE2MDXQ1mFXdO2dyHbKg"}"#;
     assert_eq!(text(cluster_id_json("igYE2MDXQ1mFXdO2dyHbKg")), json);
     assert_eq!(cluster_id_from_json(json.as_bytes()).as_deref(), Some("igYE2MDXQ1mFXdO2dyHbKg"));
@@ -144,7 +147,7 @@ fn a_cluster_id_has_22_letters() {
 }
 
 #[test]
-fn configs_have_the_order_of_java_properties() {
+fn configs_are_in_java_properties_order() {
     assert_eq!(text(config_json(&SortedMap::new())), r#"{"version":1,"config":{}}"#);
     let json = concat!(
         r#"{"version":1,"config":{"min.insync.replicas":"2","#,
@@ -156,7 +159,7 @@ fn configs_have_the_order_of_java_properties() {
 
 proptest! {
     #[test]
-    fn what_is_written_can_be_read(
+    fn znodes_round_trip(
         texts in prop::collection::btree_map(".{0,8}", ".{0,8}", 0..20),
         partitions in prop::collection::btree_map(
             0..200, prop::collection::vec((0..9).prop_map(BrokerId), 0..4), 0..40,

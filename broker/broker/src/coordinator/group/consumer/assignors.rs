@@ -1,21 +1,22 @@
-//! The assignors of the coordinator (`UniformAssignor`, `RangeAssignor`). Members get as many
-//! partitions as in Kafka, and keep as many. Which ones move depends there on the order of hashes.
+//! The server-side assignors (`UniformAssignor`, `RangeAssignor`). Each member receives and retains
+//! the same number of partitions as in Kafka. The specific partitions that move may differ, because
+//! in Kafka that depends on hash order.
 
 use kafka_wire::id::Uuid;
 use machine::{SortedMap, SortedSet};
 
-/// The id of a topic and the number of a partition.
+/// A topic id and a partition number.
 pub type PartitionId = (Uuid, i32);
 pub type Assignment = SortedSet<PartitionId>;
 
-/// What an assignor knows of a member.
+/// An assignor's view of a group member.
 pub struct Subscriber {
     pub topics: SortedSet<Uuid>,
-    /// Its last target.
+    /// The member's previous target assignment.
     pub assignment: Assignment,
 }
 
-/// Replaces the assignments of the `members`. `topics` has the number of partitions of each topic.
+/// Replaces the assignments of the `members`. `topics` holds the partition count of each topic.
 pub fn assign(assignor: &str, topics: &SortedMap<Uuid, i32>, members: &mut [Subscriber]) {
     if assignor == "range" {
         assign_ranges(topics, members);
@@ -24,12 +25,13 @@ pub fn assign(assignor: &str, topics: &SortedMap<Uuid, i32>, members: &mut [Subs
     }
 }
 
-/// Of each topic, its members get consecutive partitions, and the first ones one more.
+/// For each topic, assigns consecutive partition ranges to its subscribers. The first members each
+/// receive one extra partition if the count does not divide evenly.
 fn assign_ranges(topics: &SortedMap<Uuid, i32>, members: &mut [Subscriber]) {
     members.iter_mut().for_each(|member| member.assignment.clear());
     for (&topic, &count) in topics {
         let mut subscribers: Vec<_> =
-            members.iter_mut().filter(|it| it.topics.contains(&topic)).collect();
+            members.iter_mut().filter(|member| member.topics.contains(&topic)).collect();
         let mut next = 0;
         let mut members_left = subscribers.len() as u32;
         for member in &mut subscribers {
@@ -41,7 +43,7 @@ fn assign_ranges(topics: &SortedMap<Uuid, i32>, members: &mut [Subscriber]) {
     }
 }
 
-/// Members keep their partitions, unless another one that could have them has two fewer.
+/// A member keeps a partition unless another eligible member has at least two fewer partitions.
 fn assign_uniformly(topics: &SortedMap<Uuid, i32>, members: &mut [Subscriber]) {
     let mut owners = SortedMap::new();
     for (index, Subscriber { topics: subscribed, assignment }) in members.iter_mut().enumerate() {
@@ -61,12 +63,13 @@ fn assign_uniformly(topics: &SortedMap<Uuid, i32>, members: &mut [Subscriber]) {
     let mut has_moved = true;
     while std::mem::take(&mut has_moved) {
         for (partition, owner) in &mut owners {
-            let to = least_loaded(*partition, members).expect("its owner is subscribed");
+            let to = least_loaded(*partition, members)
+                .expect("a partition's owner subscribes to its topic");
             let load = members[*owner].assignment.len();
-            // Only from those with the most, so that no more partitions move than necessary.
-            let mut rivals = members.iter().filter(|it| it.topics == members[*owner].topics);
+            // Take partitions only from the most loaded members, to minimise partition movement.
+            let mut peers = members.iter().filter(|member| member.topics == members[*owner].topics);
             if members[to].assignment.len() + 2 <= load
-                && rivals.all(|it| it.assignment.len() <= load)
+                && peers.all(|peer| peer.assignment.len() <= load)
             {
                 members[*owner].assignment.remove(partition);
                 members[to].assignment.insert(*partition);
@@ -86,9 +89,9 @@ fn least_loaded((topic, _): PartitionId, members: &[Subscriber]) -> Option<usize
 mod tests {
     use super::*;
 
-    /// Members join one after the other, and then leave.
+    /// Members join one by one and then leave.
     #[test]
-    fn each_partition_has_one_owner_and_few_move() {
+    fn each_partition_has_one_owner_and_movement_is_minimal() {
         let topics = SortedMap::from([(Uuid(1), 7), (Uuid(2), 5)]);
         let new =
             || Subscriber { topics: [Uuid(1), Uuid(2)].into(), assignment: Assignment::new() };
@@ -96,10 +99,12 @@ mod tests {
             let mut members = Vec::new();
             for size in (1..=14).chain((1..14).rev()) {
                 members.resize_with(size, new);
-                let before: Vec<_> = members.iter().map(|it| it.assignment.clone()).collect();
+                let before: Vec<_> =
+                    members.iter().map(|member| member.assignment.clone()).collect();
                 assign(assignor, &topics, &mut members);
-                let loads: Vec<_> = members.iter().map(|it| it.assignment.len()).collect();
-                let all: Assignment = members.iter().flat_map(|it| it.assignment.clone()).collect();
+                let loads: Vec<_> = members.iter().map(|member| member.assignment.len()).collect();
+                let all: Assignment =
+                    members.iter().flat_map(|member| member.assignment.clone()).collect();
                 assert_eq!((all.len(), loads.iter().sum()), (12, 12), "{assignor}");
                 if assignor == "uniform" {
                     assert!(

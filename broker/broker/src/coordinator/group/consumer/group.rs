@@ -1,8 +1,9 @@
-//! One consumer group (`ConsumerGroup`, and its part of `GroupMetadataManager`).
+//! A consumer group (`ConsumerGroup` and the related parts of `GroupMetadataManager`).
 //!
-//! The group's epoch rises with each change of its members, their subscriptions or their topics.
-//! The next heartbeat then computes the target assignment of that epoch. Every change is a record,
-//! which is applied at once and in the same way as when the group is loaded.
+//! The group epoch is bumped whenever the members, their subscriptions or the subscribed topics
+//! change. The next heartbeat then computes the target assignment for that epoch. Every change is
+//! written as a record, which is applied immediately by the same code that replays records when the
+//! group is loaded.
 
 use std::sync::Arc;
 
@@ -31,18 +32,18 @@ use crate::metadata_cache::MetadataCache;
 #[derive(Debug)]
 pub struct ConsumerGroup {
     pub id: Arc<str>,
-    /// The partition of the offsets topic.
+    /// The `__consumer_offsets` partition that stores the group.
     pub partition: i32,
     behaviour: CoordinatorBehaviour,
     assignors: Arc<[&'static str]>,
     metadata: GroupMetadataValue,
     target: TargetAssignmentMetadataValue,
     members: SortedMap<String, ConsumerGroupMember>,
-    /// Applied, and not yet appended.
+    /// Changes that have been applied in memory but not yet appended to the log.
     changes: Vec<Change>,
 }
 
-/// State.
+/// Group state.
 impl ConsumerGroup {
     pub fn new(
         id: &str,
@@ -63,7 +64,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// In a compacted log, the records of a group may come in any order.
+    /// Applies a change. In a compacted log, a group's records may appear in any order.
     pub fn replay(&mut self, change: Change) {
         match change {
             Change::Group(value) => self.metadata = value.unwrap_or_default(),
@@ -71,19 +72,21 @@ impl ConsumerGroup {
             Change::Member(id, None) => drop(self.members.remove(&id)),
             Change::Member(id, Some(value)) => {
                 let member = self.members.entry(id).or_default();
-                member.pattern = value.topic_regex.as_deref().and_then(|it| name_pattern(it).ok());
+                member.pattern =
+                    value.topic_regex.as_deref().and_then(|regex| name_pattern(regex).ok());
                 member.metadata = value;
             }
             Change::Target(id, Some(value)) => {
                 let topics = value.topics.iter();
-                let partitions =
-                    topics.flat_map(|it| it.partitions.iter().map(|number| (it.topic_id, *number)));
+                let partitions = topics.flat_map(|topic| {
+                    topic.partitions.iter().map(|number| (topic.topic_id, *number))
+                });
                 self.members.entry(id).or_default().target = partitions.collect();
             }
             Change::Current(id, Some(value)) => {
                 self.members.entry(id).or_default().current = CurrentAssignment::from_value(&value);
             }
-            // The member's own deletion follows.
+            // The member's tombstone follows these records.
             Change::Target(_, None) | Change::Current(_, None) => {}
         }
     }
@@ -138,12 +141,13 @@ impl ConsumerGroup {
 
     /// The member id that has this `group.instance.id`.
     fn static_member(&self, instance: &str) -> Option<&String> {
-        let is_it =
+        let has_instance_id =
             |member: &ConsumerGroupMember| member.metadata.instance_id.as_deref() == Some(instance);
-        self.members.iter().find(|(_, member)| is_it(member)).map(|(id, _)| id)
+        self.members.iter().find(|(_, member)| has_instance_id(member)).map(|(id, _)| id)
     }
 
-    /// The id of a member that is named by its own id, by its `group.instance.id`, or by both.
+    /// Resolves a member by member id, by `group.instance.id`, or by both, and returns the member
+    /// id.
     fn identify(&self, id: &str, instance: Option<&str>) -> Result<String, ApiError> {
         let Some(instance) = instance else { return self.member(id).map(|_| id.to_owned()) };
         match self.static_member(instance) {
@@ -161,15 +165,15 @@ impl ConsumerGroup {
         }
     }
 
-    /// The assignor that most members ask for.
+    /// The assignor that most members prefer.
     fn assignor(&self) -> &'static str {
         let votes = |name: &&str| {
             self.members
                 .values()
-                .filter(|it| it.metadata.server_assignor.as_deref() == Some(name))
+                .filter(|member| member.metadata.server_assignor.as_deref() == Some(name))
                 .count()
         };
-        // An assignor of the user's own is not simulated.
+        // Custom assignors are not simulated.
         self.assignors.iter().copied().rev().max_by_key(votes).unwrap_or("uniform")
     }
 
@@ -183,7 +187,7 @@ impl ConsumerGroup {
 
 /// Heartbeats.
 impl ConsumerGroup {
-    /// Handles a valid heartbeat of a member that joins or stays.
+    /// Handles a valid heartbeat from a joining or existing member.
     pub fn heartbeat(
         &mut self,
         client: &ClientRequest,
@@ -195,13 +199,13 @@ impl ConsumerGroup {
         let owned: Option<Assignment> = body.topic_partitions.as_ref().map(|topics| {
             topics
                 .iter()
-                .flat_map(|it| it.partitions.iter().map(|number| (it.topic_id, *number)))
+                .flat_map(|topic| topic.partitions.iter().map(|number| (topic.topic_id, *number)))
                 .collect()
         });
         let was_reconciled = self.is_reconciled() && !self.is_empty();
         let epoch_before = self.epoch();
         let is_new = self.admit(body, owned.as_ref(), ctx)?;
-        let before = self.members.get(id).map(|it| it.current.clone()).unwrap_or_default();
+        let before = self.members.get(id).map(|member| member.current.clone()).unwrap_or_default();
         let assignor_before = self.assignor();
         let has_new_subscription = self.update_member(client, body);
 
@@ -225,7 +229,7 @@ impl ConsumerGroup {
         self.maybe_update_target(&topics, metadata, ctx);
         self.reconcile(id, owned.as_ref(), has_new_subscription, metadata, ctx);
 
-        let member = self.members.get_mut(id).expect("it was admitted");
+        let member = self.members.get_mut(id).expect("the member was admitted");
         let deadline = ctx.now() + ctx.config.consumer_session_timeout;
         member.session_deadline = Some(deadline);
         ctx.schedule(deadline);
@@ -252,8 +256,8 @@ impl ConsumerGroup {
             .with_assignment(assignment))
     }
 
-    /// Checks that the sender is a member in this epoch, or may become one. Returns whether it is
-    /// new. Nothing changes after an error.
+    /// Checks that the sender is a member with a valid epoch, or is allowed to join. Returns
+    /// whether the member is new. On error, the group is unchanged.
     fn admit(
         &mut self,
         body: &m::ConsumerGroupHeartbeatRequest,
@@ -296,7 +300,7 @@ impl ConsumerGroup {
         Ok(true)
     }
 
-    /// The new process of a static member takes over the partitions of the one that has left.
+    /// Transfers the partitions of a departed static member to its new instance.
     fn replace_static_member(&mut self, old_id: &str, id: &str, ctx: &mut GroupContext<'_, '_>) {
         let old = &self.members[old_id];
         let metadata = old.metadata.clone();
@@ -308,7 +312,8 @@ impl ConsumerGroup {
         self.write(Change::Current(id.to_owned(), Some(current.to_value())));
     }
 
-    /// Takes over the fields that the heartbeat has. Returns whether the subscription has changed.
+    /// Updates the member with the fields that are set in the heartbeat. Returns whether the
+    /// subscription changed.
     fn update_member(
         &mut self,
         client: &ClientRequest,
@@ -343,10 +348,10 @@ impl ConsumerGroup {
         has_changed
     }
 
-    /// The existing topics to which any member is subscribed, with their numbers of partitions.
+    /// The partition count of each existing topic to which any member subscribes.
     fn subscribed_topics(&self, metadata: &MetadataCache) -> SortedMap<Uuid, i32> {
         let ids: SortedSet<_> =
-            self.members.values().flat_map(|it| topics_of(it, metadata)).collect();
+            self.members.values().flat_map(|member| topics_of(member, metadata)).collect();
         let count = |id| metadata.topics.get(metadata.topic_name(id)?.as_str()).map(SortedMap::len);
         ids.into_iter().filter_map(|id| Some((id, i32::try_from(count(id)?).ok()?))).collect()
     }
@@ -369,9 +374,11 @@ impl ConsumerGroup {
         if self.target.epoch >= self.epoch() || is_too_soon {
             return;
         }
-        // Static members come first, so that ranges stay where they are when those restart.
+        // Sort static members first, so that range assignments are stable across their restarts.
         let mut order: Vec<_> = self.members.iter().collect();
-        order.sort_by_key(|(_, it)| (it.metadata.instance_id.is_none(), &it.metadata.instance_id));
+        order.sort_by_key(|(_, member)| {
+            (member.metadata.instance_id.is_none(), &member.metadata.instance_id)
+        });
         let subscribers = order.iter().map(|(_, member)| Subscriber {
             topics: topics_of(member, metadata),
             assignment: member.target.clone(),
@@ -380,13 +387,14 @@ impl ConsumerGroup {
         assign(self.assignor(), topics, &mut subscribers);
         for (topic, count) in topics {
             for number in 0..*count {
-                let owners =
-                    subscribers.iter().filter(|it| it.assignment.contains(&(*topic, number)));
+                let owners = subscribers
+                    .iter()
+                    .filter(|subscriber| subscriber.assignment.contains(&(*topic, number)));
                 let owners = owners.count();
                 invariant!(
                     ctx.cx,
                     owners == 1,
-                    "partition {number} is in {owners} targets of {}",
+                    "partition {number} is in {owners} target assignments of group {}",
                     self.id
                 );
             }
@@ -402,7 +410,7 @@ impl ConsumerGroup {
         self.write(Change::TargetEpoch(Some(target)));
     }
 
-    /// Moves a member one step towards its target (`maybeReconcile`).
+    /// Moves a member one step towards its target assignment (`maybeReconcile`).
     fn reconcile(
         &mut self,
         id: &str,
@@ -420,9 +428,9 @@ impl ConsumerGroup {
             member.target.iter().filter(|(topic, _)| topics.contains(topic)).copied().collect();
         let is_taken = |partition: &PartitionId| {
             defect!(ctx.cx, AssignsUnreleasedPartitions => return false);
-            self.members
-                .iter()
-                .any(|(other, it)| other != id && it.current.epoch_of(partition).is_some())
+            self.members.iter().any(|(other, other_member)| {
+                other != id && other_member.current.epoch_of(partition).is_some()
+            })
         };
         let mut next = member.current.reconcile(self.target.epoch, &target, owned, is_taken);
         if has_new_subscription {
@@ -431,26 +439,32 @@ impl ConsumerGroup {
         if next != member.current {
             self.assert_valid_step(id, &next, ctx);
             self.write(Change::Current(id.to_owned(), Some(next.to_value())));
-            self.members.get_mut(id).expect("it was written").restart_rebalance_timer(ctx);
+            self.members
+                .get_mut(id)
+                .expect("the member's record was applied")
+                .restart_rebalance_timer(ctx);
         }
     }
 
-    /// What a step of `CurrentAssignmentBuilder` guarantees. A partition with two owners makes
-    /// `ConsumerGroup.addPartitionEpochs` throw.
+    /// Asserts the guarantees of a `CurrentAssignmentBuilder` step. In Kafka,
+    /// `ConsumerGroup.addPartitionEpochs` throws if a partition has two owners.
     fn assert_valid_step(&self, id: &str, next: &CurrentAssignment, ctx: &GroupContext<'_, '_>) {
         let member = &self.members[id];
-        for partition in next.assigned.keys().filter(|it| !member.current.assigned.contains_key(it))
+        for partition in next
+            .assigned
+            .keys()
+            .filter(|partition| !member.current.assigned.contains_key(partition))
         {
             let mut others = self.members.iter().filter(|(other, _)| *other != id);
             invariant!(
                 ctx.cx,
                 others.all(|(_, other)| other.current.epoch_of(partition).is_none()),
-                "{id} gets {partition:?}, which another member has not released"
+                "{id} was assigned {partition:?}, which another member has not released"
             );
             invariant!(
                 ctx.cx,
                 member.target.contains(partition),
-                "{id} gets {partition:?} outside its target"
+                "{id} was assigned {partition:?}, which is not in its target assignment"
             );
         }
         invariant!(
@@ -462,12 +476,12 @@ impl ConsumerGroup {
         invariant!(
             ctx.cx,
             [member.current.epoch, self.target.epoch].contains(&next.epoch),
-            "{id} enters epoch {}, which is not that of the target",
+            "{id} entered epoch {}, which is not the target assignment epoch",
             next.epoch
         );
     }
 
-    /// Handles a heartbeat with a negative epoch, or LeaveGroup of an admin client.
+    /// Handles a heartbeat with a negative epoch, or a LeaveGroup request from an admin client.
     pub fn leave(
         &mut self,
         id: &str,
@@ -480,20 +494,21 @@ impl ConsumerGroup {
             self.fence(&id, phrase!("rebalance-member-left", "a member leaves"), ctx);
             return Ok(());
         }
-        // It keeps its partitions until its session ends.
+        // The static member keeps its partitions until its session expires.
         let mut current = self.members[&id].current.clone();
         current.epoch = epoch;
         current.pending_revocation.clear();
         current.assigned.values_mut().for_each(|since| *since = 0);
         self.write(Change::Current(id.clone(), Some(current.to_value())));
-        self.members.get_mut(&id).expect("it was written").rebalance_deadline = None;
+        self.members.get_mut(&id).expect("the member's record was applied").rebalance_deadline =
+            None;
         Ok(())
     }
 
     /// `consumerGroupFenceMember`
     fn fence(&mut self, id: &str, reason: Phrase, ctx: &mut GroupContext<'_, '_>) {
         self.remove_member(id, ctx);
-        // If the group has fewer topics now, the next heartbeat notices that.
+        // If the group now subscribes to fewer topics, the next heartbeat detects it.
         let metadata_hash = if self.is_empty() { 0 } else { self.metadata.metadata_hash };
         self.bump_epoch(metadata_hash, reason, ctx);
         if self.is_empty() {
@@ -519,9 +534,9 @@ impl ConsumerGroupMember {
     }
 }
 
-/// Time.
+/// Timers.
 impl ConsumerGroup {
-    /// After the group was loaded, its members have a whole session to find this coordinator.
+    /// After the group is loaded, each member has a full session timeout to find this coordinator.
     pub fn start_timers(&mut self, ctx: &mut GroupContext<'_, '_>) {
         let deadline = ctx.now() + ctx.config.consumer_session_timeout;
         for member in self.members.values_mut() {
@@ -531,7 +546,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Removes the members that are silent, or do not give up their partitions.
+    /// Fences members that stop sending heartbeats or fail to revoke their partitions in time.
     pub fn handle_timeouts(&mut self, ctx: &mut GroupContext<'_, '_>) {
         let now = ctx.now();
         let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
@@ -562,7 +577,7 @@ impl ConsumerGroup {
 
 /// Offsets and admin clients.
 impl ConsumerGroup {
-    /// `validateOffsetCommit`. The request has the names of its topics.
+    /// `validateOffsetCommit`. The request must already contain topic names.
     pub fn check_commit(
         &self,
         body: &m::OffsetCommitRequest,
@@ -576,15 +591,17 @@ impl ConsumerGroup {
         if epoch < 0 && self.is_empty() || is_transactional && is_anonymous {
             return Ok(());
         }
-        let current = &self.member(&body.member_id).map_err(|it| it.code)?.current;
+        let current = &self.member(&body.member_id).map_err(|error| error.code)?.current;
         if !is_transactional && version < 9 {
             return Err(error::UNSUPPORTED_VERSION);
         }
         let has_had_all = || {
             body.topics.iter().all(|topic| {
                 let id = metadata.topic_id(&topic.name);
-                let mut since =
-                    topic.partitions.iter().map(|it| current.epoch_of(&(id, it.partition_index)));
+                let mut since = topic
+                    .partitions
+                    .iter()
+                    .map(|partition| current.epoch_of(&(id, partition.partition_index)));
                 since.all(|since| since.is_some_and(|since| since <= epoch))
             })
         };
@@ -599,12 +616,12 @@ impl ConsumerGroup {
         }
     }
 
-    /// `validateOffsetFetch`. Admin clients name no member.
+    /// `validateOffsetFetch`. Admin clients send no member id.
     pub fn check_fetch(&self, member: Option<&str>, epoch: i32) -> Result<(), i16> {
         if member.is_none() && epoch < 0 {
             return Ok(());
         }
-        let known = self.member(member.unwrap_or_default()).map_err(|it| it.code)?;
+        let known = self.member(member.unwrap_or_default()).map_err(|error| error.code)?;
         if known.current.epoch == epoch { Ok(()) } else { Err(error::STALE_MEMBER_EPOCH) }
     }
 
@@ -646,7 +663,7 @@ impl ConsumerGroup {
 /// The ids of the existing topics to which a member is subscribed.
 fn topics_of(member: &ConsumerGroupMember, metadata: &MetadataCache) -> SortedSet<Uuid> {
     let mut ids: SortedSet<_> =
-        member.metadata.topic_names.iter().map(|it| metadata.topic_id(it)).collect();
+        member.metadata.topic_names.iter().map(|topic| metadata.topic_id(topic)).collect();
     if let Some(pattern) = &member.pattern {
         let matching = metadata.topics.keys().filter(|name| pattern.is_match(name));
         ids.extend(matching.map(|name| metadata.topic_id(name)));
@@ -655,7 +672,7 @@ fn topics_of(member: &ConsumerGroupMember, metadata: &MetadataCache) -> SortedSe
     ids
 }
 
-/// 0 without topics. Kafka's hash also covers the racks of the replicas.
+/// The group's metadata hash, or 0 if there are no topics. Kafka's hash also covers replica racks.
 fn hash_of(topics: &SortedMap<Uuid, i32>) -> i64 {
     let mut hash = 0;
     for (id, count) in topics {

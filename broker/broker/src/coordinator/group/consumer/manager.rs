@@ -1,9 +1,9 @@
-//! The consumer groups that this broker coordinates, and how their records are written
+//! Manages the consumer groups that this broker coordinates and writes their records
 //! (`CoordinatorRuntime`).
 //!
-//! A change takes effect in memory at once. A response waits until all records that its partition
-//! has so far are committed, and fails after `offsets.commit.timeout.ms`. Its records stay even
-//! then.
+//! A change takes effect in memory immediately. The response is deferred until all records written
+//! to the partition so far are committed, and fails after `offsets.commit.timeout.ms`. The records
+//! are not rolled back on a timeout.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -29,12 +29,12 @@ pub struct ConsumerGroupManager {
     /// `group.consumer.assignors`
     assignors: Arc<[&'static str]>,
     groups: SortedMap<Arc<str>, ConsumerGroup>,
-    /// The appends that are not committed yet, with their partitions.
+    /// Uncommitted appends and their partitions.
     uncommitted: SortedMap<RequestId, i32>,
-    /// Appends for the broker, with their partitions.
+    /// Appends that have not yet been passed to the broker, with their partitions.
     unsent: Vec<(RequestId, i32, Vec<Record>)>,
     last_append: u64,
-    /// By deadline.
+    /// Deferred responses, ordered by deadline.
     deferred: VecDeque<DeferredResponse>,
 }
 
@@ -45,7 +45,7 @@ struct DeferredResponse {
     deadline: Instant,
 }
 
-/// The groups and their records.
+/// Group lifecycle and record appends.
 impl ConsumerGroupManager {
     pub fn new(behaviour: CoordinatorBehaviour, assignors: Arc<[&'static str]>) -> Self {
         Self {
@@ -67,7 +67,7 @@ impl ConsumerGroupManager {
         self.groups.values()
     }
 
-    /// Takes over the groups in a partition of the offsets topic.
+    /// Takes ownership of the groups loaded from a `__consumer_offsets` partition.
     pub fn load(
         &mut self,
         partition: i32,
@@ -87,7 +87,7 @@ impl ConsumerGroupManager {
         loaded.for_each(|group| group.start_timers(ctx));
     }
 
-    /// This broker no longer coordinates the groups of a partition.
+    /// Drops the groups of a partition that this broker no longer coordinates.
     pub fn unload(&mut self, partition: i32, ctx: &mut GroupContext<'_, '_>) {
         self.groups.retain(|_, group| group.partition != partition);
         self.unsent.retain(|(_, of, _)| *of != partition);
@@ -101,13 +101,13 @@ impl ConsumerGroupManager {
         !self.unsent.is_empty()
     }
 
-    /// The internal requests to append, each with its partition and its records.
+    /// Takes the pending appends, each with its internal request id, partition and records.
     pub fn take_appends(&mut self) -> Vec<(RequestId, i32, Vec<Record>)> {
         std::mem::take(&mut self.unsent)
     }
 
-    /// An append is committed, or has failed. Returns its partition if that has to be loaded again,
-    /// because the groups are ahead of the log.
+    /// Handles a committed or failed append. Returns the partition if it must be reloaded because
+    /// the in-memory state is ahead of the log.
     pub fn append_completed(
         &mut self,
         append: RequestId,
@@ -115,7 +115,7 @@ impl ConsumerGroupManager {
         ctx: &mut GroupContext<'_, '_>,
     ) -> Option<i32> {
         let partition = self.uncommitted.remove(&append)?;
-        let (answer, must_load) = match code {
+        let (response_code, must_load) = match code {
             error::NONE | error::NOT_ENOUGH_REPLICAS_AFTER_APPEND => (error::NONE, false),
             error::NOT_LEADER_OR_FOLLOWER | error::KAFKA_STORAGE_ERROR => {
                 (error::NOT_COORDINATOR, true)
@@ -125,7 +125,7 @@ impl ConsumerGroupManager {
             }
             _ => (error::COORDINATOR_NOT_AVAILABLE, true),
         };
-        self.complete(append, answer, ctx);
+        self.complete(append, response_code, ctx);
         must_load.then_some(partition)
     }
 
@@ -141,7 +141,7 @@ impl ConsumerGroupManager {
 
     pub fn handle_timeouts(&mut self, ctx: &mut GroupContext<'_, '_>) {
         let now = ctx.now();
-        while let Some(deferred) = self.deferred.pop_front_if(|it| it.deadline <= now) {
+        while let Some(deferred) = self.deferred.pop_front_if(|deferred| deferred.deadline <= now) {
             deferred.send(error::COORDINATOR_NOT_AVAILABLE, ctx);
         }
         self.deferred.front().into_iter().for_each(|next| ctx.schedule(next.deadline));
@@ -150,14 +150,14 @@ impl ConsumerGroupManager {
         }
     }
 
-    /// Calls `change` for an existing group, and appends what it has written.
+    /// Calls `change` on an existing group and appends the resulting records.
     fn change<T>(
         &mut self,
         id: &str,
         ctx: &mut GroupContext<'_, '_>,
         change: impl FnOnce(&mut ConsumerGroup, &mut GroupContext<'_, '_>) -> T,
     ) -> T {
-        let group = self.groups.get_mut(id).expect("the caller has found it");
+        let group = self.groups.get_mut(id).expect("the caller checked that the group exists");
         let result = change(group, ctx);
         let changes = group.take_changes();
         let partition = group.partition;
@@ -200,7 +200,7 @@ impl ConsumerGroupManager {
         self.deferred.push_back(DeferredResponse { append, request, response, deadline });
     }
 
-    /// Deletes a group, unless it has members. Returns whether it is gone.
+    /// Deletes a group if it has no members. Returns whether the group no longer exists.
     pub fn delete_if_empty(&mut self, id: &str, ctx: &mut GroupContext<'_, '_>) -> bool {
         let Some(group) = self.groups.get(id) else { return true };
         if !group.is_empty() {
@@ -226,7 +226,7 @@ impl DeferredResponse {
     }
 }
 
-/// Requests.
+/// Request handling.
 impl ConsumerGroupManager {
     pub fn list_countdowns(&self, countdowns: &mut Countdowns) {
         self.groups.values().for_each(|group| group.list_countdowns(countdowns));
@@ -239,7 +239,7 @@ impl ConsumerGroupManager {
         version: i16,
     ) -> Result<(), ApiError> {
         let is_blank =
-            |text: &Option<m::StrBytes>| text.as_ref().is_some_and(|it| it.trim().is_empty());
+            |text: &Option<m::StrBytes>| text.as_ref().is_some_and(|text| text.trim().is_empty());
         let joins = body.member_epoch == 0;
         let has_subscription =
             body.subscribed_topic_names.is_some() || body.subscribed_topic_regex.is_some();
@@ -300,8 +300,8 @@ impl ConsumerGroupManager {
             .into()
     }
 
-    /// Handles a valid ConsumerGroupHeartbeat for a group in this partition. Errors are answered at
-    /// once.
+    /// Handles a valid ConsumerGroupHeartbeat for a group in this partition. Error responses are
+    /// sent immediately.
     pub fn heartbeat(
         &mut self,
         client: &ClientRequest,
@@ -339,7 +339,7 @@ impl ConsumerGroupManager {
         Ok(())
     }
 
-    /// Removes a member of an existing group for an admin client.
+    /// Removes a member from an existing group at an admin client's request.
     pub fn remove_member(
         &mut self,
         group: &str,
@@ -348,7 +348,7 @@ impl ConsumerGroupManager {
     ) -> Result<(), i16> {
         let instance = member.group_instance_id.as_deref();
         let result =
-            self.change(group, ctx, |it, ctx| it.leave(&member.member_id, instance, -1, ctx));
+            self.change(group, ctx, |group, ctx| group.leave(&member.member_id, instance, -1, ctx));
         result.map_err(|error| error.code)
     }
 }

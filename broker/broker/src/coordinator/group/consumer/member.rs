@@ -1,12 +1,13 @@
-//! One member of a consumer group (`ConsumerGroupMember`, `CurrentAssignmentBuilder`).
+//! A consumer group member (`ConsumerGroupMember`, `CurrentAssignmentBuilder`).
 //!
 //! ```text
-//!            its target lacks some partitions           it has given them up
+//!            the target omits owned partitions          the member revokes them
 //!   Stable ────────────────────────────────► Unrevoked ─────────────────────► Unreleased
 //!     ▲                                                                           │
-//!     └──────────── the other members have given up what it is to get ────────────┘
+//!     └─────────────── other members release its target partitions ───────────────┘
 //! ```
-//! A member enters the epoch of its target once it has given up what is not in it.
+//! A member advances to the target assignment's epoch once it has revoked all partitions that are
+//! not in its target assignment.
 
 use kafka_wire::id::Uuid;
 use kafka_wire::{ApiError, error};
@@ -16,10 +17,10 @@ use regex_lite::Regex;
 use super::assignors::{Assignment, PartitionId};
 use super::records::{CurrentAssignmentValue, MemberMetadataValue, StoredPartitions};
 
-/// The epoch with which a static member leaves for a while. Others leave with -1.
+/// The member epoch that a static member sends to leave temporarily. Other members leave with -1.
 pub const STATIC_LEAVE_EPOCH: i32 = -2;
 
-/// With their numbers in records.
+/// A member's reconciliation state. The discriminants are the values stored in records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MemberState {
     #[default]
@@ -36,11 +37,11 @@ pub struct ConsumerGroupMember {
     pub current: CurrentAssignment,
     pub target: Assignment,
     pub session_deadline: Option<Instant>,
-    /// Until when it must have given up its revoked partitions.
+    /// The deadline for the member to release its revoked partitions.
     pub rebalance_deadline: Option<Instant>,
 }
 
-/// Each partition has the epoch in which the member has got it.
+/// A member's current assignment, with the epoch in which each partition was assigned.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CurrentAssignment {
     pub epoch: i32,
@@ -50,7 +51,7 @@ pub struct CurrentAssignment {
     pub pending_revocation: SortedMap<PartitionId, i32>,
 }
 
-/// Sorted partitions, by topic.
+/// Groups sorted partitions by topic.
 pub fn by_topic<'a>(
     partitions: impl IntoIterator<Item = &'a PartitionId>,
 ) -> Vec<(Uuid, Vec<i32>)> {
@@ -75,9 +76,9 @@ impl CurrentAssignment {
     pub fn to_value(&self) -> CurrentAssignmentValue {
         let stored = |epochs: &SortedMap<PartitionId, i32>| {
             let topics = by_topic(epochs.keys()).into_iter().map(|(topic_id, partitions)| {
-                let of_topic =
+                let topic_epochs =
                     partitions.iter().map(|number| epochs[&(topic_id, *number)]).collect();
-                StoredPartitions { topic_id, partitions, assignment_epochs: Some(of_topic) }
+                StoredPartitions { topic_id, partitions, assignment_epochs: Some(topic_epochs) }
             });
             topics.collect()
         };
@@ -95,7 +96,8 @@ impl CurrentAssignment {
             let mut partitions = SortedMap::new();
             for topic in topics {
                 for (index, number) in topic.partitions.iter().enumerate() {
-                    let epoch = topic.assignment_epochs.as_ref().and_then(|it| it.get(index));
+                    let epoch =
+                        topic.assignment_epochs.as_ref().and_then(|epochs| epochs.get(index));
                     partitions.insert((topic.topic_id, *number), *epoch.unwrap_or(&value.epoch));
                 }
             }
@@ -118,16 +120,19 @@ impl CurrentAssignment {
         self.state == MemberState::Stable && self.epoch == epoch
     }
 
-    /// The epoch in which the member has got a partition that it has not given up.
+    /// The epoch in which a partition was assigned to the member, if the member still owns the
+    /// partition.
     pub fn epoch_of(&self, partition: &PartitionId) -> Option<i32> {
         self.assigned.get(partition).or_else(|| self.pending_revocation.get(partition)).copied()
     }
 
-    /// A member may have missed the response with its epoch, if that took nothing from it
-    /// (`throwIfConsumerGroupMemberEpochIsInvalid`). `owned` is what the heartbeat names.
+    /// Validates a heartbeat's member epoch (`throwIfConsumerGroupMemberEpochIsInvalid`). The
+    /// member may have missed the response with its new epoch, which is tolerated if no partitions
+    /// were revoked. `owned` is the set of partitions listed in the heartbeat.
     pub fn check_epoch(&self, received: i32, owned: Option<&Assignment>) -> Result<(), ApiError> {
-        let keeps_all =
-            owned.is_some_and(|it| it.iter().all(|one| self.assigned.contains_key(one)));
+        let keeps_all = owned.is_some_and(|owned| {
+            owned.iter().all(|partition| self.assigned.contains_key(partition))
+        });
         if received == self.epoch
             || received < self.epoch && received == self.previous_epoch && keeps_all
         {
@@ -143,8 +148,9 @@ impl CurrentAssignment {
         Err(ApiError::new(error::FENCED_MEMBER_EPOCH, message))
     }
 
-    /// The next step towards the target. `owned` is `None` if the heartbeat does not name the
-    /// member's partitions. `is_taken` tells whether another member has one.
+    /// Computes the next step towards the target assignment. `owned` is `None` if the heartbeat
+    /// does not list the member's partitions. `is_taken` returns whether another member owns a
+    /// partition.
     pub fn reconcile(
         &self,
         target_epoch: i32,
@@ -158,7 +164,8 @@ impl CurrentAssignment {
             return self.clone();
         }
         let mut assigned = self.assigned.clone();
-        let revoked: SortedMap<_, _> = assigned.extract_if(|it, _| !target.contains(it)).collect();
+        let revoked: SortedMap<_, _> =
+            assigned.extract_if(|partition, _| !target.contains(partition)).collect();
         let previous_epoch = self.epoch;
         if !revoked.is_empty() && owns_any(owned, &revoked) {
             let state = MemberState::Unrevoked;
@@ -171,7 +178,7 @@ impl CurrentAssignment {
             };
         }
         let mut state = MemberState::Stable;
-        for partition in target.iter().filter(|it| !self.assigned.contains_key(it)) {
+        for partition in target.iter().filter(|partition| !self.assigned.contains_key(partition)) {
             if is_taken(partition) {
                 state = MemberState::Unreleased;
             } else {
@@ -187,8 +194,8 @@ impl CurrentAssignment {
         }
     }
 
-    /// Revokes the topics to which the member is no longer subscribed, without waiting for a new
-    /// target (`updateCurrentAssignment`).
+    /// Revokes the partitions of topics to which the member no longer subscribes, without waiting
+    /// for a new target assignment (`updateCurrentAssignment`).
     pub fn keep_only(&mut self, topics: &SortedSet<Uuid>, owned: Option<&Assignment>) {
         let revoked: SortedMap<_, _> =
             self.assigned.extract_if(|(topic, _), _| !topics.contains(topic)).collect();
@@ -200,5 +207,5 @@ impl CurrentAssignment {
 }
 
 fn owns_any(owned: Option<&Assignment>, partitions: &SortedMap<PartitionId, i32>) -> bool {
-    owned.is_none_or(|owned| owned.iter().any(|it| partitions.contains_key(it)))
+    owned.is_none_or(|owned| owned.iter().any(|partition| partitions.contains_key(partition)))
 }

@@ -1,16 +1,16 @@
-//! Groups with the consumer protocol of KIP-848 (`coordinator.group.modern.consumer`). Their
-//! members only send heartbeats. The coordinator computes who is to have which partition, and moves
-//! each member there on its own, while the others go on reading.
+//! Groups that use the KIP-848 consumer protocol (`coordinator.group.modern.consumer`). Members
+//! only send heartbeats. The coordinator computes a target assignment and reconciles each member
+//! independently, while the other members continue to consume.
 //!
 //! ```text
-//!   manager      the consumer groups of this broker: requests in, responses and records out
-//!   group        one group: its epoch, its members and its target assignment
-//!   member       one member on its way to its target
-//!   assignors    compute a target assignment
-//!   records      the records of __consumer_offsets
+//!   manager    request handling and record appends for this broker's consumer groups
+//!   group      one group's epoch, members and target assignment
+//!   member     reconciliation of one member with its target assignment
+//!   assignors  target assignment computation
+//!   records    the __consumer_offsets record format
 //! ```
-//! Imports go down. A group has the members of only one protocol at a time, as with
-//! `group.consumer.migration.policy=disabled`.
+//! Each module imports only from modules listed below it. A group never mixes members of the two
+//! protocols, as with `group.consumer.migration.policy=disabled`.
 
 mod assignors;
 mod group;

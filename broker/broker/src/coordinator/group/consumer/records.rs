@@ -1,6 +1,5 @@
-//! The records of consumer groups in Kafka's binary format (`GroupCoordinatorRecordHelpers`). The
-//! version of a key is the type of its record. Without a value, a record deletes what its key
-//! names.
+//! Consumer group records in Kafka's binary format (`GroupCoordinatorRecordHelpers`). The key's
+//! version identifies the record type. A record without a value is a tombstone.
 
 use bytes::Bytes;
 use kafka_wire::codec::{Codec, Encoding};
@@ -23,7 +22,7 @@ kafka_wire::message_structs! {
 
     struct GroupMetadataValue {
         epoch: i32,
-        /// Of the subscribed topics and their partitions.
+        /// A hash of the subscribed topics and their partitions.
         metadata_hash: i64 as tag 0,
     }
 
@@ -40,7 +39,7 @@ kafka_wire::message_structs! {
 
     struct TargetAssignmentMetadataValue {
         epoch: i32,
-        /// In ms since 1970.
+        /// Milliseconds since the Unix epoch.
         timestamp: i64 as tag 0,
     }
 
@@ -59,7 +58,7 @@ kafka_wire::message_structs! {
     struct StoredPartitions {
         topic_id: Uuid,
         partitions: Vec<i32>,
-        /// The epoch in which the member has got each partition (KIP-1251).
+        /// The epoch in which each partition was assigned to the member (KIP-1251).
         assignment_epochs: Option<Vec<i32>> as tag 0,
     }
 }
@@ -70,7 +69,7 @@ pub struct ConsumerGroupRecord {
     pub change: Change,
 }
 
-/// The strings are the ids of members.
+/// A change to a consumer group. The strings are member ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     Group(Option<GroupMetadataValue>),
@@ -88,7 +87,7 @@ fn write_value(value: &Option<impl Codec>) -> Option<Bytes> {
     value.as_ref().map(|value| write_versioned(value, Encoding::flexible(0)))
 }
 
-/// `None` if there is a value that cannot be read.
+/// Returns `None` if the record has a value that cannot be decoded.
 fn read_value<T: Codec>(record: &Record) -> Option<Option<T>> {
     match &record.value {
         Some(value) => read_versioned(value, Encoding::flexible).map(Some),
@@ -97,7 +96,7 @@ fn read_value<T: Codec>(record: &Record) -> Option<Option<T>> {
 }
 
 impl ConsumerGroupRecord {
-    /// `timestamp` is in ms since 1970.
+    /// `timestamp` is in milliseconds since the Unix epoch.
     pub fn to_record(&self, timestamp: i64) -> Record {
         let (kind, member, value) = match &self.change {
             Change::Group(value) => (GROUP_METADATA, "", write_value(value)),
@@ -110,7 +109,7 @@ impl ConsumerGroupRecord {
         Record { timestamp, key: Some(write_versioned(&key, key_encoding(kind))), value }
     }
 
-    /// `None` for records of other kinds.
+    /// Returns `None` for other record types.
     pub fn from_record(record: &Record) -> Option<Self> {
         let key = record.key.as_ref()?;
         let RecordKey { group, member } = read_versioned(key, key_encoding)?;
