@@ -37,14 +37,14 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 struct CallInProgress {
     call: Call,
     deadline: Instant,
-    /// The deadline in the error message, ms since 1970.
+    /// The deadline shown in the error message, in ms since the Unix epoch.
     deadline_ms: i64,
     /// The number of failed attempts.
     attempts: u32,
     backoff_until: Option<Instant>,
-    /// Whether a broker has been chosen.
+    /// Whether a broker has been selected for the call.
     has_node: bool,
-    /// The broker, and the correlation id of the request.
+    /// The target broker and correlation id of the in-flight request.
     in_flight: Option<(BrokerId, i32)>,
 }
 
@@ -62,7 +62,7 @@ pub struct AdminTool {
     bootstrap: String,
     client: NetworkClient<()>,
     command: CommandExecution,
-    /// `None` once the tool has ended.
+    /// The call in progress; `None` once the tool has exited.
     call: Option<CallInProgress>,
     /// The output so far.
     output: String,
@@ -101,15 +101,15 @@ impl AdminTool {
         admin
     }
 
-    /// Returns when the tool needs the next input.
+    /// Handles an input and returns the tool's next wake-up time.
     pub fn handle(&mut self, input: &Input, cx: &mut Cx<'_>) -> Instant {
         for event in self.client.handle(input, cx) {
             match event {
                 NetworkEvent::ResponseReceived { response, .. } => {
                     self.handle_response(*response, cx);
                 }
-                // The connection of a request in flight is closed at the deadline; the request is
-                // not retried.
+                // At the deadline, the connection with the in-flight request is closed and the
+                // request is not retried.
                 NetworkEvent::RequestFailed { node, .. } if !self.has_timed_out(cx.now()) => {
                     self.handle_disconnect(node, cx);
                 }
@@ -177,7 +177,7 @@ impl AdminTool {
         self.fail_attempt(CommandError::disconnected(name, correlation_id, node), cx);
     }
 
-    /// The call failed with a retriable error.
+    /// Handles a call attempt that failed with a retriable error.
     fn fail_attempt(&mut self, error: CommandError, cx: &mut Cx<'_>) {
         let Some(call) = &mut self.call else { return };
         call.call = self.command.call_to_repeat(call.call);
@@ -191,7 +191,7 @@ impl AdminTool {
         }
     }
 
-    /// No more attempts are allowed.
+    /// Fails the call once no retries are left.
     fn fail_call(&mut self, last: CommandError, cx: &mut Cx<'_>) {
         let Some(call) = &self.call else { return };
         let error = match self.release.clients.admin_timeout {

@@ -1,17 +1,19 @@
-//! The records sent by a producer's application: all have the same length, and no two are equal.
+//! Generates the records that a producer application sends. All records have the same length and
+//! are unique.
 
 use kafka_wire::record_batch::{self, BatchBuilder, RECORD_BATCH_OVERHEAD};
 
 use crate::record_accumulator::RecordGroup;
 
-/// The number of digits at the beginning of a value, which contain the record's number.
+/// The number of leading digits in a value, which hold the record number.
 const DIGITS: usize = 12;
 
-/// Records for a user's program, one for each `send`. The key and the header `id` are its number.
+/// Sample records for a user's program, one per `send`. The key and the `id` header hold the record
+/// number.
 #[derive(Clone, Debug)]
 pub struct Samples {
     pub first_number: u64,
-    /// Used in turn, with the number in the place of `{id}`.
+    /// Value templates, used round-robin. `{id}` is replaced with the record number.
     pub values: Vec<String>,
 }
 
@@ -35,23 +37,25 @@ impl Samples {
 
 #[derive(Debug)]
 pub struct BatchGenerator {
-    /// A value without the record's number.
+    /// A record value with the record number not yet filled in.
     value_template: Vec<u8>,
     records: u32,
-    /// How many different keys the records have in turn.
+    /// The number of distinct keys that the records cycle through.
     keys: Option<u32>,
-    /// One in this many records with a key has no value.
+    /// Every nth keyed record is a tombstone.
     tombstone_every: Option<u32>,
     samples: Option<Samples>,
-    /// A batch with one group. All others differ only in the numbers and the time of their records.
+    /// A batch with a single record group (the records from one call to `send`). Other such batches
+    /// differ only in their record numbers and timestamps.
     batch_template: Vec<u8>,
-    /// Where the values of that batch begin.
+    /// The byte position of each value in `batch_template`.
     value_positions: Vec<usize>,
 }
 
 impl BatchGenerator {
-    /// Groups of `records` values of `bytes` bytes. Every value begins with the number of its
-    /// record, followed by `origin`, which is unique to each process of each client.
+    /// Creates a generator for groups of `records` values of `bytes` bytes each. Every value starts
+    /// with its record number, followed by `origin`, which is unique to each process of each
+    /// client.
     pub fn new(records: u32, bytes: u32, keys: Option<u32>, origin: &str) -> Self {
         let mut value_template = vec![b'.'; bytes as usize];
         let places = value_template.iter_mut().skip(DIGITS + 1);
@@ -63,7 +67,7 @@ impl BatchGenerator {
         let mut value_positions = Vec::new();
         for _ in 0..records {
             batch.push(0, keys.and(Some(&[0; DIGITS])), Some(&value_template));
-            // The value is followed by one byte for no headers.
+            // The value is followed by a one-byte header count of zero.
             value_positions.push(batch.len() - value_template.len() - 1);
         }
         let batch_template = batch.finish().0.into();
@@ -86,7 +90,7 @@ impl BatchGenerator {
         Self { samples, ..self }
     }
 
-    /// A batch of these groups, whose checksum is yet to be set.
+    /// Builds a batch from these record groups, without setting its checksum.
     pub fn batch(&self, groups: &[RecordGroup]) -> Vec<u8> {
         if let Some(samples) = &self.samples {
             return samples.batch(groups);
@@ -130,12 +134,12 @@ impl BatchGenerator {
         batch.finish().0.into()
     }
 
-    /// The size of a batch with one group.
+    /// The size of a batch with a single record group.
     pub fn batch_bytes(&self) -> u64 {
         self.batch_template.len() as u64
     }
 
-    /// How many groups fit into a batch of `batch_bytes`, at least one.
+    /// The number of record groups that fit in a batch of `batch_bytes`; at least one.
     pub fn groups_per_batch(&self, batch_bytes: u64) -> usize {
         let overhead = RECORD_BATCH_OVERHEAD as u64;
         // The offset and timestamp deltas of later records can be longer than those of the first

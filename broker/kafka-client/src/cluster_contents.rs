@@ -1,4 +1,4 @@
-//! What a client has read back from a cluster: topics, configs, logs and the offsets of groups.
+//! The cluster state that a client read back: topics, configs, logs and consumer group offsets.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,26 +11,27 @@ use machine::SortedMap;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterContents {
-    /// The topics with their partitions, as each broker that has answered describes them.
+    /// Topic and partition metadata, as reported by each broker that responded.
     pub topics: SortedMap<BrokerId, SortedMap<Arc<str>, Vec<PartitionInfo>>>,
-    /// `broker.rack` of the living brokers that have one.
+    /// The `broker.rack` of each live broker that has one.
     pub racks: SortedMap<BrokerId, String>,
-    /// By topic: all its configs, including defaults.
+    /// All topic configs, including defaults, keyed by topic.
     pub configs: SortedMap<Arc<str>, SortedMap<String, String>>,
-    /// By group: its committed offsets.
+    /// Committed offsets, keyed by group and partition.
     pub offsets: SortedMap<Arc<str>, SortedMap<TopicPartition, Offset>>,
-    /// Whether all coordinators have answered, so that other groups have no offsets.
+    /// Whether all group coordinators responded. If so, a group missing from `offsets` has no
+    /// committed offsets.
     pub has_all_groups: bool,
-    /// The logs that were read to their end, without those of internal topics.
+    /// The logs that were read to the end, excluding internal topics.
     pub logs: SortedMap<TopicPartition, FetchedLog>,
-    /// The client's wall clock at the end, in ms since 1970.
+    /// The client's wall-clock time when it finished, in ms since the Unix epoch.
     pub wall_ms: i64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionInfo {
     pub number: i32,
-    /// `NONE` without a leader.
+    /// `NONE` if the partition has no leader.
     pub leader: BrokerId,
     pub replicas: Vec<BrokerId>,
     pub isr: Vec<BrokerId>,
@@ -42,7 +43,7 @@ pub struct FetchedLog {
     pub start: Offset,
     /// The high watermark in the last response.
     pub end: Offset,
-    /// In the order in which they were received.
+    /// The batches in the order received.
     pub batches: Vec<FetchedBatch>,
 }
 
@@ -50,23 +51,23 @@ pub struct FetchedLog {
 pub struct FetchedBatch {
     pub base: Offset,
     pub last: Offset,
-    /// The checksum in its header, and whether its bytes have it.
+    /// The checksum from the batch header. `is_valid` is true if it matches the batch contents.
     pub crc: u32,
     pub is_valid: bool,
-    /// Fewer than it has offsets, if it was compacted.
+    /// The record count, which is smaller than the offset range if the batch was compacted.
     pub records: u32,
     pub bytes: Bytes,
     pub visibility: Visibility,
     pub keyed_records: Vec<KeyedRecord>,
 }
 
-/// What a `read_committed` consumer does with a batch.
+/// How a `read_committed` consumer treats a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Visibility {
-    /// It gets the records. They need not be in a transaction.
+    /// The consumer receives the records, whether or not they are transactional.
     Committed,
     Aborted,
-    /// The batch is at or behind the last stable offset.
+    /// The batch is at or beyond the last stable offset.
     Unstable,
     Marker,
 }
@@ -77,13 +78,13 @@ pub struct KeyedRecord {
     pub key: Bytes,
     /// `None` for a tombstone.
     pub value: Option<Bytes>,
-    /// ms since 1970
+    /// Milliseconds since the Unix epoch.
     pub timestamp: i64,
 }
 
 impl KeyedRecord {
-    /// The records of a batch, if it is compressed or its first one has a key. Those of a marker
-    /// do not count.
+    /// Returns the records of a batch if the batch is compressed or its first record has a key.
+    /// Transaction markers are ignored.
     pub fn all_of(header: &RecordBatchHeader, batch: &Bytes) -> Vec<Self> {
         let may_have_keys = header.is_compressed() || record_batch::starts_with_key(header, batch);
         if header.is_control() || !may_have_keys {
@@ -99,16 +100,17 @@ impl KeyedRecord {
 }
 
 impl ClusterContents {
-    /// Whether no broker has answered.
+    /// Returns true if no broker responded.
     pub fn is_empty(&self) -> bool {
         self.topics.is_empty()
     }
 
-    /// The partitions that exist according to the first broker, and whose logs were not read.
+    /// The partitions that the first broker reported but whose logs were not read.
     pub fn unread_partitions(&self) -> Vec<TopicPartition> {
         let mut unread = Vec::new();
         for (topic, partitions) in self.topics.values().take(1).flatten() {
-            let names = partitions.iter().map(|it| TopicPartition::new(topic.clone(), it.number));
+            let names =
+                partitions.iter().map(|info| TopicPartition::new(topic.clone(), info.number));
             if !topic_names::is_internal(topic) {
                 unread.extend(names.filter(|name| !self.logs.contains_key(name)));
             }
@@ -118,10 +120,11 @@ impl ClusterContents {
 }
 
 impl fmt::Display for ClusterContents {
-    /// `partitions: 3, records: 1200, group offsets: 3; not readable: orders-3`
+    /// Formats a summary such as `partitions: 3, records: 1200, group offsets: 3; not readable:
+    /// orders-3`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_empty() {
-            return f.write_str("no broker has answered");
+            return f.write_str("no broker responded");
         }
         let batches = self.logs.values().flat_map(|log| &log.batches);
         let data = batches.filter(|batch| batch.visibility != Visibility::Marker);

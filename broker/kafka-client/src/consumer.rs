@@ -1,9 +1,11 @@
-//! A consumer of one topic, alone or as a member of a group. It looks up the starting offsets,
-//! fetches from the leaders in incremental sessions (KIP-227), verifies every batch, and validates
-//! its position after a leader change (KIP-320). A leader may send it to a follower in its rack
-//! (KIP-392), until that fails or `metadata.max.age.ms` has passed.
+//! A single-topic consumer, either standalone or in a consumer group. It looks up its starting
+//! offsets, fetches from the leaders using incremental fetch sessions (KIP-227), verifies every
+//! batch, and validates its position after a leader change (KIP-320). A leader may redirect it to a
+//! follower in the same rack (KIP-392); it then fetches from that follower until a fetch fails or
+//! `metadata.max.age.ms` elapses.
 //!
-//! After an error a partition waits for `retry.backoff.ms` (the Java client fetches again at once).
+//! After an error, a partition backs off for `retry.backoff.ms` (the Java client fetches again
+//! immediately).
 
 mod aborted_transactions;
 mod assignors;
@@ -46,18 +48,18 @@ use poll_loop::{CompletedFetch, PollLoop};
 /// `max.in.flight.requests.per.connection`
 const IN_FLIGHT_MAX: usize = 100;
 
-/// The version of OffsetFetch that names a member, and topics by their names.
+/// The OffsetFetch version that includes the member id but still identifies topics by name.
 const OFFSET_FETCH_OF_MEMBER: i16 = 9;
 
-/// How often [`KafkaClientEvent::FetchedNothing`] is emitted for a partition, at most.
+/// The minimum interval between [`KafkaClientEvent::FetchedNothing`] events for a partition.
 const EMPTY_FETCH_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A request, with the partitions that wait for the response.
+/// An in-flight request and the partitions waiting for its response.
 #[derive(Debug)]
 enum ConsumerRequest {
     Fetch,
     ListOffsets(Vec<i32>),
-    /// With the position that is being validated.
+    /// Each partition is paired with the position being validated.
     OffsetForLeaderEpoch(Vec<(i32, FetchPosition)>),
     Group(GroupRequest),
 }
@@ -74,11 +76,12 @@ struct FetchPosition {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FetchState {
-    /// The starting offset is to be requested; `reset` if the partition had a position before.
+    /// The consumer must look up the starting offset. `reset` is true if the partition had a
+    /// position before.
     AwaitReset { reset: bool },
-    /// The leader has changed: the position is to be validated.
+    /// The leader changed, so the position must be validated.
     AwaitValidation(FetchPosition),
-    /// Has a valid position.
+    /// The partition has a valid position.
     Fetching(FetchPosition),
 }
 
@@ -96,12 +99,12 @@ struct AssignedPartition {
     fetch_state: FetchState,
     /// The broker whose fetch session contains the partition.
     session_broker: Option<BrokerId>,
-    /// The follower to which the leader has sent it, and until when.
+    /// The preferred read replica that the leader chose, and when that choice expires.
     read_replica: Option<(BrokerId, Instant)>,
     backoff_until: Instant,
-    /// Whether the last request for it has failed.
+    /// Whether the last request for this partition failed.
     has_failed: bool,
-    /// When an event last told that a fetch of it has succeeded.
+    /// When a successful fetch of this partition was last reported in an event.
     fetched_at: Instant,
 }
 
@@ -127,7 +130,7 @@ pub struct Consumer {
     awaiting_reset: SortedSet<i32>,
     /// Partitions for the next OffsetForLeaderEpoch request.
     awaiting_validation: SortedSet<i32>,
-    /// Partitions that are backing off after an error, by the end of their back-off.
+    /// Partitions that are backing off after an error, ordered by when the back-off ends.
     backing_off: SortedSet<(Instant, i32)>,
     group: Option<Box<dyn GroupMember>>,
     application: PollLoop,
@@ -159,8 +162,10 @@ impl Consumer {
                 GroupProtocol::Consumer { .. } => Box::new(MembershipManager::new(membership, cx)),
             }
         });
-        let pipeline =
-            config.output.as_ref().map(|it| Pipeline::new(client, it, config.processing_time, cx));
+        let pipeline = config
+            .output
+            .as_ref()
+            .map(|output| Pipeline::new(client, output, config.processing_time, cx));
         Self {
             topic: m::TopicName(topic),
             pipeline: pipeline.map(Box::new),
@@ -177,7 +182,7 @@ impl Consumer {
         }
     }
 
-    /// Returns when the consumer needs the next input.
+    /// Handles an input and returns the consumer's next wake-up time.
     pub fn handle(&mut self, input: &Input, cx: &mut Cx<'_>) -> Instant {
         let events = self.client.handle(input, cx);
         let mut has_changed = !events.is_empty();
@@ -229,8 +234,8 @@ impl Consumer {
         backoff_ends.min(next).min(self.client.wake_at())
     }
 
-    /// Ends the consumer. A member of a group first commits its positions and leaves. Returns
-    /// whether that takes time.
+    /// Closes the consumer. A group member first commits its positions and leaves the group.
+    /// Returns true if closing does not complete immediately.
     pub fn close(&mut self) -> bool {
         self.group.iter_mut().for_each(|group| group.close());
         self.group.is_some() && !self.is_closed()
@@ -238,7 +243,7 @@ impl Consumer {
 
     pub fn is_closed(&self) -> bool {
         self.group.as_ref().is_some_and(|group| group.has_left())
-            && self.pipeline.as_ref().is_none_or(|it| it.is_flushed())
+            && self.pipeline.as_ref().is_none_or(|pipeline| pipeline.is_flushed())
     }
 
     fn may_consume(&self) -> bool {
@@ -247,7 +252,7 @@ impl Consumer {
 
     fn is_polling(&self, now: Instant) -> bool {
         !self.application.is_busy(now)
-            && self.pipeline.as_ref().is_none_or(|it| !it.is_blocked(now))
+            && self.pipeline.as_ref().is_none_or(|pipeline| !pipeline.is_blocked(now))
     }
 
     pub fn view(&self) -> KafkaClientView {
@@ -259,7 +264,8 @@ impl Consumer {
         KafkaClientView {
             positions: positions.collect(),
             known_brokers: self.client.metadata.brokers().keys().map(|id| id.0).collect(),
-            // Its producer has no batches of its own, and would always count as finished.
+            // The producer of a consume-transform-produce client generates no batches itself, so it
+            // would always count as finished.
             is_finished: false,
             ..output.unwrap_or_default()
         }
@@ -269,8 +275,8 @@ impl Consumer {
         TopicPartition { topic: Arc::clone(&self.config.topic), partition }
     }
 
-    /// Handles new partitions, new leaders and other epochs. Those of a topic that was created
-    /// again can be lower (`SubscriptionState.maybeValidatePosition`).
+    /// Handles new partitions and changed leaders or leader epochs. An epoch can decrease if the
+    /// topic was recreated (`SubscriptionState.maybeValidatePosition`).
     fn metadata_updated(&mut self, cx: &mut Cx<'_>) {
         let only = self.config.partitions.as_ref();
         let is_assigned = |partition: &i32| match &self.group {
@@ -281,8 +287,8 @@ impl Consumer {
         let known = known.filter(|(partition, _)| is_assigned(partition));
         let known: Vec<_> = known.map(|(partition, known)| (*partition, known.epoch)).collect();
         if self.group.is_none() && known.is_empty() || known.len() < self.assigned.len() {
-            // `KafkaConsumer.partitionsFor` until the topic exists. A member may also have got a
-            // partition of which this broker has not heard yet.
+            // Refresh metadata until the topic exists, like `KafkaConsumer.partitionsFor`. A group
+            // member may also be assigned a partition that this broker does not know about yet.
             self.client.metadata.request_update();
         }
         for (partition, epoch) in known {
@@ -302,7 +308,7 @@ impl Consumer {
         }
     }
 
-    /// Adds a partition to the session or the request that its state requires.
+    /// Adds a partition to the fetch session or to the next request, depending on its fetch state.
     fn update_partition(&mut self, partition: i32, cx: &mut Cx<'_>) {
         let Some(assigned) = self.assigned.get_mut(&partition) else { return };
         let leader = self.client.metadata.leader(partition);
@@ -346,10 +352,9 @@ impl Consumer {
     }
 }
 
-/// The membership in a group.
+/// Group membership.
 impl Consumer {
-    /// Sends the requests to the coordinator that are due. Returns whether the partitions have
-    /// changed.
+    /// Sends any due requests to the group coordinator. Returns whether the assignment changed.
     fn poll_group(&mut self, cx: &mut Cx<'_>) -> bool {
         let now = cx.now();
         let is_polling = self.is_polling(now);
@@ -370,7 +375,7 @@ impl Consumer {
         }
         if let Some(pipeline) = pipeline {
             let member = group.membership_mut();
-            if pipeline.take_refusal() && member.config.protocol != GroupProtocol::Eager {
+            if pipeline.take_rejection() && member.config.protocol != GroupProtocol::Eager {
                 member.rewind();
             }
             if member.is_reading() {
@@ -384,7 +389,8 @@ impl Consumer {
             });
             positions.collect()
         };
-        let is_settled = is_polling && pipeline.as_ref().is_none_or(|it| it.is_flushed());
+        let is_settled =
+            is_polling && pipeline.as_ref().is_none_or(|pipeline| pipeline.is_flushed());
         let application = Application { is_polling, is_settled, positions: &positions };
         group.poll(&application, &mut client.metadata, cx);
         let changes = std::mem::take(&mut group.membership_mut().changes);
@@ -421,11 +427,11 @@ impl Consumer {
     }
 
     fn apply(&mut self, change: AssignmentChange, cx: &mut Cx<'_>) {
-        let member = self.group.as_ref().expect("only members have assignments").membership();
+        let member = self.group.as_ref().expect("only group members have assignments").membership();
         let group = member.config.id.clone();
         match change {
             AssignmentChange::Revoked(revoked) => {
-                let partitions = revoked.iter().map(|it| self.partition(*it)).collect();
+                let partitions = revoked.iter().map(|number| self.partition(*number)).collect();
                 cx.emit(KafkaClientEvent::PartitionsRevoked { group, partitions });
                 self.stop_reading(|partition| revoked.contains(&partition));
             }
@@ -442,13 +448,14 @@ impl Consumer {
                     });
                 }
                 let all: SortedSet<_> = kept.iter().chain(added.keys()).collect();
-                let partitions = all.into_iter().map(|it| self.partition(*it)).collect();
+                let partitions = all.into_iter().map(|number| self.partition(*number)).collect();
                 cx.emit(KafkaClientEvent::PartitionsAssigned { group, generation, partitions });
                 let previous = self.stop_reading(|partition| !kept.contains(&partition));
                 for (partition, committed) in added {
-                    // The next fetch that succeeds must still end the failure, even without
-                    // records.
-                    let has_failed = previous.get(&partition).is_some_and(|it| it.has_failed);
+                    // Keep the failure flag, so that the next successful fetch reports recovery
+                    // even if it returns no records.
+                    let has_failed =
+                        previous.get(&partition).is_some_and(|assigned| assigned.has_failed);
                     self.assigned.insert(
                         partition,
                         AssignedPartition { has_failed, ..AssignedPartition::NEW },
@@ -459,7 +466,8 @@ impl Consumer {
         }
     }
 
-    /// Without a committed offset, the position is reset (`auto.offset.reset`).
+    /// Starts consuming a partition. If it has no committed offset, its position is reset
+    /// (`auto.offset.reset`).
     fn start_reading(
         &mut self,
         partition: i32,
@@ -472,19 +480,20 @@ impl Consumer {
         }
     }
 
-    /// Returns the partitions that it no longer reads.
+    /// Stops consuming the partitions that match `is_gone`, and returns them.
     fn stop_reading(&mut self, is_gone: impl Fn(i32) -> bool) -> SortedMap<i32, AssignedPartition> {
-        let gone: SortedMap<_, _> = self.assigned.extract_if(|it, _| is_gone(*it)).collect();
+        let gone: SortedMap<_, _> =
+            self.assigned.extract_if(|partition, _| is_gone(*partition)).collect();
         for (&partition, assigned) in &gone {
             let broker = assigned.session_broker;
             if let Some(session) = broker.and_then(|broker| self.sessions.get_mut(&broker)) {
                 session.remove(partition);
             }
         }
-        self.awaiting_reset.retain(|it| !is_gone(*it));
-        self.awaiting_validation.retain(|it| !is_gone(*it));
-        self.backing_off.retain(|(_, it)| !is_gone(*it));
-        self.application.buffer.retain(|it| !is_gone(it.partition));
+        self.awaiting_reset.retain(|partition| !is_gone(*partition));
+        self.awaiting_validation.retain(|partition| !is_gone(*partition));
+        self.backing_off.retain(|(_, partition)| !is_gone(*partition));
+        self.application.buffer.retain(|fetch| !is_gone(fetch.partition));
         gone
     }
 }
@@ -533,9 +542,9 @@ fn send_group_requests(
     }
 }
 
-/// An application that takes time for its records.
+/// Simulation of an application that takes time to process records.
 impl Consumer {
-    /// Calls `poll` if the application is free. Returns when it needs the next input.
+    /// Calls `poll` if the application is idle. Returns the next wake-up time.
     #[inline(never)]
     fn poll_slowly(&mut self, has_changed: bool, cx: &mut Cx<'_>) -> Instant {
         let now = cx.now();
@@ -561,7 +570,7 @@ impl Consumer {
         next
     }
 
-    /// Gives the application up to `max.poll.records`, and returns their number.
+    /// Delivers up to `max.poll.records` records to the application, and returns the count.
     fn drain_buffer(&mut self, cx: &mut Cx<'_>) -> u32 {
         let limit = self.config.poll_records_max;
         let mut count = 0;
@@ -578,10 +587,9 @@ impl Consumer {
 
     fn report_deferred_fetches(&self, cx: &mut Cx<'_>) {
         let is_idle = |node| self.sessions.get(&node).is_some_and(FetchSessionHandler::is_idle);
-        let deferred = self
-            .assigned
-            .iter()
-            .filter(|(_, it)| !it.has_failed && it.session_broker.is_some_and(is_idle));
+        let deferred = self.assigned.iter().filter(|(_, assigned)| {
+            !assigned.has_failed && assigned.session_broker.is_some_and(is_idle)
+        });
         cx.emit(KafkaClientEvent::FetchesDeferred {
             partitions: deferred.map(|(partition, _)| self.partition(*partition)).collect(),
             busy_for: self.application.busy_until.duration_since(cx.now()),
@@ -642,7 +650,7 @@ impl Consumer {
         }
     }
 
-    /// Groups partitions by their leaders. Leaders that are not ready are left out.
+    /// Groups partitions by leader, skipping leaders whose connection is not ready.
     fn group_by_ready_leader(
         &mut self,
         partitions: &SortedSet<i32>,
@@ -699,12 +707,19 @@ impl Consumer {
                 self.handle_group_response(request, response, cx);
             }
             (ConsumerRequest::ListOffsets(mut partitions), Response::ListOffsets(response)) => {
-                for answer in response.topics.iter().flat_map(|topic| &topic.partitions) {
-                    let partition = answer.partition_index;
+                for partition_response in response.topics.iter().flat_map(|topic| &topic.partitions)
+                {
+                    let partition = partition_response.partition_index;
                     if let Some(at) = partitions.iter().position(|asked| *asked == partition) {
                         partitions.swap_remove(at);
-                        let epoch = answer.leader_epoch;
-                        self.handle_offset(partition, answer.error_code, epoch, answer.offset, cx);
+                        let epoch = partition_response.leader_epoch;
+                        self.handle_offset(
+                            partition,
+                            partition_response.error_code,
+                            epoch,
+                            partition_response.offset,
+                            cx,
+                        );
                     }
                 }
                 self.back_off_all(partitions, cx);
@@ -713,11 +728,12 @@ impl Consumer {
                 ConsumerRequest::OffsetForLeaderEpoch(mut positions),
                 Response::OffsetForLeaderEpoch(response),
             ) => {
-                for answer in response.topics.iter().flat_map(|topic| &topic.partitions) {
-                    let partition = answer.partition;
+                for partition_response in response.topics.iter().flat_map(|topic| &topic.partitions)
+                {
+                    let partition = partition_response.partition;
                     if let Some(at) = positions.iter().position(|(asked, _)| *asked == partition) {
                         let (_, requested) = positions.swap_remove(at);
-                        self.handle_epoch_end(answer, requested, cx);
+                        self.handle_epoch_end(partition_response, requested, cx);
                     }
                 }
                 positions.into_iter().for_each(|(partition, _)| self.back_off(partition, cx));
@@ -764,9 +780,11 @@ impl Consumer {
         self.back_off_all(partitions, cx);
     }
 
-    /// A fetch request to this broker has failed, and with it all partitions of the session.
+    /// Handles a failed fetch request to this broker, which fails every partition in the fetch
+    /// session.
     fn fetch_failed(&mut self, node: BrokerId, reason: RequestFailure, cx: &mut Cx<'_>) {
-        let of_broker = self.assigned.iter().filter(|(_, one)| one.session_broker == Some(node));
+        let of_broker =
+            self.assigned.iter().filter(|(_, assigned)| assigned.session_broker == Some(node));
         for partition in of_broker.map(|(partition, _)| *partition).collect::<Vec<_>>() {
             self.partition_failed(partition, reason, cx);
             if self.clear_read_replica(partition) {
@@ -775,13 +793,16 @@ impl Consumer {
         }
     }
 
-    /// Returns whether the partition was read from a follower.
+    /// Clears the preferred read replica. Returns whether the partition was being fetched from a
+    /// follower.
     fn clear_read_replica(&mut self, partition: i32) -> bool {
-        self.assigned.get_mut(&partition).is_some_and(|it| it.read_replica.take().is_some())
+        self.assigned
+            .get_mut(&partition)
+            .is_some_and(|assigned| assigned.read_replica.take().is_some())
     }
 
     fn set_read_replica(&mut self, partition: i32, replica: BrokerId, cx: &mut Cx<'_>) {
-        let assigned = self.assigned.get_mut(&partition).expect("it is being fetched");
+        let assigned = self.assigned.get_mut(&partition).expect("a fetched partition is assigned");
         assigned.read_replica = Some((replica, cx.now() + self.config.metadata_age_max));
         cx.emit(KafkaClientEvent::ReadReplicaChosen {
             partition: self.partition(partition),
@@ -796,13 +817,13 @@ impl Consumer {
     }
 
     fn partition_failed(&mut self, partition: i32, reason: RequestFailure, cx: &mut Cx<'_>) {
-        // A rebalance may have taken it away while the request was in flight.
+        // A rebalance may have revoked the partition while the request was in flight.
         let Some(assigned) = self.assigned.get_mut(&partition) else { return };
         assigned.has_failed = true;
         cx.emit(KafkaClientEvent::FetchFailed { partition: self.partition(partition), reason });
     }
 
-    /// Reports the partitions for which a successful response had no records.
+    /// Reports the partitions for which a successful fetch returned no records.
     fn fetch_succeeded(&mut self, node: BrokerId, cx: &mut Cx<'_>) {
         let topic = &self.config.topic;
         let session = self.sessions.get(&node);
@@ -832,7 +853,8 @@ impl Consumer {
                 cx,
             );
         }
-        // During a rebalance `poll` returns nothing: these records would miss the last commit.
+        // `poll` returns nothing during a rebalance, because the final commit would not include
+        // these records.
         if !self.may_consume() {
             return;
         }
@@ -854,17 +876,18 @@ impl Consumer {
         }
         self.fetch_succeeded(node, cx);
         if self.config.rack.is_some() {
-            let has_expired = |it: &AssignedPartition| {
-                it.read_replica.is_some_and(|(_, until)| until <= cx.now())
+            let has_expired = |assigned: &AssignedPartition| {
+                assigned.read_replica.is_some_and(|(_, until)| until <= cx.now())
             };
-            let expired = self.assigned.iter().filter(|(_, it)| has_expired(it));
+            let expired = self.assigned.iter().filter(|(_, assigned)| has_expired(assigned));
             for partition in expired.map(|(partition, _)| *partition).collect::<Vec<_>>() {
                 self.update_partition(partition, cx);
             }
         }
     }
 
-    /// A consumer follows a broker that names the new leader at once (KIP-951).
+    /// Handles a partition-level fetch error. If the response identifies the new leader, the
+    /// consumer switches to it immediately (KIP-951).
     #[cold]
     fn handle_fetch_error(
         &mut self,
@@ -892,23 +915,26 @@ impl Consumer {
         if self.config.processing_time == Duration::ZERO {
             self.consume(&mut fetch, u32::MAX, cx);
         } else {
-            self.assigned.get_mut(&data.partition).expect("it is being fetched").fetched_at =
-                cx.now();
+            self.assigned
+                .get_mut(&data.partition)
+                .expect("a fetched partition is assigned")
+                .fetched_at = cx.now();
             self.application.buffer.push_back(fetch);
         }
     }
 
-    /// Gives the application up to `limit` records of one partition, and returns their number. What
-    /// remains in `fetch` is for the next `poll`.
+    /// Delivers up to `limit` records from one partition to the application, and returns the count.
+    /// The rest stay in `fetch` for the next `poll`.
     ///
-    /// It stops at a corrupt batch, and skips those below the position. A batch that occurs twice
-    /// in one response is consumed twice: the Java client would hide it, but no broker may send it,
-    /// and check `consumer-order` must detect it.
+    /// Stops at a corrupt batch, and skips batches below the position. A batch that occurs twice in
+    /// one response is consumed twice. The Java client would hide the duplicate, but no broker may
+    /// send one, and the `consumer-order` invariant must detect it.
     fn consume(&mut self, fetch: &mut CompletedFetch, limit: u32, cx: &mut Cx<'_>) -> u32 {
         let partition = fetch.partition;
         let before = fetch.offset;
         let mut all = std::mem::take(&mut fetch.records);
-        let mut position = match self.assigned.get(&partition).map(|it| it.fetch_state) {
+        let mut position = match self.assigned.get(&partition).map(|assigned| assigned.fetch_state)
+        {
             Some(FetchState::Fetching(position)) if position.offset == before => position,
             _ => return 0,
         };
@@ -944,8 +970,11 @@ impl Consumer {
             if records > 0 && (base < before || records > limit - count || self.pipeline.is_some())
             {
                 let read = record_batch::read_records(&all.slice_ref(bytes)).unwrap_or_default();
-                let mut offsets: Vec<_> =
-                    read.iter().map(|(offset, _)| *offset).filter(|it| *it >= before).collect();
+                let mut offsets: Vec<_> = read
+                    .iter()
+                    .map(|(offset, _)| *offset)
+                    .filter(|offset| *offset >= before)
+                    .collect();
                 if let Some(first_left) = offsets.get((limit - count) as usize) {
                     next = *first_left;
                     offsets.truncate((limit - count) as usize);
@@ -975,10 +1004,12 @@ impl Consumer {
             }
         }
         if position.offset != before {
-            let assigned = self.assigned.get_mut(&partition).expect("it is being fetched");
+            let assigned =
+                self.assigned.get_mut(&partition).expect("a fetched partition is assigned");
             assigned.fetch_state = FetchState::Fetching(position);
             assigned.fetched_at = cx.now();
-            if let Some(session) = assigned.session_broker.and_then(|it| self.sessions.get_mut(&it))
+            if let Some(session) =
+                assigned.session_broker.and_then(|broker| self.sessions.get_mut(&broker))
             {
                 session.add(partition);
             }
@@ -995,7 +1026,7 @@ impl Consumer {
 
     fn handle_partition_error(&mut self, partition: i32, code: i16, cx: &mut Cx<'_>) {
         self.partition_failed(partition, RequestFailure::Error(ErrorCode(code)), cx);
-        // Only the leader can tell whether the position is out of range.
+        // Only the leader can determine whether the position is out of range.
         let was_follower = self.clear_read_replica(partition);
         if code == error::OFFSET_OUT_OF_RANGE && !was_follower {
             return self.reset_position(partition, cx);
@@ -1008,14 +1039,14 @@ impl Consumer {
         self.back_off(partition, cx);
     }
 
-    /// The position is out of range: requests the starting offset again.
+    /// Handles an out-of-range position by looking up the starting offset again.
     fn reset_position(&mut self, partition: i32, cx: &mut Cx<'_>) {
         let Some(assigned) = self.assigned.get_mut(&partition) else { return };
         assigned.fetch_state = FetchState::AwaitReset { reset: true };
         self.update_partition(partition, cx);
     }
 
-    /// Handles a starting offset and its epoch.
+    /// Handles the starting offset and leader epoch from a ListOffsets response.
     fn handle_offset(
         &mut self,
         partition: i32,
@@ -1073,7 +1104,10 @@ impl Consumer {
     ) {
         let validated_epoch = self.client.metadata.leader_epoch(partition);
         let position = FetchPosition { offset, offset_epoch, validated_epoch };
-        let assigned = self.assigned.get_mut(&partition).expect("the caller has found it");
+        let assigned = self
+            .assigned
+            .get_mut(&partition)
+            .expect("the caller checked that the partition is assigned");
         assigned.fetch_state = FetchState::Fetching(position);
         if let Some(reset) = reset {
             let partition = self.partition(partition);

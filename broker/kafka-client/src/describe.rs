@@ -8,11 +8,11 @@ use kafka_wire::release::{KafkaRelease, ToolWording};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicDescription {
     pub topic: String,
-    /// `ZERO` if it is not known.
+    /// The topic id; `ZERO` if unknown.
     pub id: Uuid,
-    /// Configs that are not defaults, in the order of the output.
+    /// Non-default configs, in output order.
     pub configs: Vec<(String, String)>,
-    /// In ascending order.
+    /// The partitions, in ascending order.
     pub partitions: Vec<PartitionDescription>,
 }
 
@@ -20,16 +20,17 @@ pub struct TopicDescription {
 pub struct PartitionDescription {
     pub partition: i32,
     pub leader: Option<BrokerId>,
-    /// The preferred leader first.
+    /// The replicas, with the preferred leader first.
     pub replicas: Vec<BrokerId>,
     pub isr: Vec<BrokerId>,
-    /// The replicas that are being added, and those that are being removed.
+    /// The adding and removing replicas of an ongoing reassignment.
     pub reassignment: Option<(Vec<BrokerId>, Vec<BrokerId>)>,
-    /// The eligible leader replicas and the last known ones; `None` with ZooKeeper.
+    /// The eligible leader replicas (ELR) and the last known ELR; `None` in ZooKeeper mode.
     pub elr: Option<(Vec<BrokerId>, Vec<BrokerId>)>,
 }
 
-/// 2.5 has a space after the colons in a topic's line, 2.3 has none.
+/// Formats the topic descriptions. In the topic line, 2.5 prints a space after each colon and 2.3
+/// does not.
 pub fn topics(release: &'static KafkaRelease, topics: &[TopicDescription]) -> String {
     let mut text = String::new();
     for topic in topics {

@@ -45,7 +45,8 @@ pub fn is_retriable(code: i16) -> bool {
         )
 }
 
-/// The Java class of an error, without its package, and its message if the broker sends none.
+/// The unqualified Java exception class for an error code, and the default message used if the
+/// broker sends none.
 pub fn exception_class_and_message(code: i16) -> (&'static str, &'static str) {
     match code {
         UNKNOWN_TOPIC_OR_PARTITION => {
@@ -53,7 +54,8 @@ pub fn exception_class_and_message(code: i16) -> (&'static str, &'static str) {
         }
         LEADER_NOT_AVAILABLE => (
             "LeaderNotAvailableException",
-            "There is no leader for this topic-partition as we are in the middle of a leadership election.",
+            "There is no leader for this topic-partition as we are in the middle of a leadership \
+             election.",
         ),
         BROKER_ID_NOT_REGISTERED => {
             ("BrokerIdNotRegisteredException", "The given broker ID was not registered.")
@@ -93,8 +95,9 @@ pub fn exception_class_and_message(code: i16) -> (&'static str, &'static str) {
         }
         INVALID_REQUEST => (
             "InvalidRequestException",
-            "This most likely occurs because of a request being malformed by the client library or the message was \
-             sent to an incompatible broker. See the broker logs for more details.",
+            "This most likely occurs because of a request being malformed by the client library \
+             or the message was sent to an incompatible broker. See the broker logs for more \
+             details.",
         ),
         POLICY_VIOLATION => {
             ("PolicyViolationException", "Request parameters do not satisfy the configured policy.")
@@ -119,8 +122,8 @@ pub fn exception_class_and_message(code: i16) -> (&'static str, &'static str) {
     }
 }
 
-/// The pause after this many failures in a row. Since 3.7 (KIP-580) it doubles from
-/// `retry.backoff.ms` up to a second. Its random variation is not simulated.
+/// The back-off after `failures` consecutive failures. Since 3.7 (KIP-580), it doubles from
+/// `retry.backoff.ms` up to one second. Jitter is not simulated.
 pub fn retry_backoff(first: Duration, failures: u32, release: &'static KafkaRelease) -> Duration {
     let doublings = if release.clients.has_exponential_backoff {
         failures.saturating_sub(1).min(10)

@@ -14,16 +14,16 @@ use serde::Serialize;
 use crate::Command;
 use crate::cluster_contents::ClusterContents;
 
-/// `batch` is the client's own number of a batch, `crc` the checksum of the batch.
+/// In all variants, `batch` is the client-assigned batch number and `crc` is the batch checksum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum KafkaClientEvent {
-    /// `send` has returned: the records are in this batch. The first ones start its delivery
-    /// timeout.
+    /// `send` returned after adding the records to this batch. The first records in a batch start
+    /// its delivery timeout.
     Offered { partition: TopicPartition, batch: u64, records: u32 },
-    /// `send` blocks until the next [`Self::Offered`]: there is no metadata, no producer id or no
-    /// room in the buffer, or a transaction is ending.
+    /// `send` blocks until the next [`Self::Offered`], because metadata or a producer id is
+    /// missing, the buffer is full, or a transaction is ending.
     SendBlocked,
-    /// The batch is closed. It keeps its bytes when it is retried.
+    /// The batch was closed. Retries send the same bytes.
     Produced {
         partition: TopicPartition,
         batch: u64,
@@ -32,28 +32,29 @@ pub enum KafkaClientEvent {
         #[serde(skip)]
         bytes: Bytes,
     },
-    /// The batch was sent to a broker, for the first time or again.
+    /// The batch was sent to a broker, as a first attempt or a retry.
     Sent { partition: TopicPartition, batch: u64, to: BrokerId },
-    /// The batch will be sent again.
+    /// The batch will be retried.
     Retrying { partition: TopicPartition, batch: u64, reason: RequestFailure },
-    /// The broker has acknowledged the batch.
+    /// The broker acknowledged the batch.
     Acknowledged {
         partition: TopicPartition,
         batch: u64,
-        /// The offset of its first record; `UNKNOWN` with acks=0.
+        /// The base offset of the batch; `UNKNOWN` with acks=0.
         base: Offset,
         records: u32,
         crc: u32,
-        /// 0, 1, or -1 for all.
+        /// `acks`: 0, 1, or -1 for all.
         acks: i16,
         /// `enable.idempotence`
         idempotent: bool,
     },
-    /// The batch has failed and will not be retried.
+    /// The batch failed and will not be retried.
     DeliveryFailed { partition: TopicPartition, batch: u64, reason: RequestFailure },
-    /// The consumer received a batch with the offsets `base` to `last` and a valid checksum. The
-    /// application gets `records` of them: none of a marker or an aborted batch, and fewer after
-    /// compaction. It continues at `next`, which is in this batch if `max.poll.records` ends there.
+    /// The consumer received a batch with offsets `base` to `last` and a valid checksum. `records`
+    /// is the number delivered to the application: zero for a transaction marker or an aborted
+    /// batch, and fewer than the offset range after compaction. `next` is the new position, which
+    /// is inside this batch if `max.poll.records` was reached.
     Consumed {
         partition: TopicPartition,
         base: Offset,
@@ -62,99 +63,111 @@ pub enum KafkaClientEvent {
         records: u32,
         next: Offset,
     },
-    /// The last fetches of these partitions have succeeded. The next ones wait for the application.
+    /// The last fetches of these partitions succeeded. Further fetches are deferred while the
+    /// application is busy.
     FetchesDeferred { partitions: Arc<[TopicPartition]>, busy_for: Duration },
-    /// The leader has sent the consumer to this follower (KIP-392).
+    /// The leader redirected the consumer to this follower (KIP-392).
     ReadReplicaChosen { partition: TopicPartition, replica: BrokerId },
-    /// A broker has refused a request, and named this leader (KIP-951).
+    /// A broker rejected a request and returned this leader as a hint (KIP-951).
     LeaderHintFollowed { partition: TopicPartition, leader: BrokerId },
-    /// A pipeline sends the output for the record at `source` and `offset`. It goes to the last
-    /// batch for the partition `to` whose number is at most `number`.
+    /// A consume-transform-produce client sent the output record for the input record at `source`
+    /// and `offset`. The output is in the last batch for partition `to` whose batch number is at
+    /// most `number`.
     Processed { source: TopicPartition, offset: Offset, to: TopicPartition, number: u64 },
-    /// `initTransactions` has returned.
+    /// `initTransactions` returned.
     TransactionsInitialized { transactional_id: Arc<str>, producer: ProducerIdAndEpoch },
-    /// The application calls `commitTransaction` or `abortTransaction`.
+    /// The application called `commitTransaction` or `abortTransaction`.
     TransactionEnding { result: TransactionResult },
-    /// That call has returned. With transactions of version 2, the producer has a `next` epoch.
+    /// `commitTransaction` or `abortTransaction` returned. With transaction version 2, `next` holds
+    /// the producer's new epoch.
     TransactionEnded { result: TransactionResult, next: Option<ProducerIdAndEpoch> },
-    /// The producer sends EndTxn, for the first time or again.
+    /// The producer sent EndTxn, as a first attempt or a retry.
     EndTxnSent { producer: ProducerIdAndEpoch },
-    /// That request has failed together with its connection. It may still arrive.
+    /// The EndTxn request failed because its connection was lost. It may still reach the
+    /// coordinator.
     EndTxnAbandoned { producer: ProducerIdAndEpoch, result: TransactionResult },
-    /// A transactional producer has a fatal error. `ending` is what it was asking for, if anything.
+    /// A transactional producer had a fatal error. `ending` is the commit or abort that it was
+    /// requesting, if any.
     TransactionsFailed {
         producer: ProducerIdAndEpoch,
         code: ErrorCode,
         ending: Option<TransactionResult>,
     },
-    /// The consumer continues at `offset`: its starting offset, or the new position after an
-    /// out-of-range one (`reset`).
+    /// The consumer's position was set to `offset`: either its starting offset or, if `reset` is
+    /// true, the replacement for an out-of-range position.
     PositionSet { partition: TopicPartition, offset: Offset, reset: bool },
-    /// The consumer has these partitions from now on, and no others. It is a member of a group.
+    /// A group member received a new assignment. `partitions` is the complete assignment.
     PartitionsAssigned { group: Arc<str>, generation: i32, partitions: Arc<[TopicPartition]> },
-    /// The member gives up these partitions, and goes on reading its others.
+    /// The member revoked these partitions and continues to consume the rest.
     PartitionsRevoked { group: Arc<str>, partitions: Arc<[TopicPartition]> },
-    /// The member gives up all partitions, because its application has not called `poll` for
+    /// The member gave up all its partitions because the application did not call `poll` within
     /// `max.poll.interval.ms`.
     PollTimerExpired { group: Arc<str> },
-    /// The consumer has a fatal error, and has lost its partitions. The application creates
-    /// another.
+    /// The consumer had a fatal error and lost its partitions. The application creates a new
+    /// consumer.
     ConsumerFailed { group: Arc<str>, code: ErrorCode },
-    /// A member or its transactional producer sends a commit of these offsets.
+    /// A group member or its transactional producer sent a commit for these offsets.
     CommitSent(Box<OffsetCommit>),
-    /// The last OffsetCommit was answered without an error.
+    /// The last OffsetCommit request succeeded.
     CommitAcknowledged,
-    /// A member that has joined its group is told where to continue; `UNKNOWN` without an offset.
+    /// A member fetched its committed offset after joining the group. `offset` is `UNKNOWN` if
+    /// there is none.
     OffsetFetched { group: Arc<str>, partition: TopicPartition, offset: Offset },
-    /// A heartbeat was answered without an error. The session lasts for at least this long.
+    /// A heartbeat succeeded. The session remains valid for at least `session_left`.
     HeartbeatAccepted { session_left: Duration },
-    /// A request for a group was answered with this error code. `is_commit`: it was OffsetCommit.
+    /// A group request failed with this error code. `is_commit` is true for an OffsetCommit
+    /// request.
     GroupRequestRejected {
         group: Arc<str>,
         is_commit: bool,
         code: ErrorCode,
-        /// The broker that the member takes for its coordinator.
+        /// The broker that the member believes to be its coordinator.
         by: Option<BrokerId>,
     },
-    /// A fetch of the partition has succeeded without records. Not repeated within 100 ms.
+    /// A fetch of the partition succeeded but returned no records. Emitted at most once every 100
+    /// ms.
     FetchedNothing {
         partition: TopicPartition,
-        /// `None` for a real client.
+        /// The broker that served the fetch; `None` for a real client.
         #[serde(skip)]
         from: Option<BrokerId>,
     },
-    /// The partition could not be fetched, or its offset not be looked up. The consumer will retry.
+    /// A fetch or offset lookup for the partition failed. The consumer will retry.
     FetchFailed { partition: TopicPartition, reason: RequestFailure },
-    /// A batch has a wrong checksum.
+    /// A batch has an invalid checksum.
     CorruptBatch { partition: TopicPartition, base: Offset },
-    /// The client begins to open a connection. Older clients have no timeout for that (KIP-601).
+    /// The client started a connection attempt. Older clients have no connection setup timeout
+    /// (KIP-601).
     ConnectionAttemptBegan { to: BrokerId, has_timeout: bool },
-    /// That connection is ready for requests, or has failed.
+    /// The connection attempt ended: the connection is either ready for requests or has failed.
     ConnectionAttemptEnded { to: BrokerId },
-    /// The client needs metadata and waits for this attempt, although it could try another broker.
+    /// The client needs metadata and is waiting for this connection attempt, although it could try
+    /// another broker.
     MetadataAwaitsConnection { to: BrokerId },
-    /// The client has new metadata from this broker, with `count` partitions and these leaders.
+    /// The client received new metadata from this broker, with `count` partitions and these
+    /// leaders.
     MetadataReceived {
         from: BrokerId,
         brokers: Arc<[BrokerId]>,
         count: u32,
         leaders: Arc<[(TopicPartition, BrokerId)]>,
     },
-    /// Requests that get no response have filled the send buffer of the connection to this broker.
+    /// Requests that expect no response filled the send buffer of the connection to this broker.
     SendBufferFilled { to: BrokerId },
-    /// A member sends JoinGroup to this broker.
+    /// A member sent JoinGroup to this broker.
     JoinGroupSent { to: BrokerId },
-    /// That request was answered, or has failed.
+    /// The JoinGroup request completed or failed.
     JoinGroupEnded,
-    /// A member tells its coordinator that it leaves.
+    /// A member sent its coordinator a request to leave the group.
     LeaveGroupSent,
-    /// An admin tool starts; `id` is the step of the scenario.
+    /// An admin tool started. `id` is the scenario step id.
     AdminCommandStarted { id: Arc<str>, command: Arc<Command> },
-    /// The tool has lost the connection of a request. That may still be executed, at any time.
+    /// The tool lost the connection while a request was in flight. The request may still be
+    /// executed at any time.
     AdminRequestAbandoned,
-    /// What [`Command::ReadBack`] has found.
+    /// The result of [`Command::ReadBack`].
     ReadBack(#[serde(skip)] Arc<ClusterContents>),
-    /// The tool has exited.
+    /// The tool exited.
     AdminCommandFinished { id: Arc<str>, result: AdminCommandResult },
 }
 
@@ -162,19 +175,20 @@ pub enum KafkaClientEvent {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct OffsetCommit {
     pub group: Arc<str>,
-    /// -1 in a transaction before Kafka 2.5 (KIP-447).
+    /// The member's generation; -1 for a transactional commit before Kafka 2.5 (KIP-447).
     pub generation: i32,
     pub is_transactional: bool,
     pub offsets: Vec<(TopicPartition, Offset)>,
 }
 
-/// How an admin command ended.
+/// The result of an admin command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AdminCommandResult {
     pub exit_code: i32,
     /// The output of the tool in Kafka 2.3 or 2.5.
     pub output: Arc<str>,
-    /// The exception that ended a simulated tool, without its package (`TimeoutException`).
+    /// The unqualified class of the exception that terminated a simulated tool, such as
+    /// `TimeoutException`.
     #[serde(skip)]
     pub exception: Option<Arc<str>>,
 }
@@ -188,14 +202,49 @@ pub enum RequestFailure {
     Disconnected,
     /// No response arrived within `request.timeout.ms`. The request may have been executed.
     TimedOut,
-    /// `delivery.timeout.ms` has passed before the batch could be sent (again).
+    /// `delivery.timeout.ms` expired before the batch could be sent or retried.
     Expired,
-    /// `max.block.ms` has passed in `send`. The records were not sent.
+    /// `send` blocked for longer than `max.block.ms`. The records were not sent.
     BlockedTooLong,
 }
 
 impl RequestFailure {
-    /// With the name that the error has in this release.
+    /// The unqualified name of the exception with which this release's Java producer fails a record
+    /// (`Errors`, `Sender.handleProduceResponse`). For an error whose class differs between
+    /// releases, or that a producer should not get, returns the name of the error code instead.
+    pub fn producer_exception(self, release: &KafkaRelease) -> String {
+        let class = match self {
+            Self::Expired | Self::BlockedTooLong => "TimeoutException",
+            Self::TimedOut if release.clients.reports_request_timeouts => "TimeoutException",
+            Self::TimedOut | Self::Disconnected => "NetworkException",
+            Self::Error(ErrorCode(code)) => match &*release.error_name(code) {
+                "CORRUPT_MESSAGE" => "CorruptRecordException",
+                "INVALID_PRODUCER_ID_MAPPING" => "InvalidPidMappingException",
+                "INVALID_RECORD" => "InvalidRecordException",
+                "INVALID_TXN_STATE" => "InvalidTxnStateException",
+                "KAFKA_STORAGE_ERROR" => "KafkaStorageException",
+                "LEADER_NOT_AVAILABLE" => "LeaderNotAvailableException",
+                "MESSAGE_TOO_LARGE" => "RecordTooLargeException",
+                "NETWORK_EXCEPTION" => "NetworkException",
+                "NOT_ENOUGH_REPLICAS" => "NotEnoughReplicasException",
+                "NOT_ENOUGH_REPLICAS_AFTER_APPEND" => "NotEnoughReplicasAfterAppendException",
+                "NOT_LEADER_FOR_PARTITION" => "NotLeaderForPartitionException",
+                "NOT_LEADER_OR_FOLLOWER" => "NotLeaderOrFollowerException",
+                "OUT_OF_ORDER_SEQUENCE_NUMBER" => "OutOfOrderSequenceException",
+                "PRODUCER_FENCED" => "ProducerFencedException",
+                "RECORD_LIST_TOO_LARGE" => "RecordBatchTooLargeException",
+                "REQUEST_TIMED_OUT" => "TimeoutException",
+                "TRANSACTION_ABORTABLE" => "TransactionAbortableException",
+                "UNKNOWN_PRODUCER_ID" => "UnknownProducerIdException",
+                "UNKNOWN_SERVER_ERROR" => "UnknownServerException",
+                "UNKNOWN_TOPIC_OR_PARTITION" => "UnknownTopicOrPartitionException",
+                other => return other.to_owned(),
+            },
+        };
+        class.to_owned()
+    }
+
+    /// Describes the failure, using this release's name for the error code.
     pub fn message(self, release: &KafkaRelease) -> Message {
         match self {
             Self::Error(ErrorCode(code)) => Message::verbatim(release.error_name(code)),
@@ -214,7 +263,7 @@ impl fmt::Display for KafkaClientEvent {
 }
 
 impl KafkaClientEvent {
-    /// What happened, with the error names of this release. Debug events are not translated.
+    /// Describes the event, using this release's error names. Debug events are not translated.
     pub fn message(&self, release: &KafkaRelease) -> Message {
         match self {
             Self::Offered { partition, batch, records } => {
@@ -231,12 +280,12 @@ impl KafkaClientEvent {
                 verbatim!("will retry batch {batch} for {partition}: {}", reason.message(release))
             }
             Self::Acknowledged { partition, batch, base, .. } => {
-                verbatim!("has batch {batch} acknowledged at {partition}:{base}")
+                verbatim!("learns that batch {batch} was acknowledged at {partition}:{base}")
             }
             Self::DeliveryFailed { partition, batch, reason } => {
                 message!(
                     "delivery-failed",
-                    "fails batch {batch} for {partition}: {@reason}",
+                    "fails to deliver batch {batch} to {partition}: {@reason}",
                     reason = reason.message(release)
                 )
             }
@@ -283,7 +332,7 @@ impl KafkaClientEvent {
                 )
             }
             Self::LeaderHintFollowed { partition, leader } => {
-                verbatim!("is told that broker {leader} leads {partition}")
+                verbatim!("receives a hint that broker {leader} leads {partition}")
             }
             Self::GroupRequestRejected { group, is_commit: true, code, .. } => {
                 message!("commit-failed", "cannot commit offsets for group {group}: {code}")
@@ -291,13 +340,15 @@ impl KafkaClientEvent {
             Self::GroupRequestRejected { group, code, .. } => {
                 verbatim!("gets an error for group {group}: {code}")
             }
-            Self::CommitSent(commit) => verbatim!("commits offsets of group {}", commit.group),
-            Self::CommitAcknowledged => verbatim!("has its commit acknowledged"),
-            Self::OffsetFetched { group, partition, offset } => {
-                verbatim!("is told that group {group} has committed {partition}:{offset}")
+            Self::CommitSent(commit) => verbatim!("commits offsets for group {}", commit.group),
+            Self::CommitAcknowledged => {
+                verbatim!("receives an acknowledgement for its offset commit")
             }
-            Self::HeartbeatAccepted { .. } => verbatim!("has its heartbeat accepted"),
-            Self::ReadBack(contents) => verbatim!("has read back {contents}"),
+            Self::OffsetFetched { group, partition, offset } => {
+                verbatim!("fetches committed offset {partition}:{offset} for group {group}")
+            }
+            Self::HeartbeatAccepted { .. } => verbatim!("receives a successful heartbeat response"),
+            Self::ReadBack(contents) => verbatim!("reads back {contents}"),
             Self::Processed { source, offset, to, .. } => {
                 verbatim!("processes {source}:{offset} for {to}")
             }
@@ -305,20 +356,22 @@ impl KafkaClientEvent {
                 let ProducerIdAndEpoch { id, epoch } = producer;
                 message!(
                     "transactions-initialized",
-                    "initializes transactional id {transactional_id} (producer {id}, epoch \
+                    "initialises transactional id {transactional_id} (producer {id}, epoch \
                          {epoch})"
                 )
             }
             Self::TransactionEnding { result } => verbatim!("ends its transaction: {result:?}"),
             Self::TransactionEnded { result, .. } => {
-                verbatim!("has ended its transaction: {result:?}")
+                verbatim!("completes its transaction: {result:?}")
             }
             Self::EndTxnSent { .. } => verbatim!("sends EndTxn"),
-            Self::EndTxnAbandoned { .. } => verbatim!("gets no answer to EndTxn"),
+            Self::EndTxnAbandoned { .. } => verbatim!("receives no response to EndTxn"),
             Self::TransactionsFailed { code, .. } => {
-                verbatim!("cannot go on with transactions: {code}")
+                verbatim!("has a fatal transaction error: {code}")
             }
-            Self::FetchedNothing { partition, .. } => verbatim!("finds nothing new in {partition}"),
+            Self::FetchedNothing { partition, .. } => {
+                verbatim!("fetches no new records from {partition}")
+            }
             Self::FetchFailed { partition, reason } => {
                 verbatim!("cannot fetch {partition}: {}", reason.message(release))
             }
@@ -326,26 +379,32 @@ impl KafkaClientEvent {
                 message!("corrupt-batch", "receives a corrupt batch at {partition}:{base}")
             }
             Self::ConnectionAttemptBegan { to, .. } => verbatim!("connects to node {to}"),
-            Self::ConnectionAttemptEnded { to } => verbatim!("no longer connects to node {to}"),
+            Self::ConnectionAttemptEnded { to } => {
+                verbatim!("ends its connection attempt to node {to}")
+            }
             Self::MetadataAwaitsConnection { to } => {
-                verbatim!("will ask for metadata when it is connected to node {to}")
+                verbatim!("waits for its connection to node {to} to request metadata")
             }
             Self::MetadataReceived { leaders, .. } => {
-                verbatim!("has new metadata, with leaders for {} partitions", leaders.len())
+                verbatim!("receives metadata with leaders for {} partitions", leaders.len())
             }
-            Self::SendBufferFilled { to } => verbatim!("cannot send more to broker {to}"),
+            Self::SendBufferFilled { to } => verbatim!("fills its send buffer to broker {to}"),
             Self::JoinGroupSent { to } => verbatim!("sends JoinGroup to broker {to}"),
             Self::LeaveGroupSent => verbatim!("leaves its group"),
-            Self::JoinGroupEnded => verbatim!("no longer waits for JoinGroup"),
+            Self::JoinGroupEnded => verbatim!("stops waiting for a JoinGroup response"),
             Self::AdminCommandStarted { command, .. } => {
-                message!("tool-started", "runs: {@command}", command = summary(command))
+                message!(
+                    "tool-started",
+                    "(admin tool) runs the command: {@command}",
+                    command = summary(command)
+                )
             }
-            Self::AdminRequestAbandoned => verbatim!("gets no answer to its request"),
+            Self::AdminRequestAbandoned => verbatim!("receives no response to its request"),
             Self::AdminCommandFinished { result, .. } => {
                 let code = result.exit_code;
                 match result.output.lines().next() {
-                    Some(output) => message!("tool-exited", "exits {code}: {output}"),
-                    None => message!("tool-exited-silently", "exits {code}: done"),
+                    Some(output) => message!("tool-exited", "exits with code {code}: {output}"),
+                    None => message!("tool-exited-silently", "exits with code {code}"),
                 }
             }
         }
@@ -436,7 +495,7 @@ impl Event for KafkaClientEvent {
         }
     }
 
-    fn coverage_mark(&self) -> Option<&'static str> {
+    fn coverage_point(&self) -> Option<&'static str> {
         Some(match self {
             Self::TransactionEnding { .. } => "transaction-ending",
             Self::Retrying { .. } => "produce-retried",

@@ -1,6 +1,6 @@
-//! Kafka's clients as machines: a producer, a consumer, and admin tools.
+//! Kafka clients as state machines: a producer, a consumer and the admin tools.
 //!
-//! Behaviour and defaults are those of the Java clients of the configured release.
+//! Behaviour and defaults match the Java clients of the configured release.
 
 mod admin;
 mod batch_generator;
@@ -43,12 +43,12 @@ pub struct ClientConfig {
     pub id: String,
     /// `bootstrap.servers`
     pub bootstrap: Vec<String>,
-    /// The release whose defaults and tools it uses.
+    /// The Kafka release whose defaults and tools the client uses.
     pub release: &'static KafkaRelease,
     /// How long the client waits before it starts.
     pub start_delay: Duration,
     pub kind: ClientKind,
-    pub injected_defects: SortedSet<defect::InjectedDefect>,
+    pub injected_bugs: SortedSet<defect::InjectedBug>,
 }
 
 #[derive(Clone, Debug)]
@@ -59,30 +59,30 @@ pub enum ClientKind {
     Admin(AdminConfig),
 }
 
-/// The configs of a producer, and its load.
+/// The producer configuration and its workload.
 #[derive(Clone, Debug)]
 pub struct ProducerConfig {
     pub topic: Arc<str>,
-    /// `None` for all partitions in turn.
+    /// The target partition; `None` to write to all partitions round-robin.
     pub partition: Option<i32>,
-    /// The interval between two calls of `send`.
+    /// The interval between calls to `send`.
     pub interval: Duration,
     pub records_per_batch: u32,
     /// The size of a record's value.
     pub record_bytes: u32,
-    /// The number of different keys; `None` for records without keys.
+    /// The number of distinct keys; `None` for records without keys.
     pub keys: Option<u32>,
-    /// One in this many records with a key has no value.
+    /// Every nth keyed record is a tombstone.
     pub tombstone_every: Option<u32>,
-    /// Replaces the keys and values of the three fields above.
+    /// Sample records that override the keys and values defined by the three fields above.
     pub samples: Option<Samples>,
-    /// The producer ends after this many batches.
+    /// The producer stops after this many batches.
     pub batches_max: Option<u64>,
     /// `acks`: 0, 1, or -1 for all.
     pub acks: i16,
     /// `enable.idempotence`
     pub idempotent: bool,
-    /// Only for an idempotent producer.
+    /// The transaction settings. Requires an idempotent producer.
     pub transactions: Option<TransactionConfig>,
     /// `retries`
     pub retries: u32,
@@ -100,26 +100,26 @@ pub struct ProducerConfig {
     pub delivery_timeout: Duration,
     /// `buffer.memory`: `send` blocks while it is exhausted.
     pub buffer_bytes: u64,
-    /// `max.block.ms`, after which the application gives up a record. `None` if it calls `send`
-    /// again.
+    /// `max.block.ms`, after which the application drops the record. `None` if the application
+    /// retries `send` instead.
     pub block_max: Option<Duration>,
     /// `metadata.max.age.ms`
     pub metadata_age_max: Duration,
 }
 
-/// The configs of a transactional producer, and how its application uses it.
+/// The transactional producer configuration, and the application's transaction pattern.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct TransactionConfig {
-    /// `transactional.id`; `None` for the `client.id`
+    /// `transactional.id`; `None` to use the `client.id`.
     pub id: Option<String>,
     /// `transaction.timeout.ms`
     pub timeout: Duration,
     /// The time from the first record of a transaction to its commit.
     pub duration: Duration,
-    /// The application aborts one in this many transactions.
+    /// The application aborts every nth transaction.
     pub abort_every: Option<u64>,
-    /// The version of transactions (KIP-890), if the release is not to decide on it.
+    /// The transaction version (KIP-890); `None` to use the release's default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u8>,
 }
@@ -127,14 +127,14 @@ pub struct TransactionConfig {
 #[derive(Clone, Debug)]
 pub struct ConsumerConfig {
     pub topic: Arc<str>,
-    /// `None` for all partitions.
+    /// The partitions to consume; `None` for all partitions.
     pub partitions: Option<Vec<i32>>,
-    /// Starts, and continues after an out-of-range position, at the beginning instead of the end
-    /// (`auto.offset.reset`).
+    /// `auto.offset.reset`: whether to use the earliest offset instead of the latest, both at
+    /// startup and when the position is out of range.
     pub from_beginning: bool,
     /// `isolation.level=read_committed`
     pub read_committed: bool,
-    /// The producer that writes one record for each consumed one.
+    /// The producer that writes one output record for each consumed record.
     pub output: Option<Box<ProducerConfig>>,
     /// `fetch.max.wait.ms`
     pub fetch_wait_max: Duration,
@@ -146,15 +146,15 @@ pub struct ConsumerConfig {
     pub metadata_age_max: Duration,
     /// `client.rack`
     pub rack: Option<String>,
-    /// How long the application needs for one record.
+    /// The time that the application takes to process one record.
     pub processing_time: Duration,
     /// `max.poll.records`
     pub poll_records_max: u32,
-    /// `None` if it consumes without a group.
+    /// The group settings; `None` for a standalone consumer.
     pub group: Option<GroupMembershipConfig>,
 }
 
-/// The configs of a member of a consumer group.
+/// The configuration of a consumer group member.
 #[derive(Clone, Debug)]
 pub struct GroupMembershipConfig {
     /// `group.id`
@@ -162,41 +162,41 @@ pub struct GroupMembershipConfig {
     pub protocol: GroupProtocol,
     /// `group.instance.id` (KIP-345)
     pub instance_id: Option<Arc<str>>,
-    /// `session.timeout.ms`. With the consumer protocol it is the brokers' setting, and only used
-    /// to report how long a heartbeat keeps the member in its group.
+    /// `session.timeout.ms`. With the consumer protocol, this holds the broker-side setting and is
+    /// used only to report how long a heartbeat keeps the member in its group.
     pub session_timeout: Duration,
     /// `heartbeat.interval.ms`
     pub heartbeat_interval: Duration,
-    /// `max.poll.interval.ms`, which is also how long others wait for the member to join.
+    /// `max.poll.interval.ms`, which is also the rebalance timeout.
     pub poll_interval_max: Duration,
-    /// `auto.commit.interval.ms`; `None` without `enable.auto.commit`
+    /// `auto.commit.interval.ms`; `None` if `enable.auto.commit` is false.
     pub auto_commit: Option<Duration>,
 }
 
-/// `group.protocol`, and for the classic one `partition.assignment.strategy`.
+/// `group.protocol` and, for the classic protocol, `partition.assignment.strategy`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum GroupProtocol {
-    /// Classic, with `RangeAssignor`: members give up all partitions in every rebalance.
+    /// The classic protocol with `RangeAssignor`: members revoke all partitions in every rebalance.
     #[default]
     Eager,
-    /// Classic, with `CooperativeStickyAssignor` (KIP-429).
+    /// The classic protocol with `CooperativeStickyAssignor` (KIP-429).
     Cooperative,
-    /// KIP-848. `assignor` is `group.remote.assignor`.
+    /// The KIP-848 consumer protocol. `assignor` is `group.remote.assignor`.
     Consumer { assignor: Option<String> },
 }
 
 #[derive(Clone, Debug)]
 pub struct AdminConfig {
-    /// The step of the scenario that runs it.
+    /// The id of the scenario step that runs the command.
     pub step_id: Arc<str>,
     pub command: Command,
     /// `request.timeout.ms` or `default.api.timeout.ms` of the tools.
     pub timeout: Duration,
 }
 
-/// A command of an admin tool with `--bootstrap-server`, or for the quorum with
-/// `--bootstrap-controller`.
+/// An admin tool command. Quorum commands use `--bootstrap-controller`; all others use
+/// `--bootstrap-server`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Command {
     /// `kafka-topics --create`
@@ -204,7 +204,7 @@ pub enum Command {
         topic: String,
         partitions: i32,
         replication_factor: i16,
-        /// `--replica-assignment`: brokers by partition
+        /// `--replica-assignment`: broker ids, keyed by partition.
         assignment: SortedMap<i32, Vec<i32>>,
         config: SortedMap<String, String>,
     },
@@ -214,7 +214,7 @@ pub enum Command {
     },
     /// `kafka-topics --list`
     ListTopics,
-    /// `kafka-topics --describe`, without a topic for all
+    /// `kafka-topics --describe`. Describes all topics if no topic is given.
     DescribeTopic {
         topic: Option<String>,
     },
@@ -223,18 +223,21 @@ pub enum Command {
         topic: String,
         partitions: i32,
     },
-    /// `kafka-reassign-partitions --execute --additional`, without replicas `--cancel`. This is the
-    /// tool of 2.6, the first that asks brokers (of 2.4 and later) instead of ZooKeeper.
+    /// `kafka-reassign-partitions --execute --additional`, or `--cancel` if no replicas are given.
+    /// Models the 2.6 tool, the first to send requests to brokers (2.4 or later) instead of using
+    /// ZooKeeper.
     ReassignPartitions {
         topic: String,
         replicas: SortedMap<i32, Option<Vec<i32>>>,
-        /// `Admin.alterPartitionReassignments` instead, which accepts brokers that are down.
+        /// Whether to call `Admin.alterPartitionReassignments` directly, which accepts brokers that
+        /// are down.
         is_admin_client: bool,
         /// `--throttle`, in bytes per second.
         #[serde(skip_serializing_if = "Option::is_none")]
         throttle: Option<u64>,
     },
-    /// `kafka-reassign-partitions --verify`, which removes the throttles if nothing moves any more.
+    /// `kafka-reassign-partitions --verify`, which removes the throttles once all reassignments are
+    /// complete.
     VerifyReassignment {
         topic: String,
     },
@@ -243,8 +246,9 @@ pub enum Command {
         topic: String,
         config: SortedMap<String, String>,
     },
-    /// `kafka-leader-election`, `kafka-preferred-replica-election`; without partitions for all.
-    /// `unclean` is `--election-type unclean` instead of preferred (2.4 and later).
+    /// `kafka-leader-election` or `kafka-preferred-replica-election`. Applies to all partitions if
+    /// none are given. `unclean` selects `--election-type unclean` instead of a preferred election
+    /// (2.4 and later).
     ElectLeaders {
         partitions: Option<Vec<TopicPartition>>,
         unclean: bool,
@@ -257,10 +261,12 @@ pub enum Command {
     ReadBack,
     /// `kafka-metadata-quorum describe --status`
     DescribeQuorum,
-    /// They describe all topics, or the quorum, and fail with what stands in the way of a restart.
+    /// `CheckPartitions` describes all topics and `CheckQuorum` describes the quorum. Both fail
+    /// with the reason if a node cannot be restarted safely.
     CheckPartitions(RollCheck),
     CheckQuorum(RollCheck),
-    /// `kafka-metadata-quorum add-controller`; `address` is `host:port` of its controller listener.
+    /// `kafka-metadata-quorum add-controller`. `address` is the `host:port` of the new voter's
+    /// controller listener.
     AddVoter {
         id: BrokerId,
         directory_id: Uuid,
@@ -303,15 +309,16 @@ enum ClientRole {
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct KafkaClientView {
-    /// Batches not yet acknowledged or failed. For a tool: 1 while it is running.
+    /// The number of batches not yet acknowledged or failed. For an admin tool, 1 while it is
+    /// running.
     pub in_progress: u64,
-    /// Acknowledged batches.
+    /// The number of acknowledged batches.
     pub acked: u64,
-    /// Whether a producer has sent all its batches, and waits for none.
+    /// Whether a producer has sent all its batches and has none outstanding.
     pub is_finished: bool,
-    /// Positions of a consumer.
+    /// The consumer's positions, keyed by partition.
     pub positions: SortedMap<String, Offset>,
-    /// The ids of the brokers in its metadata. Bootstrap servers have negative ones.
+    /// The broker ids in the client's metadata. Bootstrap servers have negative ids.
     pub known_brokers: Vec<i32>,
 }
 
@@ -365,11 +372,11 @@ impl Machine for Client {
     type View = KafkaClientView;
 
     fn handle(&mut self, input: Input, cx: &mut Cx<'_>) {
-        cx.inject_defects(&self.config.injected_defects);
+        cx.inject_defects(&self.config.injected_bugs);
         match input {
             Input::Booted => self.role = ClientRole::Waiting(cx.now() + self.config.start_delay),
             Input::Stop => {
-                // A member of a group leaves it first.
+                // A group member leaves its group first.
                 let takes_time = match &mut self.role {
                     ClientRole::Consumer(consumer) => consumer.close(),
                     _ => false,

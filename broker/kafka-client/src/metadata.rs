@@ -1,6 +1,6 @@
-//! A client's metadata of the cluster, and when it is refreshed (`Metadata` of the Java client):
-//! after a retriable error, at most once per `retry.backoff.ms`, and when older than
-//! `metadata.max.age.ms`. A leader is ignored if a later epoch is already known (since 2.1).
+//! The client's cached cluster metadata (`Metadata` in the Java client). It is refreshed after a
+//! retriable error, at most once per `retry.backoff.ms`, and when it is older than
+//! `metadata.max.age.ms`. Since 2.1, a leader is ignored if a later leader epoch is already known.
 use std::sync::Arc;
 
 use kafka_wire::error;
@@ -19,7 +19,7 @@ use crate::{ClientConfig, Cx, errors};
 pub struct LeaderAndEpoch {
     /// `None` if there is no live leader.
     pub leader: Option<BrokerId>,
-    /// `UNKNOWN` from old brokers.
+    /// `UNKNOWN` if the broker is too old to report it.
     pub epoch: LeaderEpoch,
 }
 
@@ -38,8 +38,8 @@ pub struct Metadata {
     refresh_backoff: Duration,
     max_age: Duration,
     update_requested: bool,
-    /// Requests in a row that have failed or brought no new leader epoch.
-    fruitless_requests: u32,
+    /// The number of consecutive requests that failed or returned no new leader epoch.
+    requests_without_progress: u32,
     backoff_until: Instant,
     last_successful_refresh: Option<Instant>,
 }
@@ -66,24 +66,24 @@ impl Metadata {
             refresh_backoff,
             max_age,
             update_requested: true,
-            fruitless_requests: 0,
+            requests_without_progress: 0,
             backoff_until: Instant::ZERO,
             last_successful_refresh: None,
         }
     }
 
-    /// Brokers with their addresses.
+    /// Broker addresses, keyed by broker id.
     pub fn brokers(&self) -> &SortedMap<BrokerId, Arc<str>> {
         &self.brokers
     }
 
-    /// The address of a broker, or of the second connection to a group's coordinator.
+    /// The address of a broker or of the dedicated group coordinator connection.
     pub fn address(&self, node: BrokerId) -> Option<&Arc<str>> {
         let coordinator = self.coordinator.as_ref().filter(|(id, _)| *id == node);
         coordinator.map(|(_, address)| address).or_else(|| self.brokers.get(&node))
     }
 
-    /// The coordinator may not be among the known brokers yet.
+    /// Stores the coordinator's address, because it may not be among the known brokers yet.
     pub fn set_coordinator(&mut self, connection: BrokerId, address: String) {
         self.coordinator = Some((connection, address.into()));
     }
@@ -108,7 +108,7 @@ impl Metadata {
         self.partitions.get(&partition)?.leader
     }
 
-    /// The partitions that have a leader, each with that leader.
+    /// The partitions that have a leader, paired with that leader.
     pub fn leaders(&self) -> impl Iterator<Item = (TopicPartition, BrokerId)> {
         let topic: Arc<str> = self.topic.as_deref().unwrap_or_default().into();
         self.partitions.iter().filter_map(move |(partition, known)| {
@@ -120,8 +120,8 @@ impl Metadata {
         self.partitions.get(&partition).map_or(LeaderEpoch::UNKNOWN, |known| known.epoch)
     }
 
-    /// Takes over the leader that a broker names in an error, if its epoch is news
-    /// (`Metadata.updatePartitionLeadership`, KIP-951). Returns whether it is.
+    /// Applies the leader hint from an error response if its epoch is newer
+    /// (`Metadata.updatePartitionLeadership`, KIP-951). Returns whether the hint was applied.
     pub fn follow_hint(
         &mut self,
         partition: i32,
@@ -129,7 +129,9 @@ impl Metadata {
         endpoints: &[NodeEndpoint],
         cx: &mut Cx<'_>,
     ) -> bool {
-        let Some(endpoint) = endpoints.iter().find(|it| it.id == leader.id) else { return false };
+        let Some(endpoint) = endpoints.iter().find(|endpoint| endpoint.id == leader.id) else {
+            return false;
+        };
         let Some(known) = self.partitions.get_mut(&partition) else { return false };
         if !self.release.clients.follows_leader_hints || leader.epoch <= known.epoch {
             return false;
@@ -146,7 +148,7 @@ impl Metadata {
         self.update_requested = true;
     }
 
-    /// Forgets all brokers and leaders, and begins again with the bootstrap servers (KIP-899).
+    /// Discards all known brokers and leaders, and reverts to the bootstrap servers (KIP-899).
     pub fn rebootstrap(&mut self) {
         self.brokers.clone_from(&self.bootstrap);
         self.partitions.values_mut().for_each(|known| known.leader = None);
@@ -162,7 +164,8 @@ impl Metadata {
         self.backoff_until.max(expires.map_or(Instant::ZERO, |at| at + self.max_age))
     }
 
-    /// The request. Brokers may create the topic (`auto.create.topics.enable`).
+    /// Builds the Metadata request, which allows brokers to create the topic
+    /// (`auto.create.topics.enable`).
     pub fn request(&self) -> m::MetadataRequest {
         let topics = self.topic.iter().map(|topic| {
             MetadataRequestTopic::default().with_name(Some(m::TopicName(topic.clone())))
@@ -173,15 +176,19 @@ impl Metadata {
     }
 
     pub fn refresh_failed(&mut self, now: Instant) {
-        self.fruitless_requests += 1;
+        self.requests_without_progress += 1;
         self.backoff_until = now
-            + errors::retry_backoff(self.refresh_backoff, self.fruitless_requests, self.release);
+            + errors::retry_backoff(
+                self.refresh_backoff,
+                self.requests_without_progress,
+                self.release,
+            );
     }
 
-    /// Returns `false` for an empty response, which is ignored.
+    /// Applies a Metadata response. Returns `false` for an empty response, which is ignored.
     pub fn update(&mut self, response: &m::MetadataResponse, now: Instant) -> bool {
         if !self.update_requested || self.topic.is_none() {
-            self.fruitless_requests = 0;
+            self.requests_without_progress = 0;
         }
         self.refresh_failed(now);
         if response.brokers.is_empty() {
@@ -194,7 +201,8 @@ impl Metadata {
             (broker.node_id, address.into())
         });
         self.brokers = brokers.collect();
-        // Also a leader that is kept for its later epoch needs an address (`Cluster.leaderFor`).
+        // A leader that was kept because of its later epoch is dropped if its address is no longer
+        // known (`Cluster.leaderFor`).
         for known in self.partitions.values_mut() {
             known.leader = known.leader.filter(|id| self.brokers.contains_key(id));
         }
@@ -204,7 +212,7 @@ impl Metadata {
             let found = response.topics.iter().find(|topic| topic.name.as_deref() == Some(wanted));
             match found {
                 Some(topic) if topic.error_code == error::NONE => {
-                    // A topic that was created again begins with epoch 0 (KAFKA-12257).
+                    // A recreated topic starts again at leader epoch 0 (KAFKA-12257).
                     if std::mem::replace(&mut self.topic_id, topic.topic_id) != self.topic_id {
                         let unknown = LeaderAndEpoch { leader: None, epoch: LeaderEpoch::UNKNOWN };
                         self.partitions.values_mut().for_each(|known| *known = unknown);
@@ -233,7 +241,7 @@ impl Metadata {
                 continue;
             }
             if epoch > known {
-                self.fruitless_requests = 0;
+                self.requests_without_progress = 0;
                 self.backoff_until = now + self.refresh_backoff;
             }
             let leader = partition.leader_id;

@@ -2,10 +2,10 @@
 //! their timeouts. Also requests metadata when it is due (`NetworkClient` of the Java client).
 //!
 //! ```text
-//!                 connect              ApiVersions answered
+//!                 connect              ApiVersions response
 //!   Disconnected ─────────► Connecting ─────────────────────► Ready
 //!     ▲                         │ fails                         │ fails, a request times out
-//!     └─────────────────────────┴───────────────────────────────┘  50 ms to 1 s until the next one
+//!     └─────────────────────────┴───────────────────────────────┘  retry after 50 ms to 1 s
 //! ```
 
 use std::collections::VecDeque;
@@ -22,8 +22,7 @@ use crate::Cx;
 use crate::event::{KafkaClientEvent, RequestFailure};
 use crate::metadata::Metadata;
 
-/// `reconnect.backoff.ms`. Also the pause before retrying if no broker is available for a metadata
-/// request.
+/// `reconnect.backoff.ms`. Also the retry delay when no broker is available for a metadata request.
 const RECONNECT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// `reconnect.backoff.max.ms`
@@ -38,11 +37,11 @@ const SETUP_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 /// `metadata.recovery.rebootstrap.trigger.ms` (KIP-1102)
 const REBOOTSTRAP_TRIGGER: Duration = Duration::from_secs(300);
 
-/// The longest accepted response in bytes, much longer than any real one.
+/// The maximum response size in bytes, far larger than any real response.
 const FRAME_MAX: usize = 256 << 20;
 
-/// The highest version in which a request is written, unless its sender says otherwise. Later ones
-/// have another form, such as a list of groups or the ids of topics.
+/// The highest request version to send, unless the caller overrides it. Later versions have a
+/// different layout, such as a list of groups or topic ids.
 fn highest_sent(api: Api) -> i16 {
     match api {
         Api::Produce => 11,
@@ -56,20 +55,20 @@ fn highest_sent(api: Api) -> i16 {
     }
 }
 
-/// An event of the network. `tag` is the one passed to [`NetworkClient::send`].
+/// A network event. `tag` is the value passed to [`NetworkClient::send`].
 #[derive(Debug)]
 pub enum NetworkEvent<T> {
     /// A response arrived.
     ResponseReceived { node: BrokerId, tag: T, response: Box<Response> },
-    /// There will be no response. The request may have been executed.
+    /// The request failed without a response. The broker may still have executed it.
     RequestFailed { node: BrokerId, tag: T, reason: RequestFailure },
-    /// Requests can be sent that could not be sent before.
+    /// A connection became ready to send requests.
     Ready,
-    /// There is newer metadata.
+    /// The metadata was updated.
     MetadataUpdated,
 }
 
-/// Most inputs cause at most one event, which needs no allocation.
+/// Most inputs produce at most one event, which is stored without allocating.
 pub type NetworkEvents<T> = kafka_wire::Partitions<NetworkEvent<T>>;
 
 #[derive(Clone, Debug)]
@@ -115,13 +114,14 @@ struct NodeConnection<T> {
     reconnect_at: Instant,
     /// The version to use, by API.
     api_versions: SortedMap<Api, i16>,
-    /// Consecutive failures.
+    /// The number of consecutive failures.
     failures: u32,
-    /// Consecutive attempts that did not get as far as an open connection.
+    /// The number of consecutive attempts that failed before the connection was established.
     failed_connect_attempts: u32,
-    /// When to give up the connection, because it is not established or its send buffer is full.
+    /// When to close the connection if it is still not established or its send buffer is still
+    /// full.
     progress_deadline: Instant,
-    /// Whether it was reported that a metadata request waits for the current attempt to connect.
+    /// Whether `MetadataAwaitsConnection` has been emitted for the current connection attempt.
     is_awaited: bool,
 }
 
@@ -144,14 +144,14 @@ pub struct NetworkClient<T> {
     node_by_conn: SortedMap<Conn, BrokerId>,
     next_correlation_id: i32,
     metadata_request_in_flight: bool,
-    /// Since when it has been trying to get metadata.
+    /// When the client started trying to fetch metadata.
     metadata_wanted_since: Option<Instant>,
     /// The earliest time at which a request can time out.
     next_timeout_check: Instant,
     /// When to retry after no broker was ready.
     retry_at: Instant,
     events: NetworkEvents<T>,
-    /// A response that has been handled. The next one is decoded over it.
+    /// An already handled response, whose memory is reused to decode the next one.
     pub spare_response: Option<Box<Response>>,
 }
 
@@ -200,7 +200,7 @@ impl<T> NetworkClient<T> {
         self.config.request_timeout
     }
 
-    /// Whether the connection was lost, and it is too early to open it again.
+    /// Whether the connection was lost and is still in its reconnect back-off.
     pub fn is_unavailable(&self, node: BrokerId, now: Instant) -> bool {
         self.connections.get(&node).is_some_and(|connection| {
             matches!(connection.state, ConnectionState::Disconnected)
@@ -214,7 +214,8 @@ impl<T> NetworkClient<T> {
         self.send_up_to(highest_sent(body.api()), node, body, tag, cx)
     }
 
-    /// Like [`Self::send`], in the latest version up to `version_max` that both sides support.
+    /// Like [`Self::send`], but uses the latest version up to `version_max` that both sides
+    /// support.
     pub fn send_up_to(
         &mut self,
         version_max: i16,
@@ -239,10 +240,11 @@ impl<T> NetworkClient<T> {
         let Some(connection) = self.connections.get_mut(&node) else { return correlation_id };
         let Some(conn) = connection.conn() else { return correlation_id };
         self.next_correlation_id = correlation_id.wrapping_add(1);
-        // Produce and Fetch come first.
+        // A linear search is fast, because Produce and Fetch are the first entries.
         let agreed = connection.api_versions.iter().find(|(known, _)| **known == api);
-        let version =
-            agreed.map_or_else(|| self.versions.latest(api), |(_, it)| *it).min(version_max);
+        let version = agreed
+            .map_or_else(|| self.versions.latest(api), |(_, version)| *version)
+            .min(version_max);
         let client_id = &self.config.client_id;
         cx.send_with(conn, |to| {
             kafka_wire::write_request(to, body, version, correlation_id, client_id)
@@ -250,7 +252,7 @@ impl<T> NetworkClient<T> {
         if let Some(kind) = kind {
             let mut deadline = cx.now() + self.config.request_timeout;
             if let Request::JoinGroup(join) = body {
-                // The coordinator may wait this long for the other members.
+                // The coordinator may hold the response for the whole rebalance timeout.
                 let rebalance =
                     Duration::from_millis(join.rebalance_timeout_ms.unsigned_abs().into());
                 deadline = deadline.max(cx.now() + rebalance + Duration::from_secs(5));
@@ -259,7 +261,7 @@ impl<T> NetworkClient<T> {
             let request = InFlightRequest { correlation_id, api, version, deadline, kind };
             connection.in_flight.push_back(request);
         } else if cx.is_full(conn) && connection.progress_deadline == Instant::NEVER {
-            // A request without a response is in flight until its last byte is written.
+            // A request that expects no response is in flight until its last byte is written.
             cx.emit(KafkaClientEvent::SendBufferFilled { to: node });
             connection.progress_deadline = cx.now() + self.config.request_timeout;
             self.next_timeout_check = self.next_timeout_check.min(connection.progress_deadline);
@@ -267,7 +269,7 @@ impl<T> NetworkClient<T> {
         correlation_id
     }
 
-    /// Handles any input of the machine and returns the resulting events.
+    /// Handles any state machine input and returns the resulting events.
     pub fn handle(&mut self, input: &Input, cx: &mut Cx<'_>) -> NetworkEvents<T> {
         if self.retry_at <= cx.now() {
             self.retry_at = Instant::NEVER;
@@ -307,7 +309,7 @@ impl<T> NetworkClient<T> {
         std::mem::take(&mut self.events)
     }
 
-    /// When the client needs the next input; [`Instant::NEVER`] if it only waits for the network.
+    /// The client's next wake-up time; [`Instant::NEVER`] if it is only waiting for network input.
     pub fn wake_at(&self) -> Instant {
         // If no broker is available for a metadata request, `retry_at` says when to try again.
         let waits = self.metadata_request_in_flight || self.retry_at != Instant::NEVER;
@@ -315,7 +317,8 @@ impl<T> NetworkClient<T> {
         self.next_timeout_check.min(self.retry_at).min(update_at)
     }
 
-    /// Requests metadata if that is due and a broker is ready. Call it at the end of every input.
+    /// Requests metadata if a refresh is due and a broker is ready. Call this after handling every
+    /// input.
     #[inline]
     pub fn maybe_update_metadata(&mut self, cx: &mut Cx<'_>) {
         if !self.metadata_request_in_flight && self.metadata.next_update_at() <= cx.now() {
@@ -343,8 +346,8 @@ impl<T> NetworkClient<T> {
         }
     }
 
-    /// Reports once per attempt that `node` is chosen for metadata while it is not connected yet,
-    /// and another broker is not tried.
+    /// Reports, once per connection attempt, that `node` was selected for a metadata request while
+    /// still connecting and that no other broker is being tried.
     fn report_awaited_connection(&mut self, node: BrokerId, cx: &mut Cx<'_>) {
         let is_unreported = |connection: &NodeConnection<T>| {
             matches!(connection.state, ConnectionState::Connecting(_)) && !connection.is_awaited
@@ -359,8 +362,8 @@ impl<T> NetworkClient<T> {
         }
     }
 
-    /// Since 4.0, a client returns to its bootstrap servers if none of the brokers that it knows is
-    /// available, or has given it metadata for five minutes.
+    /// Since 4.0, a client reverts to its bootstrap servers if no known broker is available, or if
+    /// it has been unable to fetch metadata for five minutes.
     fn maybe_rebootstrap(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now();
         if *self.metadata_wanted_since.get_or_insert(now) + REBOOTSTRAP_TRIGGER < now {
@@ -381,9 +384,11 @@ impl<T> NetworkClient<T> {
         self.events.push(NetworkEvent::MetadataUpdated);
     }
 
-    /// Whether a broker that [`Self::is_ready`] answers this API.
+    /// Whether a broker that [`Self::is_ready`] supports this API.
     pub fn supports(&self, node: BrokerId, api: Api) -> bool {
-        self.connections.get(&node).is_some_and(|it| it.api_versions.contains_key(&api))
+        self.connections
+            .get(&node)
+            .is_some_and(|connection| connection.api_versions.contains_key(&api))
     }
 
     /// The broker for a request that any broker can answer: preferably one that is ready and idle,
@@ -404,9 +409,10 @@ impl<T> NetworkClient<T> {
                 }
                 ConnectionState::Connecting(_) => (1, 0),
                 ConnectionState::Disconnected if connection.reconnect_at <= cx.now() => {
-                    // Since KIP-601, the one that was not tried for the longest time.
-                    let takes_turns = self.config.release.clients.has_connection_setup_timeout;
-                    (2, if takes_turns { connection.reconnect_at.as_micros() } else { 0 })
+                    // Since KIP-601, prefer the least recently tried broker.
+                    let prefers_least_recent =
+                        self.config.release.clients.has_connection_setup_timeout;
+                    (2, if prefers_least_recent { connection.reconnect_at.as_micros() } else { 0 })
                 }
                 ConnectionState::Ready(_) | ConnectionState::Disconnected => (3, 0),
             }
@@ -436,7 +442,7 @@ impl<T> NetworkClient<T> {
         connection.state = ConnectionState::Connecting(conn);
         connection.is_awaited = false;
         connection.frames = FrameDecoder::new(FRAME_MAX);
-        // Older clients leave it to the operating system, which gives up after 127 s.
+        // Older clients rely on the operating system's connect timeout of 127 s.
         let has_timeout = self.config.release.clients.has_connection_setup_timeout;
         cx.emit(KafkaClientEvent::ConnectionAttemptBegan { to: node, has_timeout });
         if has_timeout {
@@ -482,7 +488,7 @@ impl<T> NetworkClient<T> {
                 return self.disconnect(node, cx);
             }
             let was_full = connection.in_flight.len() >= in_flight_max;
-            let request = connection.in_flight.pop_front().expect("there is a front");
+            let request = connection.in_flight.pop_front().expect("the queue is not empty");
             match (request.kind, &*response) {
                 (InFlightKind::Client(tag), _) => {
                     self.events.push(NetworkEvent::ResponseReceived { node, tag, response });
@@ -545,7 +551,7 @@ impl<T> NetworkClient<T> {
         self.events.push(NetworkEvent::Ready);
     }
 
-    /// Closes the connection to a node, if there ever was one. All its requests fail.
+    /// Closes the connection to a node, if there is one, and fails all its in-flight requests.
     pub fn disconnect(&mut self, node: BrokerId, cx: &mut Cx<'_>) {
         let Some(connection) = self.connections.get(&node) else { return };
         if let Some(conn) = connection.conn() {
@@ -554,8 +560,8 @@ impl<T> NetworkClient<T> {
         self.handle_disconnect(node, |_| RequestFailure::Disconnected, cx);
     }
 
-    /// Handles a closed connection: all its requests fail. The back-off doubles with every
-    /// consecutive failure, with a random variation of 20 %.
+    /// Handles a closed connection by failing all its in-flight requests. The back-off doubles with
+    /// each consecutive failure, with 20 % jitter.
     fn handle_disconnect(
         &mut self,
         node: BrokerId,
@@ -600,8 +606,8 @@ impl<T> NetworkClient<T> {
         }
     }
 
-    /// Closes connections with a timed-out request, so that all their requests fail, and gives up
-    /// connection attempts that take too long.
+    /// Closes connections with a timed-out request, which fails all their requests, and aborts
+    /// connection attempts that have timed out.
     fn handle_timed_out_requests(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now();
         self.next_timeout_check = Instant::NEVER;

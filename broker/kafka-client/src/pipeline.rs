@@ -1,10 +1,10 @@
-//! The application of a consumer that writes one record to another topic for each one that it reads
-//! (read-process-write).
+//! A pipeline: a consume-transform-produce application that produces one record to another topic
+//! for each record it consumes.
 //!
-//! Without transactions, the application flushes its producer before it polls again, and the
-//! consumer commits its positions as usual. With them, the offsets of the input are committed
+//! Without transactions, the application flushes its producer before polling again, and the
+//! consumer commits its positions as usual. With transactions, the input offsets are committed
 //! together with the output (`sendOffsetsToTransaction`), the input of an aborted transaction is
-//! processed again, and rebalances wait for the end of the transaction.
+//! reprocessed, and rebalances wait for the transaction to end.
 
 use std::collections::VecDeque;
 
@@ -22,16 +22,16 @@ use crate::{ClientConfig, Cx, ProducerConfig};
 pub struct Pipeline {
     pub producer: Producer,
     processing_time: Duration,
-    /// Consumed records, until they are sent or their transaction is committed. Each has the time
-    /// at which its output is ready.
+    /// Consumed records, kept until their output is sent or their transaction commits. Each entry
+    /// includes the time at which its output is ready.
     input: VecDeque<(TopicPartition, Offset, Instant)>,
-    /// How many of them are in the current transaction.
+    /// The number of `input` records that are in the current transaction.
     processed: usize,
-    /// A commit without offsets for the current assignment (`ConsumerGroupMetadata`); `None` while
-    /// the partitions may belong to others.
+    /// An offset commit template for the current assignment (`ConsumerGroupMetadata`); `None` while
+    /// the partitions may belong to other members.
     membership: Option<m::TxnOffsetCommitRequest>,
-    /// Whether the group has refused offsets since the consumer last asked.
-    was_refused: bool,
+    /// Whether the group coordinator rejected an offset commit since the consumer last checked.
+    was_rejected: bool,
 }
 
 impl Pipeline {
@@ -48,7 +48,7 @@ impl Pipeline {
             input: VecDeque::new(),
             processed: 0,
             membership: None,
-            was_refused: false,
+            was_rejected: false,
             processing_time,
         }
     }
@@ -70,27 +70,33 @@ impl Pipeline {
         next.filter(|at| *at > now).unwrap_or(Instant::NEVER)
     }
 
-    /// The member has got an assignment.
+    /// Called when the member receives an assignment.
     pub fn set_group_metadata(&mut self, membership: m::TxnOffsetCommitRequest) {
         let generation = membership.generation_id_or_member_epoch;
         self.membership = Some(membership);
         self.set_generation(generation);
     }
 
-    /// The member has kept its partitions into this generation.
+    /// Called when the member keeps its partitions in a new generation.
     pub fn set_generation(&mut self, generation: i32) {
-        let open = self.producer.transactions.as_mut().and_then(|it| it.offsets.as_mut());
-        for commit in self.membership.iter_mut().chain(open).filter(|it| !it.member_id.is_empty()) {
+        let open = self
+            .producer
+            .transactions
+            .as_mut()
+            .and_then(|transactions| transactions.offsets.as_mut());
+        for commit in
+            self.membership.iter_mut().chain(open).filter(|commit| !commit.member_id.is_empty())
+        {
             commit.generation_id_or_member_epoch = generation;
         }
     }
 
-    /// Whether the input was dropped, so that the consumer has to read it again.
-    pub fn take_refusal(&mut self) -> bool {
-        std::mem::take(&mut self.was_refused)
+    /// Returns whether the input was discarded, in which case the consumer must read it again.
+    pub fn take_rejection(&mut self) -> bool {
+        std::mem::take(&mut self.was_rejected)
     }
 
-    /// Whether the application waits for its producer, and does not poll.
+    /// Whether the application is blocked on its producer and therefore not polling.
     pub fn is_blocked(&self, now: Instant) -> bool {
         match &self.producer.transactions {
             Some(transactions) => !transactions.accepts_records(now),
@@ -103,7 +109,7 @@ impl Pipeline {
         self.input.is_empty() && self.producer.view().in_progress == 0
     }
 
-    /// Returns when the pipeline needs the next input.
+    /// Handles an input and returns the pipeline's next wake-up time.
     pub fn handle(&mut self, input: &Input, cx: &mut Cx<'_>) -> Instant {
         match self.producer.receive(input, cx) {
             Some(Progress::Ended { result, .. }) => {
@@ -112,10 +118,10 @@ impl Pipeline {
                     self.input.drain(..processed);
                 }
             }
-            Some(Progress::OffsetsRefused) => {
+            Some(Progress::OffsetsRejected) => {
                 self.input.clear();
                 self.membership = None;
-                self.was_refused = true;
+                self.was_rejected = true;
             }
             Some(Progress::Initialized(_)) | None => {}
         }
@@ -125,7 +131,11 @@ impl Pipeline {
         {
             if let Some(transactions) = &mut self.producer.transactions {
                 self.processed += 1;
-                let membership = || self.membership.clone().expect("without it there is no input");
+                let membership = || {
+                    self.membership
+                        .clone()
+                        .expect("input is only consumed while group metadata is set")
+                };
                 set_offset(
                     transactions.offsets.get_or_insert_with(membership),
                     &source,

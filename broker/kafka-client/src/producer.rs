@@ -1,8 +1,9 @@
 //! A producer with a constant load (`KafkaProducer` and its `Sender`).
 //!
-//! Without idempotence, a retried batch may be written twice, or after later batches. While `send`
-//! blocks (no metadata or producer id yet, or `buffer.memory` exhausted), the application produces
-//! nothing, and does not catch up afterwards. With `max.block.ms` it gives up that record.
+//! Without idempotence, a retried batch may be duplicated or reordered. While `send` blocks (no
+//! metadata or producer id yet, or `buffer.memory` exhausted), the application produces nothing,
+//! and it does not catch up afterwards. If `max.block.ms` is set and expires, the application drops
+//! the record.
 
 use std::sync::Arc;
 
@@ -34,21 +35,21 @@ pub struct Producer {
     release: &'static KafkaRelease,
     config: ProducerConfig,
     topic: TopicName,
-    /// The batches of each request; none for other requests than Produce.
+    /// Each request is tagged with its batches. The list is empty for requests other than Produce.
     client: NetworkClient<Vec<ProducerBatch>>,
     accumulator: RecordAccumulator,
     batch_generator: BatchGenerator,
-    /// Only with `enable.idempotence`.
+    /// Present only with `enable.idempotence`.
     transaction_manager: Option<TransactionManager>,
     pub transactions: Option<Box<Transactions>>,
-    /// This time is in the past while `send` blocks.
+    /// When the next `send` is due. This time is in the past while `send` blocks.
     next_batch_at: Instant,
     blocked_since: Option<Instant>,
     next_batch: u64,
     next_partition: i32,
     /// When a queued batch may be sent.
     next_drain_at: Instant,
-    /// The end of the back-off after a broker had no producer id.
+    /// The end of the back-off after a broker failed to allocate a producer id.
     next_init_at: Instant,
     acked: u64,
 }
@@ -104,7 +105,7 @@ impl Producer {
         }
     }
 
-    /// Returns when the producer needs the next input.
+    /// Handles an input and returns the producer's next wake-up time.
     pub fn handle(&mut self, input: &Input, cx: &mut Cx<'_>) -> Instant {
         self.receive(input, cx);
         self.generate_batch(cx);
@@ -155,7 +156,7 @@ impl Producer {
         progress
     }
 
-    /// Sends what is due. Returns when the producer needs the next input.
+    /// Sends any requests that are due, and returns the producer's next wake-up time.
     #[inline]
     pub fn poll(&mut self, cx: &mut Cx<'_>) -> Instant {
         let mut transactions_at = Instant::NEVER;
@@ -171,8 +172,9 @@ impl Producer {
             transactions_at = transactions.poll(is_flushed, &mut self.client, cx);
         }
         if self.next_drain_at <= cx.now() {
-            // Metadata goes first (`NetworkClient.isReady`). With acks=0, a former leader closes
-            // the connection at the first batch, and would never answer a request behind it.
+            // Request metadata first (`NetworkClient.isReady`). With acks=0, a former leader closes
+            // the connection on the first batch, so it would never respond to a request queued
+            // behind that batch.
             self.client.maybe_update_metadata(cx);
             self.drain(cx);
         }
@@ -229,7 +231,7 @@ impl Producer {
         }
     }
 
-    /// `send` has failed with a `TimeoutException`.
+    /// Drops the records after `send` failed with a `TimeoutException`.
     #[cold]
     fn drop_records(&mut self, cx: &mut Cx<'_>) {
         let partition = self.choose_partition().or(self.config.partition).unwrap_or(0);
@@ -245,7 +247,8 @@ impl Producer {
         });
     }
 
-    /// One call of `send`. Returns the partition and the number of the call; `None` if it blocks.
+    /// Makes one call to `send`. Returns the partition and the call number, or `None` if the call
+    /// blocks.
     pub fn send_records(&mut self, cx: &mut Cx<'_>) -> Option<(i32, u64)> {
         let now = cx.now();
         let group_bytes = self.batch_generator.batch_bytes();
@@ -255,7 +258,10 @@ impl Producer {
             self.transaction_manager.as_ref().is_none_or(TransactionManager::has_producer_id);
         if !has_room
             || !has_id
-            || self.transactions.as_ref().is_some_and(|it| !it.accepts_records(now))
+            || self
+                .transactions
+                .as_ref()
+                .is_some_and(|transactions| !transactions.accepts_records(now))
         {
             return None;
         }
@@ -298,7 +304,7 @@ impl Producer {
         Some((partition, group.number))
     }
 
-    /// Asks any broker for a producer id, if this producer needs one.
+    /// Requests a producer id from any broker, if this producer needs one.
     fn maybe_init_producer_id(&mut self, cx: &mut Cx<'_>) {
         let Some(manager) = &mut self.transaction_manager else { return };
         if manager.has_producer_id() || manager.is_initializing || self.transactions.is_some() {
@@ -317,12 +323,13 @@ impl Producer {
         }
     }
 
-    /// Gives the closed batches of a partition their sequence numbers in a new epoch.
+    /// Reassigns the sequence numbers of a partition's closed batches for a new producer epoch.
     #[cold]
     fn rewrite_sequences(&mut self, partition: i32, cx: &mut Cx<'_>) {
         let Some(manager) = &mut self.transaction_manager else { return };
         self.next_drain_at = Instant::ZERO;
-        for batch in self.accumulator.queued_mut(partition).filter(|it| it.groups.is_empty()) {
+        for batch in self.accumulator.queued_mut(partition).filter(|batch| batch.groups.is_empty())
+        {
             let mut bytes = batch.bytes.to_vec();
             manager.assign_sequence(batch.partition, &mut bytes, batch.records);
             batch.crc = set_checksum(&mut bytes, |bytes| cx.crc32c(bytes));
@@ -338,7 +345,7 @@ impl Producer {
         }
     }
 
-    /// Builds the bytes of a batch, which do not change when it is sent again.
+    /// Serialises a batch. Retries send the same bytes.
     fn close_batch(&mut self, batch: &mut ProducerBatch, cx: &mut Cx<'_>) {
         if batch.groups.is_empty() {
             return;
@@ -410,8 +417,12 @@ impl Producer {
                     continue;
                 };
                 let manager = self.transaction_manager.as_ref();
-                if manager.is_some_and(|it| it.needs_new_sequences(partition, &self.accumulator))
-                    || self.transactions.as_ref().is_some_and(|it| !it.contains(partition))
+                if manager.is_some_and(|manager| {
+                    manager.needs_new_sequences(partition, &self.accumulator)
+                }) || self
+                    .transactions
+                    .as_ref()
+                    .is_some_and(|transactions| !transactions.contains(partition))
                 {
                     continue;
                 }
@@ -441,7 +452,8 @@ impl Producer {
                     self.send(leader, partitions, cx);
                     sent = true;
                 }
-                has_more |= partitions.iter().any(|it| !self.accumulator.is_empty(*it));
+                has_more |=
+                    partitions.iter().any(|partition| !self.accumulator.is_empty(*partition));
             }
             if !sent || !has_more {
                 return;
@@ -466,7 +478,10 @@ impl Producer {
         });
         let timeout_ms = self.config.request_timeout.as_millis();
         let request = ProduceRequest {
-            transactional_id: self.transactions.as_ref().map(|it| it.transactional_id().0),
+            transactional_id: self
+                .transactions
+                .as_ref()
+                .map(|transactions| transactions.transactional_id().0),
             acks: self.config.acks,
             timeout_ms: i32::try_from(timeout_ms).unwrap_or(i32::MAX),
             partitions: data.collect(),
@@ -476,13 +491,14 @@ impl Producer {
             cx.emit(KafkaClientEvent::Sent { partition, batch: batch.number, to: leader });
         }
         let request = Request::Produce(request);
-        let version_max = if self.transactions.as_ref().is_some_and(|it| !it.is_version_2) {
-            ProduceRequest::ADDS_TO_TRANSACTION_SINCE - 1
-        } else if topic_id.is_nil() {
-            ProduceRequest::TOPIC_IDS_SINCE - 1
-        } else {
-            i16::MAX
-        };
+        let version_max =
+            if self.transactions.as_ref().is_some_and(|transactions| !transactions.is_version_2) {
+                ProduceRequest::ADDS_TO_TRANSACTION_SINCE - 1
+            } else if topic_id.is_nil() {
+                ProduceRequest::TOPIC_IDS_SINCE - 1
+            } else {
+                i16::MAX
+            };
         if self.config.acks == 0 {
             self.client.send_up_to(version_max, leader, &request, None, cx);
             batches.iter().for_each(|batch| self.complete_batch(batch, Offset::UNKNOWN, cx));
@@ -513,17 +529,22 @@ impl Producer {
             }
             _ => return,
         };
-        for answer in &response.partitions {
-            let place = batches.iter().position(|batch| batch.partition == answer.partition);
+        for partition_response in &response.partitions {
+            let place =
+                batches.iter().position(|batch| batch.partition == partition_response.partition);
             let Some(place) = place else { continue };
             let batch = batches.swap_remove(place);
-            match answer.error_code {
-                error::NONE => self.complete_batch(&batch, answer.base_offset, cx),
+            match partition_response.error_code {
+                error::NONE => self.complete_batch(&batch, partition_response.base_offset, cx),
                 code => {
                     self.fail_batch(batch, RequestFailure::Error(ErrorCode(code)), cx);
-                    if let Some(leader) = answer.details.as_ref().and_then(|it| it.current_leader) {
+                    if let Some(leader) = partition_response
+                        .details
+                        .as_ref()
+                        .and_then(|details| details.current_leader)
+                    {
                         self.client.metadata.follow_hint(
-                            answer.partition,
+                            partition_response.partition,
                             leader,
                             &response.node_endpoints,
                             cx,
@@ -556,16 +577,17 @@ impl Producer {
     /// Retries the batch if the error is retriable and the batch has attempts and time left.
     fn fail_batch(&mut self, batch: ProducerBatch, reason: RequestFailure, cx: &mut Cx<'_>) {
         let manager = self.transaction_manager.as_ref();
-        let has_gap = manager.is_some_and(|it| it.has_gap(batch.partition));
-        let is_overtaken = !has_gap && manager.is_some_and(|it| it.is_overtaken(&batch));
+        let has_gap = manager.is_some_and(|manager| manager.has_gap(batch.partition));
+        let is_overtaken = !has_gap && manager.is_some_and(|manager| manager.is_overtaken(&batch));
         let (is_retriable, is_outdated) = match reason {
-            // `TransactionManager.canRetry` only repeats a batch that does not follow the last
-            // acknowledged one: usually an earlier batch has failed and will be sent again first.
+            // `TransactionManager.canRetry` retries only a batch that does not directly follow the
+            // last acknowledged batch. Usually an earlier batch has failed and will be resent
+            // first.
             RequestFailure::Error(
                 ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER | ErrorCode::UNKNOWN_PRODUCER_ID,
             ) if !self.accumulator.is_oldest(&batch) || is_overtaken => (true, false),
-            // Retention has deleted the last batch: begin again with 0 (KAFKA-5793).
-            // Later clients do the same if the leader has lost batches (KIP-360).
+            // Retention deleted the producer's last batch, so restart at sequence 0 (KAFKA-5793).
+            // Newer clients do the same if the leader lost batches (KIP-360).
             RequestFailure::Error(ErrorCode(code))
                 if self.transactions.is_none()
                     && (code == error::UNKNOWN_PRODUCER_ID

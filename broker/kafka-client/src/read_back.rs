@@ -1,4 +1,5 @@
-//! A client that reads everything that a cluster has, as an operator could with Kafka's tools.
+//! A client that reads back the entire contents of a cluster, as an operator could with the Kafka
+//! tools.
 //!
 //! ```text
 //!   any bootstrap server   Metadata
@@ -6,7 +7,7 @@
 //!   then one broker        DescribeConfigs
 //!   and every leader       ListOffsets ─► Fetch, read_committed ─► Fetch, read_uncommitted
 //! ```
-//! It repeats no request and judges nothing: what it cannot read is left out of the result.
+//! It does not retry requests or evaluate the results. Anything that it cannot read is omitted.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,13 +32,13 @@ use crate::metadata::Metadata;
 use crate::network_client::{NetworkClient, NetworkClientConfig, NetworkEvent};
 use crate::{AdminConfig, ClientConfig, Cx};
 
-/// Brokers that have not answered for this long are left out.
+/// Brokers that do not respond within this time are skipped.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// `max.partition.fetch.bytes`
 const FETCH_BYTES_MAX: i32 = 1 << 20;
 
-/// The timestamps with which ListOffsets asks for the start and the end of a log.
+/// The special ListOffsets timestamps for the earliest and latest offsets.
 const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
 
@@ -51,7 +52,7 @@ enum Call {
     ListGroups,
     FetchOffsets(Arc<str>),
     DescribeConfigs,
-    /// A new leader refuses this while it does not know how far its log is committed (KIP-207).
+    /// A new leader rejects this request until its high watermark has caught up (KIP-207).
     FindLogEnd(TopicPartition),
     FindLogStart(TopicPartition),
     Fetch {
@@ -64,7 +65,8 @@ enum Call {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     FindingBrokers,
-    /// Offsets are read before the logs, so the logs have all that the offsets stand for.
+    /// Committed offsets are read before the logs, so the logs contain every record that those
+    /// offsets cover.
     ReadingMetadata,
     ReadingLogs,
 }
@@ -74,13 +76,13 @@ pub struct ReadBack {
     step_id: Arc<str>,
     client: NetworkClient<Call>,
     phase: Phase,
-    /// By broker. The first call stays here until it is answered.
+    /// Pending calls, keyed by broker. The first call stays queued until its response arrives.
     calls: SortedMap<BrokerId, VecDeque<Call>>,
     in_flight: SortedSet<BrokerId>,
-    /// When it gives up the calls of this phase, unless a broker answers.
+    /// When to abandon the calls of this phase if no broker responds.
     deadline: Instant,
     contents: ClusterContents,
-    /// The logs whose end it has not reached.
+    /// The logs that have not been read to the end yet.
     unfinished: SortedMap<TopicPartition, FetchedLog>,
 }
 
@@ -110,7 +112,7 @@ impl ReadBack {
         }
     }
 
-    /// Returns when the client needs the next input.
+    /// Handles an input and returns the client's next wake-up time.
     pub fn handle(&mut self, input: &Input, cx: &mut Cx<'_>) -> Instant {
         for event in self.client.handle(input, cx) {
             if let NetworkEvent::ResponseReceived { node, tag, response } = event
@@ -242,7 +244,9 @@ impl ReadBack {
                 self.offsets_fetched(group, &response);
             }
             (Call::DescribeConfigs, Response::DescribeConfigs(response)) => {
-                for topic in response.results.iter().filter(|it| it.error_code == error::NONE) {
+                for topic in
+                    response.results.iter().filter(|result| result.error_code == error::NONE)
+                {
                     let configs = topic.configs.iter().filter_map(|config| {
                         Some((config.name.to_string(), config.value.as_ref()?.to_string()))
                     });
@@ -270,7 +274,7 @@ impl ReadBack {
                     self.calls.entry(node).or_default().push_front(call);
                 }
             }
-            _ => unreachable!("a response is decoded by the API of its request"),
+            _ => unreachable!("a response always has the same API as its request"),
         }
     }
 
@@ -289,14 +293,17 @@ impl ReadBack {
         }
     }
 
-    /// Whether a broker knows that the partition of a group has no leader. If it was the last one,
-    /// it may still list the group, but no client would be sent to it.
+    /// Whether this broker knows that the group's `__consumer_offsets` partition has no leader. If
+    /// the broker was the last leader, it may still list the group, but no client would be directed
+    /// to it.
     fn is_coordinator_offline(&self, node: BrokerId, group: &str) -> bool {
         let topics = self.contents.topics.get(&node);
         let offsets = topics.and_then(|topics| topics.get(topic_names::CONSUMER_OFFSETS));
         offsets.filter(|partitions| !partitions.is_empty()).is_some_and(|partitions| {
             let number = topic_names::partition_for(group, partitions.len() as i32);
-            partitions.iter().any(|it| it.number == number && it.leader == BrokerId::NONE)
+            partitions
+                .iter()
+                .any(|partition| partition.number == number && partition.leader == BrokerId::NONE)
         })
     }
 
@@ -321,9 +328,12 @@ impl ReadBack {
         }
         let offsets = self.contents.offsets.entry(group).or_default();
         for topic in &response.topics {
-            for answer in topic.partitions.iter().filter(|it| it.committed_offset >= 0) {
-                let partition = TopicPartition::new(topic.name.as_str(), answer.partition_index);
-                offsets.insert(partition, Offset(answer.committed_offset));
+            for partition_response in
+                topic.partitions.iter().filter(|partition| partition.committed_offset >= 0)
+            {
+                let partition =
+                    TopicPartition::new(topic.name.as_str(), partition_response.partition_index);
+                offsets.insert(partition, Offset(partition_response.committed_offset));
             }
         }
     }
@@ -336,7 +346,10 @@ impl ReadBack {
         data: &PartitionData,
         cx: &mut Cx<'_>,
     ) -> Option<Call> {
-        let mut log = self.unfinished.remove(&partition).expect("its start was found");
+        let mut log = self
+            .unfinished
+            .remove(&partition)
+            .expect("the log start offset was looked up before the fetch");
         if data.error_code != error::NONE {
             return None;
         }
@@ -382,8 +395,10 @@ impl ReadBack {
 }
 
 fn listed_offset(response: &m::ListOffsetsResponse) -> Option<Offset> {
-    let mut answers = response.topics.iter().flat_map(|topic| &topic.partitions);
-    answers.find(|it| it.error_code == error::NONE).map(|answer| Offset(answer.offset))
+    let mut partition_responses = response.topics.iter().flat_map(|topic| &topic.partitions);
+    partition_responses
+        .find(|partition| partition.error_code == error::NONE)
+        .map(|partition_response| Offset(partition_response.offset))
 }
 
 fn fetched_batch(

@@ -1,10 +1,9 @@
 //! Undelivered batches of a producer: a queue per partition, with linger, retry back-off and
 //! delivery timeouts (`RecordAccumulator` of the Java client).
 //!
-//! While a batch waits at the front of its queue, later groups are collected in further batches of
-//! up to `batch.size`, so that a backlog is sent in few requests. The first batch is closed at
-//! once. A closed batch keeps its bytes when it is
-//! retried.
+//! While a batch waits at the front of its queue, later records accumulate in further batches of up
+//! to `batch.size`, so that a backlog is sent in fewer requests. The first batch is closed
+//! immediately. Retries of a closed batch send the same bytes.
 
 use std::collections::VecDeque;
 
@@ -18,17 +17,17 @@ use crate::Cx;
 use crate::errors::retry_backoff;
 use crate::metadata::Metadata;
 
-/// The records of one call of `send`.
+/// The records from one call to `send`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RecordGroup {
     pub number: u64,
-    /// ms since 1970
+    /// Milliseconds since the Unix epoch.
     pub wall_ms: i64,
 }
 
 #[derive(Clone, Debug)]
 pub struct ProducerBatch {
-    /// The number of its first group.
+    /// The batch number, which is the number of its first record group.
     pub number: u64,
     pub partition: i32,
     /// Empty once the batch is closed; then `bytes` and `crc` are set.
@@ -41,7 +40,7 @@ pub struct ProducerBatch {
     pub attempts: u32,
     /// The leader epoch in the metadata when the last attempt failed.
     pub failed_epoch: LeaderEpoch,
-    /// When it was created or last failed.
+    /// When the batch was created or last failed.
     pub enqueued_at: Instant,
 }
 
@@ -51,7 +50,7 @@ pub struct AccumulatorConfig {
     pub release: &'static KafkaRelease,
     /// `linger.ms`
     pub linger: Duration,
-    /// How many groups fit into `batch.size`: a full batch does not linger.
+    /// The number of record groups that fit in `batch.size`. A full batch does not linger.
     pub groups_max: usize,
     /// `retry.backoff.ms`
     pub retry_backoff: Duration,
@@ -60,8 +59,8 @@ pub struct AccumulatorConfig {
     /// Whether a partition has at most one batch in flight
     /// (`max.in.flight.requests.per.connection=1`).
     pub guarantee_order: bool,
-    /// `enable.idempotence`: failed batches return to their place, and are sent again one after the
-    /// other.
+    /// `enable.idempotence`: failed batches are re-enqueued in their original order and retried one
+    /// at a time.
     pub idempotent: bool,
 }
 
@@ -69,15 +68,15 @@ pub struct AccumulatorConfig {
 #[derive(Debug)]
 pub struct RecordAccumulator {
     config: AccumulatorConfig,
-    /// By partition; no queue is empty.
+    /// Batch queues, keyed by partition. No queue is empty.
     queues: SortedMap<i32, VecDeque<ProducerBatch>>,
-    /// An empty queue, whose memory is used for the next one.
+    /// An empty queue, kept so that its memory can be reused.
     spare_queue: VecDeque<ProducerBatch>,
     /// Partitions with a batch in flight; only used to guarantee order.
     muted: SortedSet<i32>,
-    /// By number, queued or in flight.
+    /// Queued and in-flight batches, keyed by batch number.
     incomplete: SortedMap<u64, IncompleteBatch>,
-    /// Groups in incomplete batches.
+    /// The number of record groups in incomplete batches.
     incomplete_groups: u64,
 }
 
@@ -117,8 +116,8 @@ impl RecordAccumulator {
         !self.queues.contains_key(&partition)
     }
 
-    /// Adds a group to the last batch of a queue, if that batch is open and has room. Returns its
-    /// number.
+    /// Appends a record group to the last batch in the partition's queue, if that batch is open and
+    /// has room. Returns the batch number.
     pub fn try_append(&mut self, partition: i32, group: RecordGroup) -> Option<u64> {
         let last = self.queues.get_mut(&partition).and_then(VecDeque::back_mut);
         let has_room = 1..self.config.groups_max;
@@ -131,7 +130,7 @@ impl RecordAccumulator {
         Some(batch.number)
     }
 
-    /// Adds a new batch of one group.
+    /// Appends a new batch that contains one record group.
     pub fn append_new_batch(&mut self, batch: ProducerBatch) {
         let partition = batch.partition;
         let created = batch.created;
@@ -141,9 +140,9 @@ impl RecordAccumulator {
         self.queues.entry(partition).or_insert_with(new_queue).push_back(batch);
     }
 
-    /// Puts a failed batch back into its queue; does nothing if it has expired. Without idempotence
-    /// the Java client puts it at the front, although earlier ones may have failed before it, and
-    /// later ones may already have been written.
+    /// Re-enqueues a failed batch, unless it has expired. Without idempotence, the Java client puts
+    /// it at the front of the queue, even though earlier batches may have failed before it and
+    /// later batches may already have been written.
     pub fn reenqueue(&mut self, mut batch: ProducerBatch, cx: &Cx<'_>) {
         self.muted.remove(&batch.partition);
         if self.incomplete.contains_key(&batch.number) {
@@ -160,7 +159,8 @@ impl RecordAccumulator {
         }
     }
 
-    /// When the first batch of a queue may be sent; `None` if another one must complete first.
+    /// When the first batch in the partition's queue may be sent; `None` if another batch must
+    /// complete first.
     pub fn ready_at(&self, partition: i32, metadata: &Metadata) -> Option<Instant> {
         let queue = self.queues.get(&partition)?;
         if self.muted.contains(&partition) {
@@ -173,7 +173,7 @@ impl RecordAccumulator {
         }
         Some(if first.attempts > 0 {
             let AccumulatorConfig { release, retry_backoff: backoff, .. } = self.config;
-            if release.clients.retries_new_leader_at_once
+            if release.clients.retries_new_leader_immediately
                 && metadata.leader_epoch(partition) > first.failed_epoch
             {
                 return Some(first.enqueued_at);
@@ -204,7 +204,10 @@ impl RecordAccumulator {
 
     /// Whether the first batch of a queue has been sent before.
     pub fn is_retrying(&self, partition: i32) -> bool {
-        self.queues.get(&partition).and_then(VecDeque::front).is_some_and(|it| it.attempts > 0)
+        self.queues
+            .get(&partition)
+            .and_then(VecDeque::front)
+            .is_some_and(|batch| batch.attempts > 0)
     }
 
     /// Removes the first batch of a queue, to send it.
@@ -220,7 +223,7 @@ impl RecordAccumulator {
         Some(batch)
     }
 
-    /// Completes a batch that was acknowledged or has failed. Returns whether it was incomplete.
+    /// Completes a batch that was acknowledged or failed. Returns false if it was already complete.
     pub fn complete(&mut self, batch: &ProducerBatch) -> bool {
         self.muted.remove(&batch.partition);
         let incomplete = self.incomplete.remove(&batch.number);
@@ -232,13 +235,13 @@ impl RecordAccumulator {
         self.incomplete.contains_key(&batch.number)
     }
 
-    /// Whether all earlier batches of its partition are complete.
+    /// Whether all earlier batches for the same partition are complete.
     pub fn is_oldest(&self, batch: &ProducerBatch) -> bool {
         let mut earlier = self.incomplete.range(..batch.number);
         !earlier.any(|(_, other)| other.partition == batch.partition)
     }
 
-    /// When the delivery timeout of the oldest batch ends.
+    /// When the delivery timeout of the oldest batch expires.
     pub fn expires_at(&self) -> Instant {
         let oldest = self.incomplete.first_key_value();
         oldest.map_or(Instant::NEVER, |(_, batch)| batch.created + self.config.delivery_timeout)

@@ -1,8 +1,9 @@
 //! The producer id and the sequence numbers of an idempotent producer (`TransactionManager`,
 //! KIP-98). The rest of that class is in [`crate::transactions`].
 //!
-//! A partition with a gap in its sequence numbers begins again at 0 in a new epoch (KIP-360). The
-//! batches of other partitions keep their numbers, or leaders would not recognise their retries.
+//! A partition with a sequence gap restarts at sequence 0 in a new producer epoch (KIP-360).
+//! Batches for other partitions keep their sequence numbers; otherwise, leaders could not
+//! deduplicate their retries.
 
 use kafka_wire::id::ProducerIdAndEpoch;
 use kafka_wire::record_batch::set_producer_state;
@@ -12,13 +13,13 @@ use crate::record_accumulator::{ProducerBatch, RecordAccumulator};
 
 #[derive(Debug, Default)]
 pub struct TransactionManager {
-    /// `None` until a broker has assigned one.
+    /// `None` until a broker has assigned a producer id.
     producer_id: Option<i64>,
     epoch: i16,
     is_transactional: bool,
     partitions: SortedMap<i32, TxnPartitionEntry>,
     gaps: SortedMap<i32, SequenceGap>,
-    /// A request for a producer id is in flight.
+    /// Whether an InitProducerId request is in flight.
     pub is_initializing: bool,
 }
 
@@ -32,9 +33,10 @@ struct TxnPartitionEntry {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SequenceGap {
-    /// A batch was given up. The leader may have it, and also those that were sent after it.
+    /// The producer gave up on a batch. The leader may have that batch and any batches sent after
+    /// it.
     Unresolved,
-    /// The leader has rejected the oldest batch, so it has none of them.
+    /// The leader rejected the oldest batch, so it has none of the outstanding batches.
     Confirmed,
 }
 
@@ -48,7 +50,7 @@ impl TransactionManager {
         self.epoch = epoch;
     }
 
-    /// With a new epoch from a transaction coordinator.
+    /// Creates the state for a producer id and epoch assigned by a transaction coordinator.
     pub fn transactional(ProducerIdAndEpoch { id, epoch }: ProducerIdAndEpoch) -> Self {
         Self { producer_id: Some(id), epoch, is_transactional: true, ..Self::default() }
     }
@@ -61,7 +63,7 @@ impl TransactionManager {
 
     /// Whether a later batch was acknowledged before this one (KAFKA-15591).
     pub fn is_overtaken(&self, batch: &ProducerBatch) -> bool {
-        self.partitions.get(&batch.partition).and_then(|it| it.last_acked_batch)
+        self.partitions.get(&batch.partition).and_then(|entry| entry.last_acked_batch)
             > Some(batch.number)
     }
 
@@ -85,8 +87,8 @@ impl TransactionManager {
         })
     }
 
-    /// Begins a new epoch for a partition that needs one and has nothing in flight, and returns
-    /// that partition.
+    /// Bumps the epoch for a partition that needs it and has no batches in flight. Returns that
+    /// partition.
     #[inline]
     pub fn maybe_bump_epoch(&mut self, accumulator: &RecordAccumulator) -> Option<i32> {
         let partition = self.gaps.keys().copied().find(|partition| {
@@ -99,16 +101,16 @@ impl TransactionManager {
         Some(partition)
     }
 
-    /// Lets a partition follow into a new epoch when all batches before this one are complete.
+    /// Moves a partition to the new producer epoch once all batches before `batch` are complete.
     pub fn maybe_update_epoch(&mut self, batch: &ProducerBatch, accumulator: &RecordAccumulator) {
-        if self.partitions.get(&batch.partition).is_some_and(|it| it.epoch != self.epoch)
+        if self.partitions.get(&batch.partition).is_some_and(|entry| entry.epoch != self.epoch)
             && accumulator.is_oldest(batch)
         {
             self.partitions.remove(&batch.partition);
         }
     }
 
-    /// Gives a batch the next sequence numbers of its partition.
+    /// Assigns the partition's next sequence numbers to a batch.
     pub fn assign_sequence(&mut self, partition: i32, batch: &mut [u8], records: u32) {
         let id = self.producer_id.expect("no batch is closed before there is a producer id");
         let first =

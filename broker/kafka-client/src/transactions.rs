@@ -1,5 +1,5 @@
-//! The transactions of a producer: what its application calls, and the requests that
-//! `TransactionManager` makes of it, one at a time.
+//! Producer transactions: the application's transactional calls, and the requests that
+//! `TransactionManager` sends for them, one at a time.
 //!
 //! ```text
 //!   Initializing ─► Ready ── send ─► InTransaction ── time is up, or an error ─► Ending
@@ -7,10 +7,10 @@
 //!        │            └───────────────────────────────────────────────────────────┘ │
 //!        └──────── a batch has failed: its sequence numbers need a new epoch ───────┘
 //! ```
-//! In version 2 (KIP-890), brokers add partitions and groups to the transaction themselves, and the
-//! end of every transaction begins a new epoch.
+//! In transaction version 2 (KIP-890), brokers add partitions and groups to the transaction
+//! implicitly, and the epoch is bumped at the end of every transaction.
 //!
-//! The application repeats calls that exceed `max.block.ms`, and exits after a fatal error.
+//! The application retries calls that exceed `max.block.ms`, and exits after a fatal error.
 
 use kafka_wire::Api;
 use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
@@ -24,10 +24,11 @@ use crate::event::{KafkaClientEvent, OffsetCommit, RequestFailure};
 use crate::network_client::NetworkClient;
 use crate::{ClientConfig, Cx, ProducerConfig, TransactionConfig, errors};
 
-/// The markers of the previous transaction rarely take longer (KAFKA-5477).
+/// A short back-off, because writing the previous transaction's markers rarely takes longer
+/// (KAFKA-5477).
 const ADD_PARTITIONS_BACKOFF: Duration = Duration::from_millis(20);
 
-/// The versions of EndTxn and TxnOffsetCommit that belong to transactions of version 2.
+/// The EndTxn and TxnOffsetCommit version used by transaction version 2.
 const VERSION_2_REQUESTS: i16 = 5;
 
 #[derive(Debug)]
@@ -40,16 +41,16 @@ pub struct Transactions {
     pub is_version_2: bool,
     state: State,
     producer: ProducerIdAndEpoch,
-    /// By [`CoordinatorType`].
+    /// The known coordinators, indexed by [`CoordinatorType`].
     coordinators: [Option<BrokerId>; 2],
-    /// The coordinator that the request in flight is for, or looks for.
+    /// The coordinator that the in-flight request is addressed to or is looking up.
     in_flight: Option<CoordinatorType>,
     is_end_in_flight: bool,
     retry_at: Instant,
-    /// When it stops waiting for the connection to a coordinator, and looks that up again
+    /// When to stop waiting for the coordinator connection and rediscover the coordinator
     /// (`Sender.awaitNodeReady`).
     connect_deadline: Instant,
-    /// The number of transactions that were begun.
+    /// The number of transactions started.
     count: u64,
     new_partitions: SortedSet<i32>,
     added_partitions: SortedSet<i32>,
@@ -74,21 +75,22 @@ enum CoordinatorType {
     Transaction = 1,
 }
 
-/// What a response means for the rest of the client.
+/// The effect of a response on the rest of the client.
 #[derive(Clone, Copy, Debug)]
 pub enum Progress {
     Initialized(ProducerIdAndEpoch),
-    /// In version 2, with the producer of the next transaction.
+    /// The transaction ended. In version 2, this includes the producer id and epoch for the next
+    /// transaction.
     Ended {
         result: TransactionResult,
         next: Option<ProducerIdAndEpoch>,
     },
-    /// The group has rebalanced without this consumer (`CommitFailedException`).
-    OffsetsRefused,
+    /// The group rebalanced without this consumer (`CommitFailedException`).
+    OffsetsRejected,
 }
 
 impl Transactions {
-    /// `None` if the producer is not transactional.
+    /// Returns `None` if the producer is not transactional.
     pub fn new(client: &ClientConfig, producer: &ProducerConfig) -> Option<Self> {
         let config = producer.transactions.clone()?;
         Some(Self {
@@ -126,7 +128,7 @@ impl Transactions {
         }
     }
 
-    /// The application sends a record, and begins a transaction if necessary.
+    /// Called when the application sends a record. Starts a transaction if necessary.
     pub fn record_sent(&mut self, partition: i32, now: Instant) {
         if self.state == State::Ready {
             self.count += 1;
@@ -142,7 +144,7 @@ impl Transactions {
         self.is_version_2 || self.added_partitions.contains(&partition)
     }
 
-    /// The error after which the application exits.
+    /// The fatal error, if any, that makes the application exit.
     pub fn fatal_error(&self) -> Option<i16> {
         if let State::FatalError(code) = self.state { Some(code) } else { None }
     }
@@ -154,11 +156,12 @@ impl Transactions {
         cx.emit(KafkaClientEvent::TransactionsFailed { producer: self.producer, code, ending });
     }
 
-    /// A batch was given up (`maybeTransitionToErrorState`).
+    /// Handles a batch that failed permanently (`maybeTransitionToErrorState`).
     pub fn batch_failed(&mut self, reason: RequestFailure, cx: &mut Cx<'_>) {
         self.needs_epoch_bump = !self.is_version_2;
         if let RequestFailure::Error(error::ErrorCode(code)) = reason {
-            // Since KIP-588 the coordinator tells whether an old epoch means that it is fenced.
+            // Since KIP-588, the coordinator determines whether a stale epoch means that the
+            // producer is fenced.
             let is_fenced =
                 code == error::INVALID_PRODUCER_EPOCH && !self.release.has_api(Api::EndTxn, 2);
             if is_fenced
@@ -177,8 +180,8 @@ impl Transactions {
         }
     }
 
-    /// Sends the next request, with the default tag. `is_flushed`: all batches are complete.
-    /// Returns when it needs the next input.
+    /// Sends the next request with the default tag, and returns the next wake-up time. `is_flushed`
+    /// is true if all batches are complete.
     pub fn poll<T: Default>(
         &mut self,
         is_flushed: bool,
@@ -187,7 +190,8 @@ impl Transactions {
     ) -> Instant {
         let now = cx.now();
         if matches!(self.state, State::InTransaction { until } if until <= now) {
-            let aborts = self.config.abort_every.is_some_and(|it| self.count.is_multiple_of(it));
+            let aborts =
+                self.config.abort_every.is_some_and(|period| self.count.is_multiple_of(period));
             self.end(TransactionResult::from_committed(!aborts), cx);
         }
         let connect_deadline = std::mem::replace(&mut self.connect_deadline, Instant::NEVER);
@@ -319,7 +323,7 @@ impl Transactions {
         Some((CoordinatorType::Transaction, request))
     }
 
-    /// The request has failed together with its connection.
+    /// Handles a request that failed because its connection was lost.
     pub fn handle_failure(&mut self, cx: &mut Cx<'_>) {
         let Some(to) = self.in_flight.take() else { return };
         self.forget_coordinator(to, cx.now());
@@ -359,7 +363,7 @@ impl Transactions {
             | error::GROUP_ID_NOT_FOUND
             | error::STALE_MEMBER_EPOCH => {
                 self.end(TransactionResult::Abort, cx);
-                return Some(Progress::OffsetsRefused);
+                return Some(Progress::OffsetsRejected);
             }
             code => self.fail(code, cx),
         }
@@ -419,9 +423,9 @@ impl Transactions {
 fn offsets_of(commit: &m::TxnOffsetCommitRequest) -> OffsetCommit {
     let mut offsets = Vec::new();
     for topic in &commit.topics {
-        for one in &topic.partitions {
-            let partition = TopicPartition::new(topic.name.as_str(), one.partition_index);
-            offsets.push((partition, Offset(one.committed_offset)));
+        for committed in &topic.partitions {
+            let partition = TopicPartition::new(topic.name.as_str(), committed.partition_index);
+            offsets.push((partition, Offset(committed.committed_offset)));
         }
     }
     let group = commit.group_id.as_str().into();
@@ -433,7 +437,7 @@ fn offsets_of(commit: &m::TxnOffsetCommitRequest) -> OffsetCommit {
     }
 }
 
-/// The error of a response, or of the first partition that has one of its own.
+/// The top-level error code of a response, or else the first partition-specific error.
 fn error_of(response: &Response) -> i16 {
     let is_error = |code: &i16| ![error::NONE, error::OPERATION_NOT_ATTEMPTED].contains(code);
     match response {
@@ -442,13 +446,18 @@ fn error_of(response: &Response) -> i16 {
         Response::AddOffsetsToTxn(body) => body.error_code,
         Response::EndTxn(body) => body.error_code,
         Response::AddPartitionsToTxn(body) => {
-            let partitions =
-                body.results_by_topic_v3_and_below.iter().flat_map(|it| &it.results_by_partition);
-            partitions.map(|it| it.partition_error_code).find(is_error).unwrap_or(error::NONE)
+            let partitions = body
+                .results_by_topic_v3_and_below
+                .iter()
+                .flat_map(|topic| &topic.results_by_partition);
+            partitions
+                .map(|partition| partition.partition_error_code)
+                .find(is_error)
+                .unwrap_or(error::NONE)
         }
         Response::TxnOffsetCommit(body) => {
-            let partitions = body.topics.iter().flat_map(|it| &it.partitions);
-            partitions.map(|it| it.error_code).find(is_error).unwrap_or(error::NONE)
+            let partitions = body.topics.iter().flat_map(|topic| &topic.partitions);
+            partitions.map(|partition| partition.error_code).find(is_error).unwrap_or(error::NONE)
         }
         _ => error::UNKNOWN_SERVER_ERROR,
     }

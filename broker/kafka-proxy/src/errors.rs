@@ -1,7 +1,7 @@
-//! The errors with which a real broker can answer a correct request, and such responses.
+//! The errors that a real broker can return for a valid request, and the responses that carry them.
 //!
-//! Errors that tell of a lasting change, such as PRODUCER_FENCED or UNKNOWN_MEMBER_ID, are left
-//! out: the next response of the cluster would contradict them.
+//! Errors that indicate a permanent state change, such as PRODUCER_FENCED or UNKNOWN_MEMBER_ID, are
+//! excluded, because the cluster's next response would contradict them.
 
 use kafka_wire::error::*;
 use kafka_wire::fetch::PartitionData;
@@ -18,7 +18,8 @@ use kafka_wire::messages::txn_offset_commit_response::{
 use kafka_wire::produce::{PartitionProduceResponse, ProduceRequest, ProduceResponse};
 use kafka_wire::{Api, Request, Response, messages as m};
 
-/// The most common one comes first. From the comments on Kafka's response classes.
+/// The possible errors for an API, with the most common first. Taken from the Javadoc of Kafka's
+/// response classes.
 pub fn of_api(api: Api) -> &'static [i16] {
     match api {
         Api::Produce => &[
@@ -47,7 +48,7 @@ pub fn of_api(api: Api) -> &'static [i16] {
     }
 }
 
-/// Whether a leader gives this error of Produce only with acks=all.
+/// Whether a leader returns this Produce error only with acks=all.
 pub fn needs_all_acks(code: i16) -> bool {
     code == NOT_ENOUGH_REPLICAS || comes_after_append(code)
 }
@@ -56,7 +57,8 @@ fn comes_after_append(code: i16) -> bool {
     [NOT_ENOUGH_REPLICAS_AFTER_APPEND, REQUEST_TIMED_OUT].contains(&code)
 }
 
-/// Whether an error of its API is possible for this request.
+/// Whether a broker could return this error, one of those listed for the API, for this specific
+/// request.
 pub(crate) fn is_possible(request: &Request, code: i16) -> bool {
     match request {
         Request::Produce(body) => body.acks == -1 || body.acks == 1 && !needs_all_acks(code),
@@ -66,10 +68,11 @@ pub(crate) fn is_possible(request: &Request, code: i16) -> bool {
     }
 }
 
-/// The response of a broker that does not execute the request (`getErrorResponse`). `None` if the
-/// request goes to the broker all the same, because it only reads or because the error comes after
-/// its effect: then [`set_error`] changes the response.
-pub(crate) fn refusal(request: &Request, code: i16) -> Option<Response> {
+/// Builds the response of a broker that rejects the request without executing it
+/// (`getErrorResponse`). Returns `None` if the request must still be forwarded to the broker,
+/// because it is read-only or because the error occurs after it takes effect. In that case,
+/// [`set_error`] modifies the real response.
+pub(crate) fn error_response(request: &Request, code: i16) -> Option<Response> {
     Some(match request {
         Request::Produce(body) if !comes_after_append(code) => failed_produce(body, code).into(),
         Request::JoinGroup(body) => {
@@ -136,7 +139,7 @@ pub(crate) fn set_error(request: &Request, response: &mut Response, code: i16) {
         }
         (_, Response::OffsetFetch(body)) => {
             body.error_code = code;
-            // Versions 0 and 1 have errors only for partitions.
+            // Versions 0 and 1 have only partition-level errors.
             for partition in body.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
                 partition.error_code = code;
                 partition.committed_offset = Offset::UNKNOWN.0;
@@ -146,7 +149,10 @@ pub(crate) fn set_error(request: &Request, response: &mut Response, code: i16) {
                 group.topics.clear();
             }
         }
-        _ => unreachable!("{} is refused, or has no errors", request.api().name()),
+        _ => unreachable!(
+            "{} is rejected before it is forwarded, or has no injectable errors",
+            request.api().name()
+        ),
     }
 }
 
@@ -170,7 +176,8 @@ fn failed_add_partitions(
 ) -> m::AddPartitionsToTxnResponse {
     let failed = AddPartitionsToTxnPartitionResult::default().with_partition_error_code(code);
     let topics = request.v3_and_below_topics.iter().map(|topic| {
-        let partitions = topic.partitions.iter().map(|it| failed.clone().with_partition_index(*it));
+        let partitions =
+            topic.partitions.iter().map(|index| failed.clone().with_partition_index(*index));
         AddPartitionsToTxnTopicResult::default()
             .with_name(topic.name.clone())
             .with_results_by_partition(partitions.collect())
@@ -181,11 +188,13 @@ fn failed_add_partitions(
 fn failed_commit(request: &m::OffsetCommitRequest, code: i16) -> m::OffsetCommitResponse {
     let failed = OffsetCommitResponsePartition::default().with_error_code(code);
     let topics = request.topics.iter().map(|topic| {
-        let numbers = topic.partitions.iter().map(|it| it.partition_index);
+        let numbers = topic.partitions.iter().map(|partition| partition.partition_index);
         OffsetCommitResponseTopic::default()
             .with_name(topic.name.clone())
             .with_topic_id(topic.topic_id)
-            .with_partitions(numbers.map(|it| failed.clone().with_partition_index(it)).collect())
+            .with_partitions(
+                numbers.map(|index| failed.clone().with_partition_index(index)).collect(),
+            )
     });
     m::OffsetCommitResponse::default().with_topics(topics.collect())
 }
@@ -196,11 +205,13 @@ fn failed_transactional_commit(
 ) -> m::TxnOffsetCommitResponse {
     let failed = TxnOffsetCommitResponsePartition::default().with_error_code(code);
     let topics = request.topics.iter().map(|topic| {
-        let numbers = topic.partitions.iter().map(|it| it.partition_index);
+        let numbers = topic.partitions.iter().map(|partition| partition.partition_index);
         TxnOffsetCommitResponseTopic::default()
             .with_name(topic.name.clone())
             .with_topic_id(topic.topic_id)
-            .with_partitions(numbers.map(|it| failed.clone().with_partition_index(it)).collect())
+            .with_partitions(
+                numbers.map(|index| failed.clone().with_partition_index(index)).collect(),
+            )
     });
     m::TxnOffsetCommitResponse::default().with_topics(topics.collect())
 }

@@ -1,4 +1,4 @@
-//! Reads the messages of a connection between a client and a broker, as a third party.
+//! Decodes the messages intercepted on a connection between a client and a broker.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use kafka_wire::id::Uuid;
 use kafka_wire::{Api, DecodedRequest, Request, Response};
 use machine::SortedMap;
 
-/// Decodes a frame of any API and version that we know.
+/// Decodes a request frame of any supported API and version.
 pub fn decode_request(frame: &Bytes) -> Option<DecodedRequest> {
     let api = Api::of(i16::from_be_bytes(*frame.first_chunk()?))?;
     let ranges = [(api, (0, api.highest_version()))].into_iter().collect();
@@ -19,7 +19,7 @@ pub fn decode_response(frame: &Bytes, request: &DecodedRequest) -> Option<Respon
     kafka_wire::decode_response(frame.clone(), request.body.api(), request.version).ok()
 }
 
-/// With its length prefix.
+/// Encodes a response, including its length prefix.
 pub fn encode_response(response: &Response, request: &DecodedRequest) -> Bytes {
     kafka_wire::encode_response(response, request.version, request.correlation_id)
 }
@@ -32,7 +32,7 @@ pub fn expects_response(request: &Request) -> bool {
     !matches!(request, Request::Produce(body) if body.acks == 0)
 }
 
-/// The APIs whose topics [`TopicNames::of_request`] knows.
+/// The APIs for which [`TopicNames::of_request`] can extract the topics.
 pub const APIS_WITH_TOPICS: [Api; 7] = [
     Api::Produce,
     Api::Fetch,
@@ -43,7 +43,8 @@ pub const APIS_WITH_TOPICS: [Api; 7] = [
     Api::TxnOffsetCommit,
 ];
 
-/// The names that a client has learned for the ids in newer requests (KIP-516).
+/// The topic names that a client has learned, for resolving the topic ids in newer requests
+/// (KIP-516).
 #[derive(Debug, Default)]
 pub struct TopicNames(SortedMap<Uuid, Arc<str>>);
 
@@ -57,34 +58,42 @@ impl TopicNames {
         }
     }
 
-    /// A message has either a name or an id.
+    /// Returns the topic name. A message identifies a topic either by name or by id.
     pub fn resolve<'a>(&'a self, name: &'a str, id: Uuid) -> &'a str {
         self.0.get(&id).map_or(name, |known| known)
     }
 
     pub fn of_request<'a>(&'a self, request: &'a Request) -> Vec<&'a str> {
         match request {
-            Request::Produce(body) => {
-                body.partitions.iter().map(|it| self.resolve(&it.topic, it.topic_id)).collect()
+            Request::Produce(body) => body
+                .partitions
+                .iter()
+                .map(|partition| self.resolve(&partition.topic, partition.topic_id))
+                .collect(),
+            Request::Fetch(body) => body
+                .partitions
+                .iter()
+                .map(|partition| self.resolve(&partition.topic, partition.topic_id))
+                .collect(),
+            Request::ListOffsets(body) => {
+                body.topics.iter().map(|topic| topic.name.as_str()).collect()
             }
-            Request::Fetch(body) => {
-                body.partitions.iter().map(|it| self.resolve(&it.topic, it.topic_id)).collect()
-            }
-            Request::ListOffsets(body) => body.topics.iter().map(|it| it.name.as_str()).collect(),
             Request::Metadata(body) => {
                 let topics = body.topics.iter().flatten();
                 topics
-                    .map(|it| self.resolve(it.name.as_ref().map_or("", |it| it), it.topic_id))
+                    .map(|topic| {
+                        self.resolve(topic.name.as_ref().map_or("", |name| name), topic.topic_id)
+                    })
                     .collect()
             }
             Request::OffsetCommit(body) => {
-                body.topics.iter().map(|it| self.resolve(&it.name, it.topic_id)).collect()
+                body.topics.iter().map(|topic| self.resolve(&topic.name, topic.topic_id)).collect()
             }
             Request::AddPartitionsToTxn(body) => {
-                body.v3_and_below_topics.iter().map(|it| it.name.as_str()).collect()
+                body.v3_and_below_topics.iter().map(|topic| topic.name.as_str()).collect()
             }
             Request::TxnOffsetCommit(body) => {
-                body.topics.iter().map(|it| self.resolve(&it.name, it.topic_id)).collect()
+                body.topics.iter().map(|topic| self.resolve(&topic.name, topic.topic_id)).collect()
             }
             _ => Vec::new(),
         }

@@ -1,5 +1,5 @@
-//! Faults that know Kafka's protocol. A [`Proxy`] stands between a client and its connections,
-//! counts its requests, and loses, delays or refuses those that a [`Rule`] names.
+//! Protocol-aware fault injection for Kafka. A [`Proxy`] sits between a client and its connections,
+//! counts the client's requests, and drops, delays or rejects those that match a [`Rule`].
 
 pub mod errors;
 pub mod frames;

@@ -1,4 +1,4 @@
-//! A machine around a client, through which all its requests and responses pass.
+//! A state machine that wraps a client and intercepts all its requests and responses.
 
 #![expect(clippy::disallowed_types, reason = "one rule counts the requests of several clients")]
 
@@ -17,7 +17,8 @@ use crate::errors;
 use crate::frames::{self, TopicNames};
 use crate::rules::{Moment, RequestFault, RuleFired, Rules};
 
-/// How long a refusal or a reset takes, so that a client that retries at once lets time pass.
+/// The latency of an injected error or connection reset. It ensures that simulated time advances
+/// even if the client retries immediately.
 const ROUND_TRIP: Duration = Duration::from_millis(1);
 
 pub struct Proxy<M> {
@@ -32,17 +33,18 @@ struct Connection {
     address: String,
     requests: FrameDecoder,
     responses: FrameDecoder,
-    /// The client gets its responses in this order.
+    /// Outstanding requests, in the order in which the client receives their responses.
     exchanges: VecDeque<Exchange>,
-    /// A request was dropped, so the broker gets none of those behind it.
+    /// Whether a request was dropped. If so, no later request on this connection reaches the
+    /// broker.
     is_broken: bool,
 }
 
 struct Exchange {
-    /// `None` if it cannot be decoded.
+    /// `None` if the request cannot be decoded.
     request: Option<DecodedRequest>,
     fault: Option<RequestFault>,
-    /// What the client gets, and when; `None` until the broker has answered.
+    /// The input to deliver to the client, and when; `None` until the broker responds.
     outcome: Option<(Instant, Input)>,
 }
 
@@ -56,13 +58,13 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
         &self.client
     }
 
-    /// Whether a fault holds up a request of the client, or would hit the next one.
+    /// Whether a fault is holding up one of the client's requests or would affect its next request.
     pub fn has_active_fault(&self, now: Instant) -> bool {
         self.rules.borrow().has_active_fault(&self.name, now)
             || self
                 .connections
                 .values()
-                .flat_map(|it| &it.exchanges)
+                .flat_map(|connection| &connection.exchanges)
                 .any(|exchange| exchange.fault.is_some())
     }
 
@@ -119,21 +121,21 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
             }
             let fault = matches.fault;
             connection.is_broken = fault == Some(RequestFault::DropRequest);
-            let answer = match fault {
+            let injected = match fault {
                 Some(RequestFault::DropRequest) => Some(reset(conn)),
-                Some(RequestFault::AnswerError(code)) => {
-                    errors::refusal(&request.body, code).map(|it| Input::Received {
+                Some(RequestFault::ReturnError(code)) => {
+                    errors::error_response(&request.body, code).map(|response| Input::Received {
                         conn,
-                        bytes: frames::encode_response(&it, &request),
+                        bytes: frames::encode_response(&response, &request),
                     })
                 }
                 _ => None,
             };
-            if answer.is_none() {
+            if injected.is_none() {
                 cx.send(conn, frames::with_length_prefix(&frame));
             }
-            if answer.is_some() || frames::expects_response(&request.body) {
-                let outcome = answer.map(|input| (now + ROUND_TRIP, input));
+            if injected.is_some() || frames::expects_response(&request.body) {
+                let outcome = injected.map(|input| (now + ROUND_TRIP, input));
                 connection.exchanges.push_back(Exchange { request: Some(request), fault, outcome });
             }
         }
@@ -158,7 +160,7 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
                     rules.borrow_mut().count(Moment::Response, name, &request.body, topics, due);
                 for step in matches.fired_steps {
                     cx.emit(RuleFired { step, address: connection.address.clone() });
-                    // The step comes first.
+                    // Delay the response so that the triggered step runs first.
                     due += Duration::from_micros(1);
                 }
             }
@@ -168,7 +170,8 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
 
     fn take_due_outcome(&mut self, now: Instant) -> Option<Input> {
         let mut connections = self.connections.values_mut();
-        let connection = connections.find(|it| it.due_at().is_some_and(|at| at <= now))?;
+        let connection =
+            connections.find(|connection| connection.due_at().is_some_and(|at| at <= now))?;
         connection.exchanges.pop_front()?.outcome.map(|(_, input)| input)
     }
 }
@@ -185,7 +188,7 @@ impl Exchange {
         match (self.fault, &self.request) {
             (Some(RequestFault::DropResponse), _) => input = reset(conn),
             (Some(RequestFault::DelayResponse(by)), _) => due += by,
-            (Some(RequestFault::AnswerError(code)), Some(request)) => {
+            (Some(RequestFault::ReturnError(code)), Some(request)) => {
                 if let Some(mut response) = frames::decode_response(frame, request) {
                     errors::set_error(&request.body, &mut response, code);
                     input = Input::Received {

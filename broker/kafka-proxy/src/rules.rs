@@ -1,4 +1,4 @@
-//! Which request a step waits for, and what is done to it.
+//! Rules that define which request triggers a step and which fault is injected into it.
 
 use std::fmt;
 
@@ -9,18 +9,19 @@ use serde::{Deserialize, Serialize};
 use crate::errors;
 use crate::frames::{TopicNames, expects_response};
 
-/// TCP leaves no gaps, so a message is only lost together with its connection.
+/// A fault injected into a request. TCP delivery has no gaps, so losing a message always means
+/// losing its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RequestFault {
-    /// The connection is reset before the broker has the request.
+    /// The connection is reset before the request reaches the broker.
     DropRequest,
     /// The broker executes the request, and then the connection is reset.
     DropResponse,
-    /// Later responses of the connection wait behind it.
+    /// The response is delayed. Later responses on the same connection queue behind it.
     DelayResponse(Duration),
-    /// One of [`errors::of_api`].
-    AnswerError(i16),
+    /// The client receives this error code, which must be listed in [`errors::of_api`].
+    ReturnError(i16),
 }
 
 impl RequestFault {
@@ -28,19 +29,20 @@ impl RequestFault {
         match self {
             Self::DropRequest => true,
             Self::DropResponse | Self::DelayResponse(_) => expects_response(request),
-            Self::AnswerError(code) => errors::is_possible(request, code),
+            Self::ReturnError(code) => errors::is_possible(request, code),
         }
     }
 }
 
 impl fmt::Display for RequestFault {
-    /// The beginning of a sentence that goes on with the request.
+    /// Writes the start of a sentence, which the caller completes with a description of the
+    /// request.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::DropRequest => f.write_str("drop"),
             Self::DropResponse => f.write_str("drop the response to"),
             Self::DelayResponse(by) => write!(f, "delay by {by} the response to"),
-            Self::AnswerError(code) => write!(f, "answer {} to", error::name(*code)),
+            Self::ReturnError(code) => write!(f, "return {} for", error::name(*code)),
         }
     }
 }
@@ -48,21 +50,22 @@ impl fmt::Display for RequestFault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Moment {
-    /// The client has sent the request, and the broker does not have it yet.
+    /// The client has sent the request, but the broker has not received it yet.
     Request,
-    /// The broker has answered, and the client does not know it yet.
+    /// The broker has sent the response, but the client has not received it yet.
     Response,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestPattern {
     pub moment: Moment,
-    /// `Produce`
+    /// The API name, such as `Produce`.
     pub api: String,
     pub topic: Option<String>,
-    /// Counts from 1, over all clients and all their processes.
+    /// Which matching request triggers the rule, counted from 1 across all clients and all their
+    /// processes.
     pub nth: u64,
-    /// Earlier requests are not counted.
+    /// Requests before this time are not counted.
     pub starting: Instant,
 }
 
@@ -78,25 +81,25 @@ impl fmt::Display for RequestPattern {
 
 #[derive(Clone, Debug)]
 pub struct Rule {
-    /// The index of its step in the plan.
+    /// The index of the rule's step in the plan.
     pub step: usize,
     pub pattern: RequestPattern,
     pub clients: Vec<String>,
-    /// `None` if the step does something else at that moment.
+    /// The fault to inject; `None` if the request only triggers another kind of step.
     pub fault: Option<RequestFault>,
-    /// For how long the fault also hits the requests that follow.
+    /// How long the fault continues to affect subsequent requests.
     pub lasts: Duration,
 }
 
-/// The event of a [`crate::Proxy`].
+/// The event that a [`crate::Proxy`] emits when a rule fires.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RuleFired {
     pub step: usize,
-    /// Of the broker.
+    /// The broker address.
     pub address: String,
 }
 
-/// The rules of a run, which all its proxies share.
+/// The rules for a run, shared by all its proxies.
 #[derive(Debug, Default)]
 pub struct Rules(Vec<CountingRule>);
 
@@ -119,7 +122,9 @@ impl Rules {
     }
 
     fn of_client(&self, client: &str) -> impl Iterator<Item = &CountingRule> {
-        self.0.iter().filter(move |it| it.rule.clients.iter().any(|name| name == client))
+        self.0
+            .iter()
+            .filter(move |counting| counting.rule.clients.iter().any(|name| name == client))
     }
 
     pub fn concern(&self, client: &str) -> bool {
@@ -127,10 +132,11 @@ impl Rules {
     }
 
     pub(crate) fn has_active_fault(&self, client: &str, now: Instant) -> bool {
-        self.of_client(client).any(|it| now < it.active_until)
+        self.of_client(client).any(|rule| now < rule.active_until)
     }
 
-    /// Counts a request. It suffers one fault at most: the rule of a second one waits for the next.
+    /// Counts a request against the rules. At most one fault is injected per request; a second
+    /// matching rule waits for the next request.
     pub(crate) fn count(
         &mut self,
         moment: Moment,
@@ -149,7 +155,7 @@ impl Rules {
                 && pattern
                     .topic
                     .as_deref()
-                    .is_none_or(|it| topics.of_request(request).contains(&it))
+                    .is_none_or(|topic| topics.of_request(request).contains(&topic))
                 && rule.fault.is_none_or(|fault| fault.applies_to(request));
             let fires = *count + 1 == pattern.nth;
             if !is_match || fires && rule.fault.is_some() && matches.fault.is_some() {

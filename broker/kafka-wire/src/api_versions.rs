@@ -11,12 +11,12 @@ pub struct ApiVersionRanges {
 }
 
 impl ApiVersionRanges {
-    /// All that a release can send, as far as it is simulated.
+    /// All API versions that a release can send, limited to those that are simulated.
     pub fn for_release(release: &'static KafkaRelease) -> Self {
         Self::matching(release, |_| true)
     }
 
-    /// What a broker answers in a cluster with ZooKeeper, where it may be the controller.
+    /// The APIs that a broker serves in ZooKeeper mode, where it may also be the controller.
     pub fn for_zookeeper_broker(release: &'static KafkaRelease) -> Self {
         Self::matching(release, |api| {
             api < Api::DescribeQuorum
@@ -41,7 +41,7 @@ impl ApiVersionRanges {
         })
     }
 
-    /// What a KRaft controller answers, besides the requests of its quorum.
+    /// The APIs that a KRaft controller serves, in addition to the Raft quorum APIs.
     pub fn for_controller(release: &'static KafkaRelease) -> Self {
         Self::matching(release, |api| match api {
             Api::DescribeQuorum | Api::AddRaftVoter | Api::RemoveRaftVoter => false,
@@ -59,7 +59,7 @@ impl ApiVersionRanges {
     }
 
     pub fn supports(&self, api: Api, version: i16) -> bool {
-        // Produce and Fetch come first.
+        // A linear search is fast, because Produce and Fetch are the first entries.
         let range = self.ranges.iter().find(|(known, _)| **known == api);
         range.is_some_and(|(_, (low, high))| (*low..=*high).contains(&version))
     }
@@ -71,7 +71,7 @@ impl ApiVersionRanges {
 }
 
 impl Api {
-    /// Whether a KRaft broker passes it to the active controller (KIP-590).
+    /// Whether a KRaft broker forwards this API to the active controller (KIP-590).
     pub const fn is_forwarded(self) -> bool {
         matches!(
             self,
@@ -92,7 +92,7 @@ impl Api {
         )
     }
 
-    /// Whether only nodes send it, and only to a controller.
+    /// Whether this API is sent only by cluster nodes, and only to a controller.
     pub const fn is_for_controller(self) -> bool {
         matches!(
             self,

@@ -36,16 +36,16 @@ macro_rules! of_topic {
 }
 pub(crate) use of_topic;
 
-/// Reads a message, with compact lengths and tagged fields if it is `FLEXIBLE` (KIP-482). Every
-/// method returns `None` if the message ends too early or a length is invalid, so no announced
-/// length is trusted.
+/// Reads a message, with compact lengths and tagged fields if it is `FLEXIBLE` (KIP-482). Length
+/// fields are never trusted: every method returns `None` if the message is truncated or a length is
+/// invalid.
 pub(crate) struct MessageReader<'a, const FLEXIBLE: bool> {
     message: &'a Bytes,
     rest: &'a [u8],
 }
 
 impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
-    /// Reads `rest`, which is a part of `message`.
+    /// Creates a reader for `rest`, which must be a slice of `message`.
     pub(crate) fn new(message: &'a Bytes, rest: &'a [u8]) -> Self {
         Self { message, rest }
     }
@@ -54,7 +54,7 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
         self.rest.len()
     }
 
-    /// Reads what is rarely there, with the generic codec.
+    /// Reads a rarely present value with the generic codec.
     #[inline(never)]
     pub(crate) fn value<T: Codec>(&mut self) -> Option<T> {
         let encoding = Encoding { version: 0, is_flexible: FLEXIBLE };
@@ -64,7 +64,8 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
         Some(value)
     }
 
-    /// The same for a nullable string or an array. One that is null or empty is the default.
+    /// Like `value`, but for a nullable string or an array. Null or empty is read as the default
+    /// value.
     #[inline(always)]
     pub(crate) fn optional<T: Codec + Default>(&mut self, is_text: bool) -> Option<T> {
         let mut ahead = Self { ..*self };
@@ -116,7 +117,7 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
         read_unsigned::<4>(|| self.array().map(|[byte]| byte)).map(|value| value as i32)
     }
 
-    /// The length of bytes or of an array; null is -1.
+    /// Reads the length of a byte sequence or an array; -1 means null.
     #[inline(always)]
     fn length(&mut self) -> Option<i32> {
         if FLEXIBLE { Some(self.varint()? - 1) } else { self.i32() }
@@ -155,20 +156,20 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
         Some(())
     }
 
-    /// The next bytes, which share the memory of the message.
+    /// Reads the next `length` bytes without copying them.
     #[inline(always)]
     fn take(&mut self, length: usize) -> Option<Bytes> {
         Some(self.message.slice_ref(self.rest.split_off(..length)?))
     }
 
-    /// Bytes that share the memory of the message. Null is read as empty.
+    /// Reads a byte sequence without copying it. Null is read as empty.
     #[inline(always)]
     pub(crate) fn bytes(&mut self) -> Option<Bytes> {
         let length = length_or_null(self.length()?)?;
         self.take(length)
     }
 
-    /// An array that may be null.
+    /// Reads a nullable array.
     #[inline(always)]
     pub(crate) fn nullable_array<T>(
         &mut self,
@@ -177,7 +178,7 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
         match self.length()? {
             -1 => Some(None),
             count => {
-                // A copy, so that this reader can stay in registers.
+                // Use a copy, so that this reader can stay in registers.
                 let mut reader = Self { ..*self };
                 let all: Option<_> =
                     (0..length_or_null(count)?).map(|_| read(&mut reader)).collect();
@@ -187,16 +188,16 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
         }
     }
 
-    /// The length of an array, of which every element has at least `min_size` bytes.
+    /// Reads the length of an array whose elements are each at least `min_size` bytes.
     #[inline(always)]
     pub(crate) fn count(&mut self, min_size: usize) -> Option<usize> {
         let count = usize::try_from(self.length()?).ok()?;
         (count <= self.rest.len() / min_size).then_some(count)
     }
 
-    /// Reads an array of topics, each with an array of partitions, into one list, over what it has
-    /// held before. Every partition has at least `min_size` bytes. `read` sets all fields but the
-    /// topic, which has only an id if the version names topics `by_id`, and otherwise only a name.
+    /// Reads an array of topics, each with an array of partitions, into one flat list, overwriting
+    /// its previous contents. Each partition is at least `min_size` bytes. `read` sets every field
+    /// except the topic, which is identified by id if `by_id` is true and by name otherwise.
     #[inline(always)]
     pub(crate) fn by_topic<P: OfTopic>(
         &mut self,
@@ -235,11 +236,11 @@ impl<'a, const FLEXIBLE: bool> MessageReader<'a, FLEXIBLE> {
 #[cold]
 fn push_default<P: Default>(partitions: &mut Partitions<P>) -> &mut P {
     partitions.push(P::default());
-    partitions.last_mut().expect("it was just added")
+    partitions.last_mut().expect("the element was just added")
 }
 
-/// Appends numbers, with one check of the capacity for all of them. Those with a condition exist
-/// only in some versions.
+/// Appends several numbers with a single capacity check. Numbers with a condition exist only in
+/// some versions.
 macro_rules! put_numbers {
     ($frame:expr; $($number:expr $(=> if $exists:expr)?),* $(,)?) => {{
         let start = $frame.len();
@@ -274,8 +275,8 @@ pub(crate) fn put_by_topic<P: OfTopic, const FLEXIBLE: bool>(
         put(frame, only);
         return put_no_tags::<FLEXIBLE>(frame);
     }
-    let is_same_topic = |one: &P, other: &P| {
-        if by_id { one.topic().1 == other.topic().1 } else { one.topic().0 == other.topic().0 }
+    let is_same_topic = |first: &P, other: &P| {
+        if by_id { first.topic().1 == other.topic().1 } else { first.topic().0 == other.topic().0 }
     };
     put_count::<FLEXIBLE>(frame, partitions.chunk_by(is_same_topic).count());
     for of_topic in partitions.chunk_by(is_same_topic) {
@@ -285,7 +286,7 @@ pub(crate) fn put_by_topic<P: OfTopic, const FLEXIBLE: bool>(
     }
 }
 
-/// Writes the topic of a partition, and how many partitions follow.
+/// Writes a partition's topic and the number of partitions that follow.
 #[inline(always)]
 fn put_topic<const FLEXIBLE: bool>(
     frame: &mut Vec<u8>,
@@ -318,14 +319,14 @@ pub(crate) fn put_text<const FLEXIBLE: bool>(frame: &mut Vec<u8>, text: Option<&
     }
 }
 
-/// Appends a tagged field that is rarely there, and counts it in the byte at `count_at`.
+/// Appends a rarely present tagged field, and increments the field count at `count_at`.
 #[inline(never)]
 pub(crate) fn put_tagged(frame: &mut Vec<u8>, count_at: usize, tag: i32, value: &impl Codec) {
     let tag = u8::try_from(tag).expect("tags are small");
     write_tagged_field(frame, count_at, tag, &|frame| value.write(frame, Encoding::flexible(0)));
 }
 
-/// Writes the length of an array or of records.
+/// Writes the length of an array or a records field.
 #[inline(always)]
 pub(crate) fn put_count<const FLEXIBLE: bool>(frame: &mut Vec<u8>, count: usize) {
     if !FLEXIBLE {

@@ -1,7 +1,7 @@
-//! Kafka's encoding of messages and records, both the classic and the flexible one (KIP-482).
+//! Kafka's message and record encoding, in both the classic and the flexible format (KIP-482).
 //!
-//! [`message_structs!`](crate::message_structs) declares structures as Kafka's JSON files do.
-//! Memory grows only with what was actually read, never with an announced length.
+//! [`message_structs!`](crate::message_structs) declares structures in the same way as Kafka's JSON
+//! schemas. Allocations depend only on the data actually read, never on a length field.
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -13,13 +13,13 @@ use bytestring::ByteString;
 use crate::id::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
 use crate::varint::read_unsigned;
 
-/// The maximum number of array elements in a message. More than any cluster sends, but few enough
-/// for the available memory.
+/// The maximum number of array elements in a message. It exceeds anything that a cluster sends, but
+/// keeps memory use bounded.
 const ELEMENTS_MAX: usize = 1 << 20;
 
 const STRING_BYTES_MAX: usize = i16::MAX as usize;
 
-/// The version of a message, and whether that has compact lengths and tagged fields.
+/// The version of a message, and whether that version uses compact lengths and tagged fields.
 #[derive(Clone, Copy, Debug)]
 pub struct Encoding {
     pub version: i16,
@@ -32,14 +32,14 @@ impl Encoding {
     }
 }
 
-/// What precedes a value, and can say that it is null instead.
+/// The prefix that precedes a value and can mark it as null.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Prefix {
     /// Two bytes in the classic encoding.
     StringLength,
     /// Four bytes in the classic encoding.
     Length,
-    /// One byte, which only nullable structures have.
+    /// One byte, present only for nullable structures.
     Marker,
 }
 
@@ -47,14 +47,14 @@ pub enum Prefix {
 pub trait Codec: Sized {
     const PREFIX: Prefix = Prefix::Marker;
 
-    /// `None` if the bytes are not valid.
+    /// Reads a value. Returns `None` if the bytes are invalid.
     fn read(reader: &mut Reader) -> Option<Self>;
 
-    /// Leaves out the fields that the version does not have.
+    /// Writes the value, omitting fields that do not exist in this version.
     fn write(&self, out: &mut Vec<u8>, encoding: Encoding);
 }
 
-/// The unread rest of a message.
+/// The unread remainder of a message.
 pub struct Reader {
     pub bytes: Bytes,
     pub encoding: Encoding,
@@ -78,7 +78,7 @@ impl Reader {
         (length <= self.bytes.len()).then(|| self.bytes.advance(length))
     }
 
-    /// Calls `read` for each tagged field. `None` if it reads beyond the end of the field.
+    /// Calls `read` for each tagged field. Returns `None` if `read` goes past the end of the field.
     pub fn tagged_fields(
         &mut self,
         read: &mut dyn FnMut(u32, &mut Self) -> Option<()>,
@@ -100,7 +100,7 @@ impl Reader {
         self.tagged_fields(&mut |_, _| Some(()))
     }
 
-    /// Null counts as empty.
+    /// Reads a length prefix. Null is treated as empty.
     fn length(&mut self, prefix: Prefix) -> Option<usize> {
         let length = if self.encoding.is_flexible {
             i64::from(self.unsigned_varint()?) - 1
@@ -129,13 +129,14 @@ fn write_length(out: &mut Vec<u8>, length: usize, prefix: Prefix, encoding: Enco
     if encoding.is_flexible {
         write_unsigned_varint(out, length + 1);
     } else if prefix == Prefix::StringLength {
-        out.put_i16(i16::try_from(length).expect("long strings are cut"));
+        out.put_i16(i16::try_from(length).expect("long strings are truncated"));
     } else {
         out.put_i32(i32::try_from(length).expect("a message is far smaller than 2 GiB"));
     }
 }
 
-/// A string that quotes a request can be too long for a response. It is cut.
+/// Writes a string, truncating it if necessary: a string that quotes a request can be too long for
+/// the response.
 fn write_string(out: &mut Vec<u8>, text: &str, encoding: Encoding) {
     let text = &text[..text.floor_char_boundary(STRING_BYTES_MAX)];
     write_length(out, text.len(), Prefix::StringLength, encoding);
@@ -151,7 +152,7 @@ fn null_bytes(prefix: Prefix, encoding: Encoding) -> &'static [u8] {
     }
 }
 
-/// Appends a tagged field, and counts it in the byte at `count_at`.
+/// Appends a tagged field, and increments the field count at `count_at`.
 pub fn write_tagged_field(
     out: &mut Vec<u8>,
     count_at: usize,
@@ -171,7 +172,7 @@ pub fn write_tagged_field(
     }
 }
 
-/// A string that shares the memory of its message.
+/// A string that shares its message's buffer.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StrBytes(ByteString);
 
@@ -194,7 +195,7 @@ impl StrBytes {
         &self.0
     }
 
-    /// A copy that does not keep its message in memory.
+    /// Returns a copy that does not keep the message buffer alive.
     pub fn detached(&self) -> Self {
         self.to_string().into()
     }
@@ -245,7 +246,7 @@ impl fmt::Display for StrBytes {
     }
 }
 
-/// The types that the schemas give to fields with `entityType`.
+/// Declares the newtypes for schema fields that have an `entityType`.
 macro_rules! entity_types {
     ($($(#[$attribute:meta])* $name:ident($inner:ty);)*) => {$(
         $(#[$attribute])*
@@ -414,9 +415,9 @@ impl<T: Codec> Codec for Option<T> {
 
 /// Declares public structures that implement [`Codec`] and `Default`.
 ///
-/// A field is `name (setter): Type [versions] as tag N = default,`, and all but the name and the
-/// type is optional. Tags must ascend. A tagged field is only written if it differs from its
-/// default.
+/// The field syntax is `name (setter): Type [versions] as tag N = default,`, where only the name
+/// and the type are required. Tags must be in ascending order. A tagged field is written only if it
+/// differs from its default.
 #[macro_export]
 macro_rules! message_structs {
     ($(

@@ -1,4 +1,4 @@
-//! The codecs of record batches (`CompressionType`), by their numbers in the attributes.
+//! Record batch compression codecs (`CompressionType`), numbered as in the batch attributes.
 
 use std::io::{Read, Write};
 
@@ -17,7 +17,8 @@ impl Compression {
         all.into_iter().find(|codec| *codec as i16 == id)
     }
 
-    /// A value of a topic's `compression.type` (`BrokerCompressionType`); `None` for `producer`.
+    /// Parses a topic's `compression.type` (`BrokerCompressionType`). Returns `None` for
+    /// `producer`.
     pub fn of_broker_name(name: &str) -> Option<Self> {
         match name {
             "uncompressed" => Some(Self::None),
@@ -30,14 +31,15 @@ impl Compression {
     }
 }
 
-/// The largest size of the records of one batch. A few bytes can expand to any size.
+/// The maximum decompressed size of one batch. Without a limit, a few bytes could expand to any
+/// size.
 const DECOMPRESSED_BYTES_MAX: usize = 32 << 20;
 
-/// The stream format of snappy-java begins with a name and two versions. Blocks follow, each with
-/// its length. Other clients send a single block.
+/// The snappy-java stream header: a magic string and two version numbers. Length-prefixed blocks
+/// follow it. Other clients send a single block instead.
 const XERIAL_HEADER: &[u8; 16] = b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
 
-/// `None` for invalid data, or too much of it.
+/// Returns `None` if the data is invalid or exceeds the size limit.
 pub(crate) fn decompress(codec: Compression, bytes: &[u8]) -> Option<Vec<u8>> {
     let reader: &mut dyn Read = match codec {
         Compression::None => return Some(bytes.to_vec()),
@@ -59,7 +61,7 @@ fn decompress_zstd(mut frames: &[u8]) -> Option<Vec<u8>> {
     use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
     let mut records = Vec::new();
     while !frames.is_empty() {
-        // As a stream, it would first fill a window of any announced size.
+        // The streaming decoder would first fill a window of whatever size the frame declares.
         let mut decoder = FrameDecoder::new();
         decoder.init(&mut frames).ok()?;
         let limit = BlockDecodingStrategy::UptoBytes(DECOMPRESSED_BYTES_MAX);
@@ -119,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_codec_reads_what_it_writes_and_survives_damage() {
+    fn every_codec_round_trips_and_handles_corrupt_input() {
         let records = b"records ".repeat(20);
         for codec in [Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd] {
             let bytes = compress(codec, &records);
@@ -133,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn the_size_of_the_records_is_limited() {
+    fn decompressed_size_is_limited() {
         assert_eq!(decompress(Compression::Snappy, &[0xff, 0xff, 0xff, 0xff, 0x0f, 0]), None);
         let mut almost_full = vec![0; DECOMPRESSED_BYTES_MAX - 10];
         assert_eq!(read_within_limit(&mut std::io::repeat(0), &mut almost_full), None);

@@ -1,101 +1,104 @@
-//! The injected defects of Kafka's brokers and clients. No version had them, except those with a
-//! ticket.
+//! Injected bugs for Kafka brokers and clients. Only those with a ticket number existed in a real
+//! release.
 //!
-//! A defect is here because a release had it, a lesson uses it, or it is the only proof that a
-//! check can report one of its violations, or can tell it from a known issue. Its scenarios in
-//! `scenarios/failing` name that check.
+//! A bug is listed here because a release had it, a lesson uses it, or it is the only way to test
+//! that an invariant can report a particular violation or distinguish it from a known issue. The
+//! bug's scenarios in `scenarios/failing` name that invariant.
 
 machine::declare_defects! {
     // Produce requests
-    /// acks=all is acknowledged as soon as the leader has appended.
+    /// A produce request with acks=all is acknowledged as soon as the leader has appended its
+    /// records.
     AcknowledgesBeforeReplication,
-    /// A leader that has become a follower still appends records.
+    /// A former leader continues to append records after it becomes a follower.
     AppendsAfterSteppingDown,
-    /// The produce response contains the offset after that of the record.
+    /// The produce response reports the record's offset plus one.
     AnswersWrongOffset,
     /// Records of a rejected request are appended.
     AppendsRejectedBatches,
-    /// A produce request that waits for replicas is never answered.
+    /// A produce request that waits for replication never gets a response.
     ForgetsDelayedProduce,
-    /// acks=all needs one in-sync replica less than `min.insync.replicas`.
+    /// acks=all requires one fewer in-sync replica than `min.insync.replicas`.
     AcceptsOneReplicaLess,
     /// `min.insync.replicas` also rejects records with acks=0 and acks=1, which need only a leader.
     AppliesMinIsrToAllAcks,
-    /// A leader answers without waiting for the sync that `flush.messages` promises.
+    /// The leader responds without waiting for the fsync that `flush.messages` requires.
     LeaderAcksBeforeFlush,
-    /// A leader appends the repeated batches of idempotent producers.
+    /// The leader appends duplicate batches from idempotent producers.
     AppendsRepeatedBatches,
-    /// A leader rejects the retry of a batch that is in its log as out of order.
+    /// The leader rejects a retry of a batch that is already in its log with an out-of-order
+    /// sequence error.
     RejectsRepeatedBatches,
-    /// A leader appends the batches of a producer whose epoch is over.
+    /// The leader appends batches from a producer with a fenced epoch.
     AcceptsFencedBatches,
 
     // Fetch requests
-    /// Consumers read up to the log end.
+    /// Consumers read up to the log end offset instead of the high watermark.
     ServesBeyondHighWatermark,
     /// The consumer receives a batch twice.
     ServesBatchTwice,
-    /// A consumer's fetch passes over the first record of a segment.
+    /// A consumer fetch skips the first record of a segment.
     FetchSkipsStartOfSegment,
-    /// `read_committed` consumers read up to the high watermark.
+    /// `read_committed` consumers read up to the high watermark instead of the last stable offset.
     ServesOpenTransactions,
     /// Fetch responses do not list aborted transactions.
     ServesAbortedTransactions,
-    /// A fetch also lists the transaction that was aborted just before its offset. The consumer
-    /// never sees that marker, and drops committed records of the same producer.
+    /// A fetch response also lists a transaction that was aborted just before the fetch offset. The
+    /// consumer never sees that abort marker, so it drops committed records from the same producer.
     ListsAbortBeforeFetchOffset,
     /// A consumer with an old leader epoch gets OFFSET_OUT_OF_RANGE for a valid offset. It resets
-    /// its position, and skips or repeats records.
+    /// its position, and skips or re-reads records.
     FencedConsumersAreOutOfRange,
-    /// The latest offset for clients is the start of the leader's epoch. A consumer that starts at
-    /// the end receives records that were committed long before.
+    /// The latest offset reported to clients is the start of the leader's epoch. A consumer that
+    /// starts at the end receives records that were committed long before.
     LatestOffsetIsEpochStart,
-    /// The fetch of a consumer is not answered after `fetch.max.wait.ms`, but only when there are
-    /// records. On an idle partition, requests to a healthy broker time out.
+    /// A consumer fetch completes only when records are available, not when `fetch.max.wait.ms`
+    /// expires. On an idle partition, requests to a healthy broker time out.
     ForgetsExpiredConsumerFetch,
-    /// The earliest offset for clients is the end of the log. A new group skips what is there.
+    /// The earliest offset reported to clients is the log end offset. A new group skips all
+    /// existing records.
     EarliestOffsetIsEnd,
-    /// A consumer with `client.rack` is sent to the follower in its rack even if that is out of
-    /// sync, and reads nothing new there.
+    /// A consumer with `client.rack` is redirected to the follower in its rack even if that
+    /// follower is out of sync, so it receives no new records.
     SelectsReplicaOutsideIsr,
-    /// A replication throttle also holds back followers in the ISR, which delays acks=all.
+    /// A replication throttle also applies to followers in the ISR, which delays acks=all.
     ThrottlesInSyncReplicas,
 
     // Replication
-    /// The high watermark may decrease within one epoch.
+    /// The high watermark can decrease within one epoch.
     DecreasesHighWatermark,
     /// The high watermark is the leader's log end offset, regardless of its followers.
     CommitsWithoutFollowers,
     /// The leader shrinks its ISR without updating ZooKeeper.
     ShrinksIsrWithoutZookeeper,
-    /// A follower leaves the ISR after half of the time that `replica.lag.time.max.ms` grants it.
+    /// A follower is removed from the ISR after half of `replica.lag.time.max.ms`.
     ShrinksIsrEarly,
-    /// The task that shrinks ISRs runs only once. A follower that is registered but cut off then
-    /// blocks acks=all for longer than `replica.lag.time.max.ms` allows.
+    /// The ISR shrink task runs only once. A follower that is registered but partitioned from the
+    /// leader then blocks acks=all for longer than `replica.lag.time.max.ms`.
     ShrinksIsrOnce,
-    /// A follower that has all records is checked for lag as well. Healthy followers leave the ISR
-    /// when nothing is produced.
+    /// Fully caught-up followers are also checked for lag. Healthy followers are removed from the
+    /// ISR when nothing is produced.
     ShrinksIsrOfIdlePartitions,
     /// A leader that shrinks its ISR also removes itself.
     RemovesLeaderFromIsr,
-    /// A follower joins the ISR while it still lacks up to ten committed records.
+    /// A follower joins the ISR while it is still missing up to ten committed records.
     AdmitsFollowersEarly,
-    /// A leader writes its ISR without an expected version. A replaced leader then overwrites the
-    /// election of its successor.
+    /// The leader writes its ISR without an expected znode version. A deposed leader can then
+    /// overwrite the election of its successor.
     WritesIsrUnconditionally,
     /// A follower never truncates its log.
     NeverTruncates,
-    /// A follower fetches at once in a new epoch, and truncates only if the leader's log is
-    /// shorter.
+    /// In a new epoch, a follower starts fetching immediately, and truncates only if the leader's
+    /// log is shorter.
     FetchesWithoutTruncating,
-    /// A follower whose leader stays the same does not fetch in a new leader epoch.
+    /// A follower stops fetching when the leader epoch changes but the leader stays the same.
     StopsFetchingInNewEpoch,
-    /// A follower whose leader stays the same ignores a new leader epoch.
+    /// A follower ignores a new leader epoch if the leader stays the same.
     FollowerIgnoresNewEpoch,
-    /// Control requests of an old controller are applied.
+    /// Brokers apply control requests from a stale controller.
     AcceptsStaleControllerEpoch,
-    /// StopReplica deletes the log even if it is only to stop fetching. A controlled shutdown
-    /// destroys copies of committed records.
+    /// StopReplica deletes the log even if the request only tells the broker to stop fetching. A
+    /// controlled shutdown therefore destroys replicas of committed records.
     DeletesStoppedReplicas,
 
     // Logs
@@ -103,69 +106,70 @@ machine::declare_defects! {
     SkipsLeaderEpochCache,
     /// A truncated log keeps the epochs of the removed records.
     KeepsEpochsOfTruncatedRecords,
-    /// Recovery keeps bytes with a wrong checksum.
+    /// Log recovery keeps data with an invalid checksum.
     KeepsTornTail,
-    /// Recovery reads one byte too few of the last segment, and cuts off a valid batch. A mere
-    /// crash of the process loses a record.
+    /// Log recovery reads one byte too few from the last segment and truncates a valid batch. Even
+    /// a process crash then loses a record.
     RecoveryDropsLastBatch,
-    /// Checkpoints are ahead of the logs.
+    /// The high watermark and recovery point checkpoints store the log end offset instead.
     CheckpointsAhead,
     /// The recovery point advances when a sync is requested, not when it is complete.
     AdvancesRecoveryPointBeforeSync,
     /// The high watermark of a recovered log is the checkpointed one, even if that is beyond the
     /// log end (KAFKA-9491).
     TrustsHighWatermarkCheckpoint,
-    /// Retention also deletes uncommitted segments.
+    /// Retention also deletes segments that contain uncommitted records.
     DeletesUncommitted,
-    /// `retention.ms` is read as a thousandth of it.
+    /// `retention.ms` is read as one thousandth of its configured value.
     RetentionCountsSeconds,
-    /// The cleaner takes the latest value of every second key for an outdated one.
+    /// The log cleaner treats the latest value of every second key as obsolete.
     CleanerDropsEverySecondKey,
-    /// The cleaner removes a tombstone in its second pass, without regard to `delete.retention.ms`.
+    /// The log cleaner removes a tombstone in its second pass, ignoring `delete.retention.ms`.
     CleanerDropsTombstonesAtOnce,
-    /// The cleaner removes old tombstones, but not the values before them. Deleted keys return.
+    /// The log cleaner removes old tombstones but not the values that precede them. Deleted keys
+    /// reappear.
     CleanerKeepsOldValues,
 
-    // The controller on ZooKeeper
+    // The ZooKeeper-mode controller
     /// A new controller reuses the epoch of the previous one.
     ReusesControllerEpoch,
-    /// A controller resigns neither when its session expires nor when it sees its successor. Two
+    /// A controller does not resign when its session expires or when it sees its successor. Two
     /// brokers then act as the controller.
     StaysControllerAfterExpiry,
-    /// A leader outside the ISR is elected although unclean elections are disabled.
+    /// A replica outside the ISR is elected leader although unclean elections are disabled.
     ElectsOutsideIsr,
     /// The controller elects no new leader for a partition whose leader is offline.
     ElectsNoLeader,
-    /// The election of a preferred leader does not begin a new epoch.
+    /// A preferred leader election does not bump the leader epoch.
     PreferredElectionKeepsEpoch,
-    /// The controller removes a follower from the ISR without a new leader epoch. The leader
-    /// ignores that, waits for the follower, and can no longer change the ISR.
+    /// The controller removes a follower from the ISR without bumping the leader epoch. The leader
+    /// ignores the change, keeps waiting for the follower, and can no longer update the ISR.
     FollowerRemovalKeepsEpoch,
     /// The last replica is removed from the ISR when its broker fails.
     EmptiesIsr,
     /// The controller checks only once whether leadership should return to the preferred replicas.
     RebalancesOnce,
-    /// A controlled shutdown never moves the last partition that the broker leads. The broker stops
-    /// as its leader, although an in-sync replica could have taken over.
+    /// A controlled shutdown never moves leadership of the broker's last partition. The broker
+    /// stops while it is still the leader, although an in-sync replica could have taken over.
     ControlledShutdownSkipsLastPartition,
-    /// The controller does not pass on the ISR changes of leaders. Clients are shown an outdated
-    /// ISR for good.
+    /// The controller does not propagate ISR changes made by leaders. Clients permanently see a
+    /// stale ISR.
     KeepsIsrChangesFromBrokers,
 
     // Topics
     /// All partitions of a new topic get the same replicas.
     AssignsUnevenly,
-    /// A new topic does not get the configs that were asked for.
+    /// A new topic is created without the requested configs.
     CreatesTopicWithoutConfigs,
     /// Partitions that are added to a topic get one replica.
     AddsPartitionsWithOneReplica,
     /// Adding partitions changes the assignment of existing ones.
     ReassignsExistingPartitions,
-    /// CreatePartitions takes the requested count for the number of the last partition. The topic
-    /// gets one partition more than the operator asked for.
+    /// CreatePartitions treats the requested count as the index of the last partition. The topic
+    /// gets one more partition than requested.
     AddsOnePartitionTooMany,
-    /// A broker does not watch `/config/changes` again in a new session. Topic configs that are
-    /// altered later do not take effect on it.
+    /// A broker does not re-register its watch on `/config/changes` in a new session. Later topic
+    /// config changes do not take effect on that broker.
     LosesConfigWatchWithSession,
     /// A reassignment deletes the old replicas before the new ones are in sync.
     CompletesReassignmentEarly,
@@ -174,18 +178,19 @@ machine::declare_defects! {
     /// Replicas that a reassignment removes are stopped but not deleted. A live broker keeps the
     /// log of a partition that was moved away from it.
     OnlyStopsRemovedReplicas,
-    /// The cancellation of a reassignment is acknowledged but not carried out. The partition does
-    /// not return to its original replicas.
+    /// A reassignment cancellation is acknowledged but not applied. The partition does not return
+    /// to its original replicas.
     IgnoresReassignmentCancellation,
     /// The config of a deleted topic remains in ZooKeeper.
     LeavesTopicConfig,
-    /// The deletion of a topic does not wait for offline brokers, which keep its records for good.
+    /// Topic deletion does not wait for offline brokers, which keep the topic's records
+    /// permanently.
     DeletesTopicWithoutOfflineReplicas,
-    /// A deletion that waits for an offline broker is not resumed when the broker is back. This
-    /// controller never deletes the topic.
+    /// A topic deletion that is waiting for an offline broker is not resumed when the broker
+    /// recovers. This controller never deletes the topic.
     KeepsTopicsIneligibleForDeletion,
-    /// Brokers get no UpdateMetadata when a topic is deleted. They go on telling clients that it
-    /// exists and has leaders.
+    /// Brokers receive no UpdateMetadata request when a topic is deleted. They continue to report
+    /// the topic and its leaders to clients.
     KeepsDeletedTopicsInMetadata,
 
     // Groups
@@ -193,44 +198,50 @@ machine::declare_defects! {
     LoadsNoOffsets,
     /// A new group coordinator loads its groups without their members.
     LoadsGroupWithoutMembers,
-    /// A group is deleted without tombstones for its offsets. The next coordinator loads them.
+    /// A group is deleted without tombstones for its offsets. The next coordinator loads the
+    /// offsets again.
     DeletesOffsetsOnlyInMemory,
-    /// Groups keep their offsets when the topic is deleted, and skip records of its successor.
+    /// Groups keep their offsets when a topic is deleted, and skip records if the topic is
+    /// recreated.
     KeepsOffsetsOfDeletedTopic,
-    /// The offsets of a transaction take effect although it is aborted.
+    /// Offsets committed in a transaction take effect even if the transaction is aborted.
     CommitsOffsetsOfAbortedTransactions,
-    /// A new coordinator counts generations from the beginning.
+    /// A new group coordinator restarts generation numbering.
     ForgetsGenerations,
-    /// Offsets are committed for members of any generation.
+    /// Offset commits are accepted from members of any generation.
     AcceptsStaleCommits,
     /// The offsets topic gets only as many replicas as there are live brokers.
     UnderReplicatesOffsetsTopic,
-    /// A broker goes on coordinating groups when it no longer leads their partition.
+    /// A broker continues to coordinate groups after it loses leadership of their offsets
+    /// partition.
     KeepsGroupsAfterResigning,
     /// Offsets expire although their group has members.
     ExpiresOffsetsInUse,
-    /// A member is removed after half of the time that its `session.timeout.ms` grants it.
+    /// A member is removed after half of its `session.timeout.ms`.
     ExpiresMembersEarly,
-    /// A member of a consumer group (KIP-848) gets a partition that another one has not released.
+    /// A member of a KIP-848 consumer group is assigned a partition that another member has not
+    /// released.
     AssignsUnreleasedPartitions,
-    /// A member whose session is over is removed without a rebalance. The other members do not take
+    /// A member whose session expires is removed without a rebalance. The other members do not take
     /// over its partitions.
     ExpiresMembersWithoutRebalance,
     /// A restarted static member does not inherit its assignment. Its partitions have no consumer
     /// although the group is stable.
     StaticMemberLosesAssignment,
-    /// A coordinator that resigns never answers the waiting JoinGroup requests. Their members hang
-    /// instead of looking for the new coordinator.
+    /// A coordinator that resigns never responds to pending JoinGroup requests. The members hang
+    /// instead of discovering the new coordinator.
     ForgetsDelayedJoins,
 
     // Transactions
     /// A transaction that has timed out is committed.
     CommitsTimedOutTransactions,
-    /// A transaction coordinator does not compare the epochs of producers.
+    /// The transaction coordinator does not check producer epochs.
     AcceptsFencedProducers,
-    /// A transaction coordinator refuses to abort a transaction, which ends its producer.
+    /// The transaction coordinator rejects a request to abort a transaction, which is fatal for the
+    /// producer.
     RefusesAborts,
-    /// A new transaction coordinator keeps the first record of each id, not the last one.
+    /// A new transaction coordinator loads the first record for each transactional id instead of
+    /// the last.
     LoadsOldestTransactionState,
     /// The transaction log is written with acks=1. The next coordinator may lack epochs, partitions
     /// and decisions that were acknowledged.
@@ -240,50 +251,50 @@ machine::declare_defects! {
     /// A transaction inherits the start time of the previous one. It is aborted, and its producer
     /// fenced, before `transaction.timeout.ms` has passed.
     KeepsTransactionStartTime,
-    /// A transaction that has timed out is aborted without a new epoch. Its producer is not fenced,
-    /// and can still write or commit the rest of it.
+    /// A timed-out transaction is aborted without an epoch bump. Its producer is not fenced, and
+    /// can still write or commit the rest of the transaction.
     TimeoutKeepsProducerEpoch,
-    /// InitProducerId begins a new epoch without aborting the ongoing transaction. The records of
-    /// the old producer are committed with those of the new one.
+    /// InitProducerId bumps the epoch without aborting the ongoing transaction. The old producer's
+    /// records are committed together with the new producer's.
     InitSkipsAbort,
     /// A broker counts producer ids from 0, not from the start of its block. Two producers get the
     /// same id, and their batches are dropped as duplicates or rejected.
     ProducerIdBlocksStartAtZero,
 
     // Clients
-    /// A producer repeats a failed batch after those that wait behind it.
+    /// A producer retries a failed batch only after the batches queued behind it.
     ProducerRetriesLast,
     /// A consumer drops the first batch after an error.
     ConsumerDropsBatchAfterError,
-    /// The leader of a group gives the same partitions to all members.
+    /// The group leader assigns the same partitions to all members.
     AssignsOverlappingRanges,
-    /// The leader of a group does not ask for a rebalance when it learns of new partitions.
+    /// The group leader does not trigger a rebalance when it discovers new partitions.
     IgnoresNewPartitions,
 
-    // Bugs of released versions (docs/reference/historical-bugs.md)
+    // Bugs in released versions (docs/reference/historical-bugs.md)
     /// Before 0.8.2: a leader does not read its ISR back after BADVERSION. If the reply to a
     /// successful update is lost, it never changes the ISR again in this epoch.
     Kafka1382 = "kafka-1382",
     /// Before 0.8.2: a restarted broker forgets the high watermark of a partition that has no live
     /// leader. With `truncation = by-high-watermark` it then removes its whole log.
     Kafka1647 = "kafka-1647",
-    /// Up to 0.9.0.0: a follower that was ahead of its leader removes its whole log, if the leader
-    /// has overtaken it when it asks for the log end.
+    /// Up to 0.9.0.0: a follower that was ahead of its leader deletes its whole log if the leader
+    /// has overtaken it by the time it requests the log end offset.
     Kafka2143 = "kafka-2143",
     /// Up to 2.0.0: a follower that is out of range because its leader's log is shorter halts its
     /// broker, unless unclean elections are enabled (KAFKA-7414 removed this).
     Kafka3410 = "kafka-3410",
-    /// Before 0.10.2: the high watermark does not wait for a follower that keeps up outside the
-    /// ISR. Under a steady load that follower never reaches it.
+    /// Before 0.10.2: the high watermark does not wait for a caught-up follower outside the ISR.
+    /// Under steady load, that follower never reaches the high watermark.
     Kafka4485 = "kafka-4485",
     /// Before 2.2: a broker stays unregistered if the znode of its expired session still exists
     /// (ZOOKEEPER-2985).
     Kafka7165 = "kafka-7165",
-    /// 0.11.0–2.0.0: a leader records its epoch only with its first record. Until then it cannot
-    /// answer a follower that has an epoch which it lacks, and that one truncates to its high
-    /// watermark.
+    /// 0.11.0–2.0.0: a leader caches its epoch only when it appends its first record. Until then,
+    /// it cannot return an end offset for an epoch that only the follower has, so the follower
+    /// truncates to its high watermark.
     Kafka7415 = "kafka-7415",
-    /// Before 2.4: a fetch that fails makes the leader forget the follower's log end. A follower
-    /// that has all records can leave the ISR.
+    /// Before 2.4: a failed fetch makes the leader forget the follower's log end offset. A fully
+    /// caught-up follower can drop out of the ISR.
     Kafka8400 = "kafka-8400",
 }

@@ -1,6 +1,6 @@
 //! Error codes of the protocol and their names.
 
-/// An error code in an event. Messages keep the `i16` that is on the wire.
+/// An error code, as used in events. Protocol messages keep the raw `i16`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub struct ErrorCode(pub i16);
 
@@ -24,7 +24,8 @@ macro_rules! errors {
             )*
         }
 
-        /// The name of an error code today, or `error N`. See also `KafkaRelease::error_name`.
+        /// The current name of an error code, or `error N` if it is unknown. See also
+        /// `KafkaRelease::error_name`.
         pub fn name(code: i16) -> std::borrow::Cow<'static, str> {
             match code {
                 $($code => stringify!($name).into(),)*

@@ -1,7 +1,8 @@
-//! Fetch requests and responses, with own types for the same reason as in [`crate::produce`].
+//! Fetch requests and responses. They have hand-written types for the same reason as in
+//! [`crate::produce`].
 //!
-//! Our followers use version 12, which has the names of topics. They add two facts of later
-//! versions as tagged fields: the ids of topics (13) and their broker epoch (15).
+//! Simulated followers use version 12, which identifies topics by name. They send two fields from
+//! later versions as tagged fields: topic ids (version 13) and the broker epoch (version 15).
 
 use bytes::{BufMut, Bytes};
 
@@ -24,15 +25,15 @@ const TOPIC_ID_TAG: i32 = 101;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchRequest {
-    /// The follower that fetches, `NONE` for a consumer.
+    /// The id of the fetching follower; `NONE` for a consumer.
     pub replica_id: BrokerId,
-    /// The registration of the follower (KIP-903), or `UNKNOWN`.
+    /// The follower's broker epoch (KIP-903), or `UNKNOWN`.
     pub replica_epoch: BrokerEpoch,
     pub max_wait_ms: i32,
     pub min_bytes: i32,
     /// Since version 3.
     pub max_bytes: i32,
-    /// 1: only committed transactions.
+    /// 1 means `read_committed`.
     pub isolation_level: i8,
     /// 0 without a session; sessions exist since version 7.
     pub session_id: i32,
@@ -41,7 +42,7 @@ pub struct FetchRequest {
     pub partitions: Partitions<FetchPartition>,
     /// The partitions to remove from the session.
     pub forgotten: Partitions<ForgottenPartition>,
-    /// `client.rack` of a consumer (KIP-392), since version 11.
+    /// The consumer's `client.rack` (KIP-392). Since version 11.
     pub rack: Option<StrBytes>,
 }
 
@@ -61,22 +62,22 @@ pub struct FetchPartition {
     pub fetch_offset: Offset,
     /// The epoch of the record before `fetch_offset`. Since version 12, otherwise `UNKNOWN`.
     pub last_fetched_epoch: LeaderEpoch,
-    /// Instead of the name since [`FetchRequest::TOPIC_IDS_SINCE`]. Before that, `ZERO` if it is
-    /// unknown, or the same as before in this session.
+    /// Replaces the topic name since [`FetchRequest::TOPIC_IDS_SINCE`]. In earlier versions, `ZERO`
+    /// if the id is unknown or unchanged in this session.
     pub topic_id: Uuid,
-    /// Since version 5, and only of followers; otherwise `UNKNOWN`.
+    /// Sent only by followers, since version 5; otherwise `UNKNOWN`.
     pub log_start_offset: Offset,
     pub max_bytes: i32,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FetchResponse {
-    /// An error of the session, since version 7.
+    /// The fetch session error code. Since version 7.
     pub error_code: i16,
     /// 0 without a session.
     pub session_id: i32,
     pub partitions: Partitions<PartitionData>,
-    /// The leaders that the partitions name.
+    /// The endpoints of the leaders that the partition responses refer to.
     pub node_endpoints: Vec<NodeEndpoint>,
 }
 
@@ -94,12 +95,12 @@ pub struct PartitionData {
     /// With `read_committed`: the producer id and the first offset of each aborted transaction to
     /// which the records may belong.
     pub aborted_transactions: Option<Box<[(i64, Offset)]>>,
-    /// Since version 12: the last epoch that the follower may share with the leader, and where it
-    /// ends. The follower has to truncate its log (KIP-595).
+    /// Since version 12: the last epoch that the follower may have in common with the leader, and
+    /// its end offset. The follower must truncate its log (KIP-595).
     pub diverging_epoch: Option<Box<(LeaderEpoch, Offset)>>,
     /// Since [`FetchRequest::LEADER_HINTS_SINCE`].
     pub current_leader: Option<CurrentLeader>,
-    /// Since version 11: the follower from which the consumer is to read instead (KIP-392).
+    /// Since version 11: the follower that the consumer should fetch from instead (KIP-392).
     pub preferred_read_replica: Option<BrokerId>,
     pub records: Bytes,
 }
@@ -162,7 +163,7 @@ impl FetchRequest {
 
     #[inline]
     pub(crate) fn read_over(&mut self, frame: &Bytes, body: &[u8], version: i16) -> Option<()> {
-        // The usual versions get code of their own, without the conditions.
+        // Specialise the code for the common versions, to eliminate the version checks.
         match version {
             ..11 => self.read_as::<false>(MessageReader::new(frame, body), version),
             11 => self.read_as::<false>(MessageReader::new(frame, body), 11),
@@ -191,25 +192,25 @@ impl FetchRequest {
             16,
             by_id,
             #[inline(always)]
-            |reader, one| {
-                one.partition = reader.i32()?;
-                one.current_leader_epoch =
+            |reader, entry| {
+                entry.partition = reader.i32()?;
+                entry.current_leader_epoch =
                     LeaderEpoch(if version >= 9 { reader.i32()? } else { -1 });
-                one.fetch_offset = Offset(reader.i64()?);
-                one.last_fetched_epoch = LeaderEpoch(if FLEXIBLE { reader.i32()? } else { -1 });
-                one.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
-                one.max_bytes = reader.i32()?;
+                entry.fetch_offset = Offset(reader.i64()?);
+                entry.last_fetched_epoch = LeaderEpoch(if FLEXIBLE { reader.i32()? } else { -1 });
+                entry.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
+                entry.max_bytes = reader.i32()?;
                 reader.tagged_fields(|tag, mut field| {
                     if tag == TOPIC_ID_TAG {
-                        one.topic_id = field.uuid()?;
+                        entry.topic_id = field.uuid()?;
                     }
                     Some(())
                 })
             },
         )?;
         if version >= 7 {
-            reader.by_topic(&mut self.forgotten, 4, by_id, |reader, one| {
-                reader.i32().map(|partition| one.partition = partition)
+            reader.by_topic(&mut self.forgotten, 4, by_id, |reader, entry| {
+                reader.i32().map(|partition| entry.partition = partition)
             })?;
         } else {
             self.forgotten.clear();
@@ -254,27 +255,27 @@ impl FetchRequest {
             &self.partitions,
             by_id,
             #[inline(always)]
-            |frame, one| {
+            |frame, entry| {
                 put_numbers! { frame;
-                    one.partition,
-                    one.current_leader_epoch.0 => if version >= 9,
-                    one.fetch_offset.0,
-                    one.last_fetched_epoch.0 => if FLEXIBLE,
-                    one.log_start_offset.0 => if version >= 5,
-                    one.max_bytes,
+                    entry.partition,
+                    entry.current_leader_epoch.0 => if version >= 9,
+                    entry.fetch_offset.0,
+                    entry.last_fetched_epoch.0 => if FLEXIBLE,
+                    entry.log_start_offset.0 => if version >= 5,
+                    entry.max_bytes,
                 }
                 let count_at = frame.len();
                 put_no_tags::<FLEXIBLE>(frame);
-                if FLEXIBLE && !by_id && one.topic_id != Uuid::ZERO {
-                    put_tagged(frame, count_at, TOPIC_ID_TAG, &one.topic_id);
+                if FLEXIBLE && !by_id && entry.topic_id != Uuid::ZERO {
+                    put_tagged(frame, count_at, TOPIC_ID_TAG, &entry.topic_id);
                 }
             },
         );
         if version >= 7 && self.forgotten.is_empty() {
             put_count::<FLEXIBLE>(frame, 0);
         } else if version >= 7 {
-            put_by_topic::<_, FLEXIBLE>(frame, &self.forgotten, by_id, |frame, one| {
-                frame.put_i32(one.partition);
+            put_by_topic::<_, FLEXIBLE>(frame, &self.forgotten, by_id, |frame, partition| {
+                frame.put_i32(partition.partition);
             });
         }
         if version >= 11 {
@@ -309,7 +310,7 @@ impl FetchResponse {
         version: i16,
     ) -> Option<()> {
         if version >= 1 {
-            // The time for which the client was throttled.
+            // Skip `throttle_time_ms`.
             reader.i32()?;
         }
         (self.error_code, self.session_id) =
@@ -319,13 +320,13 @@ impl FetchResponse {
             18,
             version >= FetchRequest::TOPIC_IDS_SINCE,
             #[inline(always)]
-            |reader, one| {
-                one.partition = reader.i32()?;
-                one.error_code = reader.i16()?;
-                one.high_watermark = Offset(reader.i64()?);
-                one.last_stable_offset = Offset(if version >= 4 { reader.i64()? } else { -1 });
-                one.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
-                one.aborted_transactions = match version {
+            |reader, entry| {
+                entry.partition = reader.i32()?;
+                entry.error_code = reader.i16()?;
+                entry.high_watermark = Offset(reader.i64()?);
+                entry.last_stable_offset = Offset(if version >= 4 { reader.i64()? } else { -1 });
+                entry.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
+                entry.aborted_transactions = match version {
                     ..4 => None,
                     4.. => reader.nullable_array(|reader| {
                         let aborted = (reader.i64()?, Offset(reader.i64()?));
@@ -333,16 +334,16 @@ impl FetchResponse {
                     })?,
                 };
                 let preferred = BrokerId(if version >= 11 { reader.i32()? } else { -1 });
-                one.preferred_read_replica = preferred.is_some().then_some(preferred);
-                one.records = reader.bytes()?;
-                one.diverging_epoch = None;
-                one.current_leader = None;
+                entry.preferred_read_replica = preferred.is_some().then_some(preferred);
+                entry.records = reader.bytes()?;
+                entry.diverging_epoch = None;
+                entry.current_leader = None;
                 reader.tagged_fields(|tag, mut field| {
                     if tag == DIVERGING_EPOCH_TAG {
                         let EpochEndOffset { epoch, end_offset } = field.value()?;
-                        one.diverging_epoch = Some(Box::new((epoch, end_offset)));
+                        entry.diverging_epoch = Some(Box::new((epoch, end_offset)));
                     } else if tag == CURRENT_LEADER_TAG {
-                        one.current_leader = Some(field.value()?);
+                        entry.current_leader = Some(field.value()?);
                     }
                     Some(())
                 })
@@ -376,15 +377,15 @@ impl FetchResponse {
             &self.partitions,
             version >= FetchRequest::TOPIC_IDS_SINCE,
             #[inline(always)]
-            |frame, one| {
+            |frame, entry| {
                 put_numbers! { frame;
-                    one.partition,
-                    one.error_code,
-                    one.high_watermark.0,
-                    one.last_stable_offset.0 => if version >= 4,
-                    one.log_start_offset.0 => if version >= 5,
+                    entry.partition,
+                    entry.error_code,
+                    entry.high_watermark.0,
+                    entry.last_stable_offset.0 => if version >= 4,
+                    entry.log_start_offset.0 => if version >= 5,
                 }
-                match &one.aborted_transactions {
+                match &entry.aborted_transactions {
                     _ if version < 4 => {}
                     None if FLEXIBLE => frame.push(0),
                     None => frame.put_i32(-1),
@@ -398,16 +399,16 @@ impl FetchResponse {
                     }
                 }
                 if version >= 11 {
-                    frame.put_i32(one.preferred_read_replica.unwrap_or(BrokerId::NONE).0);
+                    frame.put_i32(entry.preferred_read_replica.unwrap_or(BrokerId::NONE).0);
                 }
-                put_records::<FLEXIBLE>(frame, &one.records);
+                put_records::<FLEXIBLE>(frame, &entry.records);
                 let count_at = frame.len();
                 put_no_tags::<FLEXIBLE>(frame);
-                if FLEXIBLE && let Some(&(epoch, end_offset)) = one.diverging_epoch.as_deref() {
+                if FLEXIBLE && let Some(&(epoch, end_offset)) = entry.diverging_epoch.as_deref() {
                     let diverging = EpochEndOffset { epoch, end_offset };
                     put_tagged(frame, count_at, DIVERGING_EPOCH_TAG, &diverging);
                 }
-                if has_hints && let Some(leader) = &one.current_leader {
+                if has_hints && let Some(leader) = &entry.current_leader {
                     put_tagged(frame, count_at, CURRENT_LEADER_TAG, leader);
                 }
             },

@@ -39,9 +39,9 @@ pub fn decode_request(
     Ok(DecodedRequest { version, correlation_id, client_id, body })
 }
 
-/// Decodes a Produce or Fetch request over an earlier one of the same API, whose memory and names
-/// of topics are used again. Returns its version and its correlation id. With `None`, only
-/// [`decode_request`] can tell what the frame is.
+/// Decodes a Produce or Fetch request into an earlier request of the same API, reusing its memory
+/// and topic names. Returns the version and correlation id. If this returns `None`, fall back to
+/// [`decode_request`].
 pub fn read_request(
     frame: &Bytes,
     supported: &ApiVersionRanges,
@@ -90,7 +90,7 @@ fn header_len(frame: &Bytes, api: Api, version: i16) -> Result<usize, Malformed>
     Ok(length)
 }
 
-/// The length of the tagged fields with which the `rest` of a frame begins.
+/// The length of the tagged fields at the start of `rest`, the unread part of the frame.
 #[inline(always)]
 fn tags_len(frame: &Bytes, rest: &[u8]) -> Result<usize, Malformed> {
     let mut reader = MessageReader::<true>::new(frame, rest);
@@ -111,15 +111,15 @@ fn invalid_body() -> Malformed {
     Malformed::new("a message with invalid lengths or text")
 }
 
-/// Encodes a request with the matching header version, without fields that the version does not
-/// have.
+/// Encodes a request with the matching header version, omitting fields that do not exist in this
+/// version.
 pub fn encode_request(body: &Request, version: i16, correlation_id: i32, client_id: &str) -> Bytes {
     let mut frame = Vec::new();
     write_request(&mut frame, body, version, correlation_id, client_id);
     frame.into()
 }
 
-/// [`encode_request`] into an empty buffer.
+/// Like [`encode_request`], but writes into an empty buffer.
 pub fn write_request(
     frame: &mut Vec<u8>,
     body: &Request,
@@ -142,15 +142,15 @@ pub fn write_request(
     set_length_prefix(frame);
 }
 
-/// Encodes a response with the matching header version, without fields that the version does not
-/// have.
+/// Encodes a response with the matching header version, omitting fields that do not exist in this
+/// version.
 pub fn encode_response(body: &Response, version: i16, correlation_id: i32) -> Bytes {
     let mut frame = Vec::new();
     write_response(&mut frame, body, version, correlation_id);
     frame.into()
 }
 
-/// [`encode_response`] into an empty buffer.
+/// Like [`encode_response`], but writes into an empty buffer.
 pub fn write_response(frame: &mut Vec<u8>, body: &Response, version: i16, correlation_id: i32) {
     allocate_if_new(frame, body);
     frame.put_i32(0);
@@ -168,7 +168,7 @@ fn has_response_header_tags(api: Api, version: i16) -> bool {
     api.is_flexible(version) && api != Api::ApiVersions
 }
 
-/// Enough for most messages, not counting the records.
+/// An initial buffer size that fits most messages, excluding their records.
 const MESSAGE_OVERHEAD: usize = 240;
 
 #[inline(always)]
@@ -193,8 +193,8 @@ pub fn correlation_id(frame: &Bytes) -> Option<i32> {
     frame.first_chunk::<4>().map(|bytes| i32::from_be_bytes(*bytes))
 }
 
-/// [`decode_response`] over an earlier response. Produce and Fetch use its memory and its names of
-/// topics again.
+/// Like [`decode_response`], but decodes into an earlier response. Produce and Fetch reuse its
+/// memory and topic names.
 ///
 /// # Errors
 /// As for [`decode_request`].
@@ -211,7 +211,9 @@ pub fn read_response(
     let read = match (api, earlier) {
         (Api::Produce, Response::Produce(earlier)) => earlier.read_over(frame, body, version),
         (Api::Fetch, Response::Fetch(earlier)) => earlier.read_over(frame, body, version),
-        (_, other) => return decode_response(frame.clone(), api, version).map(|it| *other = it),
+        (_, other) => {
+            return decode_response(frame.clone(), api, version).map(|decoded| *other = decoded);
+        }
     };
     read.ok_or_else(invalid_body)
 }
@@ -224,7 +226,7 @@ pub fn decode_response(frame: Bytes, api: Api, version: i16) -> Result<Response,
     Response::decode(api, response_body(frame, api, version)?, version).ok_or_else(invalid_body)
 }
 
-/// [`decode_response`] for a request whose type is known.
+/// Like [`decode_response`], for a statically known request type.
 ///
 /// # Errors
 /// As for [`decode_request`].

@@ -1,4 +1,4 @@
-//! Ids, offsets and epochs, each with its own type.
+//! Newtypes for ids, offsets and epochs.
 
 use std::fmt;
 use std::str::FromStr;
@@ -49,8 +49,8 @@ impl Offset {
     pub const ZERO: Self = Self(0);
     pub const UNKNOWN: Self = Self(-1);
 
-    /// The 20 characters with which the names of a segment's files begin
-    /// (`LogFileUtils.filenamePrefixFromOffset`). Like `{:020}`, which writes each zero by itself.
+    /// The 20-digit prefix of a segment's file names (`LogFileUtils.filenamePrefixFromOffset`).
+    /// Equivalent to `{:020}`, which writes the padding one zero at a time.
     pub fn file_name_prefix(self) -> String {
         let digits = self.0.unsigned_abs().to_string();
         let padding = if self.0 < 0 { "-0000000000000000000" } else { "00000000000000000000" };
@@ -63,7 +63,7 @@ impl LeaderEpoch {
 }
 
 impl BrokerEpoch {
-    /// Not registered, or omitted by an old version of the protocol.
+    /// The broker is not registered, or an old protocol version omitted the epoch.
     pub const UNKNOWN: Self = Self(-1);
 }
 
@@ -83,7 +83,8 @@ impl Uuid {
         self == Self::ZERO
     }
 
-    /// Never a reserved id, or one that begins with a dash (`Uuid.randomUuid`).
+    /// Generates a random id that is not reserved and does not start with a dash
+    /// (`Uuid.randomUuid`).
     pub fn random(rng: &mut machine::Rng) -> Self {
         Self(u128::from(rng.between(1, (62 << 58) - 1)) << 64 | u128::from(rng.next_u64()))
     }
@@ -142,7 +143,7 @@ impl fmt::Display for ProducerIdAndEpoch {
     }
 }
 
-/// How a transaction ends, with the type of its control record.
+/// The outcome of a transaction. The discriminant is the control record type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum TransactionResult {
     Abort = 0,
@@ -155,17 +156,18 @@ impl TransactionResult {
     }
 }
 
-/// `one == other`, without a call for the short names that most topics have.
+/// Compares two names for equality, avoiding a function call for the short names that most topics
+/// have.
 #[inline(always)]
-pub fn is_same_name(one: &[u8], other: &[u8]) -> bool {
+pub fn is_same_name(left: &[u8], right: &[u8]) -> bool {
     fn ends<const N: usize>(name: &[u8]) -> Option<([u8; N], [u8; N])> {
         Some((*name.first_chunk()?, *name.last_chunk()?))
     }
-    one.len() == other.len()
-        && match one.len() {
-            4..=8 => ends::<4>(one) == ends(other),
-            9..=16 => ends::<8>(one) == ends(other),
-            _ => one == other,
+    left.len() == right.len()
+        && match left.len() {
+            4..=8 => ends::<4>(left) == ends(right),
+            9..=16 => ends::<8>(left) == ends(right),
+            _ => left == right,
         }
 }
 
@@ -188,7 +190,7 @@ impl fmt::Display for TopicPartition {
     }
 }
 
-/// `orders-0`: the partition number follows the last `-`.
+/// Parses a name such as `orders-0`. The partition number follows the last `-`.
 impl FromStr for TopicPartition {
     type Err = ParseTopicPartitionError;
 

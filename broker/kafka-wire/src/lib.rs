@@ -2,21 +2,23 @@
 //! codes.
 //!
 //! The [`messages`] are generated from Kafka's schemas, except for the two most frequent ones
-//! ([`produce`], [`fetch`]). No announced length or count is trusted.
+//! ([`produce`], [`fetch`]). Length and count fields are never trusted.
 //!
-//! The generator (`generate-messages`) writes only declarations, which [`codec`] reads and writes.
-//! No published crate has all the messages: `kafka-protocol` 0.18 ends with Kafka 4.1 and lacks the
-//! requests and versions that 4.0 removed. The tests use it as a second implementation.
+//! The generator (`generate-messages`) emits only declarations; [`codec`] does the encoding and
+//! decoding. No published crate covers all the messages: `kafka-protocol` 0.18 stops at Kafka 4.1
+//! and lacks the requests and versions that 4.0 removed. The tests use it as a second
+//! implementation.
 //!
 //! # Releases
 //!
 //! Everything that differs between Kafka releases is in [`release::table`]: quorum types, API
 //! versions, configuration keys and defaults, mechanisms, and the behaviour of clients and tools.
-//! Each row is the previous one with its changes. Code asks its release for a fact
+//! Each row lists the changes from the previous row. Code looks up a property of its release
 //! (`release.client_defaults.linger`) and never compares versions.
 //!
-//! A release offers the same versions as the real one for every API that is implemented, except
-//! that a ZooKeeper controller's requests stop at the last version that changes behaviour.
+//! For every implemented API, a simulated release supports the same versions as the real release.
+//! The exception is ZooKeeper-mode controller requests, which are supported only up to the last
+//! version that changes behaviour.
 
 mod api_error;
 pub mod api_versions;
@@ -55,7 +57,7 @@ pub use frame::{
     encode_response, read_request, read_response, write_request, write_response,
 };
 
-/// Why bytes are not a valid message.
+/// Why a message could not be decoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Malformed(pub Cow<'static, str>);
 
@@ -97,7 +99,7 @@ macro_rules! apis {
                 match self { $(Self::$name => <$request>::HIGHEST_VERSION,)* }
             }
 
-            /// Whether a version has compact lengths and tagged fields, also in its headers.
+            /// Whether a version uses compact lengths and tagged fields, including in its headers.
             pub const fn is_flexible(self, version: i16) -> bool {
                 version >= match self { $(Self::$name => <$request>::FLEXIBLE_SINCE,)* }
             }
@@ -192,7 +194,7 @@ apis! {
     UpdateMetadata = 6, m::UpdateMetadataRequest, m::UpdateMetadataResponse;
     /// Sent to the controller: a broker is about to shut down.
     ControlledShutdown = 7, m::ControlledShutdownRequest, m::ControlledShutdownResponse;
-    /// Store the positions of a consumer group.
+    /// Commit consumer group offsets.
     OffsetCommit = 8, m::OffsetCommitRequest, m::OffsetCommitResponse;
     /// Look up the committed offsets of a consumer group.
     OffsetFetch = 9, m::OffsetFetchRequest, m::OffsetFetchResponse;
@@ -200,17 +202,17 @@ apis! {
     FindCoordinator = 10, m::FindCoordinatorRequest, m::FindCoordinatorResponse;
     /// Join a consumer group, and wait for its other members.
     JoinGroup = 11, m::JoinGroupRequest, m::JoinGroupResponse;
-    /// Show that a member of a consumer group is alive.
+    /// Keep a consumer group member's session alive.
     Heartbeat = 12, m::HeartbeatRequest, m::HeartbeatResponse;
     /// Leave a consumer group.
     LeaveGroup = 13, m::LeaveGroupRequest, m::LeaveGroupResponse;
-    /// Distribute the assignment of the group's leader to the other members.
+    /// Distribute the group leader's assignment to the other members.
     SyncGroup = 14, m::SyncGroupRequest, m::SyncGroupResponse;
     /// Look up the state and the members of consumer groups.
     DescribeGroups = 15, m::DescribeGroupsRequest, m::DescribeGroupsResponse;
     /// List the consumer groups of a coordinator.
     ListGroups = 16, m::ListGroupsRequest, m::ListGroupsResponse;
-    /// Choose a mechanism to log in.
+    /// Choose a SASL authentication mechanism.
     SaslHandshake = 17, m::SaslHandshakeRequest, m::SaslHandshakeResponse;
     /// Look up the supported API versions.
     ApiVersions = 18, m::ApiVersionsRequest, m::ApiVersionsResponse;
@@ -224,31 +226,31 @@ apis! {
     InitProducerId = 22, m::InitProducerIdRequest, m::InitProducerIdResponse;
     /// Look up the end offset of a leader epoch.
     OffsetForLeaderEpoch = 23, m::OffsetForLeaderEpochRequest, m::OffsetForLeaderEpochResponse;
-    /// Tell the coordinator of a transaction to which partitions it writes.
+    /// Add partitions to a transaction.
     AddPartitionsToTxn = 24, m::AddPartitionsToTxnRequest, m::AddPartitionsToTxnResponse;
-    /// The same for the partition that stores the offsets of a group.
+    /// Add a group's offsets partition to a transaction.
     AddOffsetsToTxn = 25, m::AddOffsetsToTxnRequest, m::AddOffsetsToTxnResponse;
     /// Commit or abort a transaction.
     EndTxn = 26, m::EndTxnRequest, m::EndTxnResponse;
-    /// Sent by a coordinator: append the results of transactions to their partitions.
+    /// Sent by a transaction coordinator: append commit or abort markers to partitions.
     WriteTxnMarkers = 27, m::WriteTxnMarkersRequest, m::WriteTxnMarkersResponse;
-    /// Store the positions of a consumer group as a part of a transaction.
+    /// Commit consumer group offsets as part of a transaction.
     TxnOffsetCommit = 28, m::TxnOffsetCommitRequest, m::TxnOffsetCommitResponse;
-    /// Look up access rules.
+    /// Look up ACLs.
     DescribeAcls = 29, m::DescribeAclsRequest, m::DescribeAclsResponse;
-    /// Add access rules.
+    /// Create ACLs.
     CreateAcls = 30, m::CreateAclsRequest, m::CreateAclsResponse;
-    /// Delete access rules.
+    /// Delete ACLs.
     DeleteAcls = 31, m::DeleteAclsRequest, m::DeleteAclsResponse;
     /// Look up the configs of topics and brokers.
     DescribeConfigs = 32, m::DescribeConfigsRequest, m::DescribeConfigsResponse;
     /// Change configs.
     AlterConfigs = 33, m::AlterConfigsRequest, m::AlterConfigsResponse;
-    /// Move replicas to other disks of a broker.
+    /// Move replicas between a broker's log directories.
     AlterReplicaLogDirs = 34, m::AlterReplicaLogDirsRequest, m::AlterReplicaLogDirsResponse;
-    /// Look up the sizes of the logs of a broker.
+    /// Look up the log sizes on a broker.
     DescribeLogDirs = 35, m::DescribeLogDirsRequest, m::DescribeLogDirsResponse;
-    /// One step of logging in.
+    /// Perform one step of SASL authentication.
     SaslAuthenticate = 36, m::SaslAuthenticateRequest, m::SaslAuthenticateResponse;
     /// Add partitions.
     CreatePartitions = 37, m::CreatePartitionsRequest, m::CreatePartitionsResponse;
@@ -256,13 +258,13 @@ apis! {
     DeleteGroups = 42, m::DeleteGroupsRequest, m::DeleteGroupsResponse;
     /// Elect preferred leaders, or leaders outside the ISR.
     ElectLeaders = 43, m::ElectLeadersRequest, m::ElectLeadersResponse;
-    /// Change single configs.
+    /// Change individual configs.
     IncrementalAlterConfigs = 44,
         m::IncrementalAlterConfigsRequest, m::IncrementalAlterConfigsResponse;
-    /// Move partitions to other brokers, or cancel that.
+    /// Start or cancel partition reassignments.
     AlterPartitionReassignments = 45,
         m::AlterPartitionReassignmentsRequest, m::AlterPartitionReassignmentsResponse;
-    /// List the partitions that are being moved.
+    /// List ongoing partition reassignments.
     ListPartitionReassignments = 46,
         m::ListPartitionReassignmentsRequest, m::ListPartitionReassignmentsResponse;
     /// Delete committed offsets.
@@ -271,10 +273,10 @@ apis! {
     DescribeClientQuotas = 48, m::DescribeClientQuotasRequest, m::DescribeClientQuotasResponse;
     /// Change quotas.
     AlterClientQuotas = 49, m::AlterClientQuotasRequest, m::AlterClientQuotasResponse;
-    /// Look up the users of SCRAM.
+    /// Look up SCRAM credentials.
     DescribeUserScramCredentials = 50,
         m::DescribeUserScramCredentialsRequest, m::DescribeUserScramCredentialsResponse;
-    /// Change the users of SCRAM.
+    /// Change SCRAM credentials.
     AlterUserScramCredentials = 51,
         m::AlterUserScramCredentialsRequest, m::AlterUserScramCredentialsResponse;
     /// Look up the voters and observers of the metadata log.
@@ -283,7 +285,7 @@ apis! {
     AlterPartition = 56, m::AlterPartitionRequest, m::AlterPartitionResponse;
     /// Change the levels of features, such as `metadata.version`.
     UpdateFeatures = 57, m::UpdateFeaturesRequest, m::UpdateFeaturesResponse;
-    /// Sent to the controller: the request of a client, forwarded by a broker.
+    /// Sent to the controller: a client request forwarded by a broker.
     Envelope = 58, m::EnvelopeRequest, m::EnvelopeResponse;
     /// Look up the brokers.
     DescribeCluster = 60, m::DescribeClusterRequest, m::DescribeClusterResponse;
@@ -293,7 +295,7 @@ apis! {
     BrokerRegistration = 62, m::BrokerRegistrationRequest, m::BrokerRegistrationResponse;
     /// Sent to the controller: a broker is alive, or wants to shut down.
     BrokerHeartbeat = 63, m::BrokerHeartbeatRequest, m::BrokerHeartbeatResponse;
-    /// Remove a broker that will not return.
+    /// Unregister a permanently removed broker.
     UnregisterBroker = 64, m::UnregisterBrokerRequest, m::UnregisterBrokerResponse;
     /// Look up the state of transactional ids.
     DescribeTransactions = 65, m::DescribeTransactionsRequest, m::DescribeTransactionsResponse;
@@ -304,44 +306,44 @@ apis! {
     /// Join a consumer group, stay in it and get its assignment, or leave it (KIP-848).
     ConsumerGroupHeartbeat = 68,
         m::ConsumerGroupHeartbeatRequest, m::ConsumerGroupHeartbeatResponse;
-    /// Look up the members of such groups.
+    /// Look up the members of KIP-848 consumer groups.
     ConsumerGroupDescribe = 69, m::ConsumerGroupDescribeRequest, m::ConsumerGroupDescribeResponse;
     /// Sent to the active controller: a controller has started.
     ControllerRegistration = 70,
         m::ControllerRegistrationRequest, m::ControllerRegistrationResponse;
-    /// Sent to the controller: the replicas of a broker are on another disk.
+    /// Sent to the controller: assign a broker's replicas to log directories.
     AssignReplicasToDirs = 73, m::AssignReplicasToDirsRequest, m::AssignReplicasToDirsResponse;
-    /// List what has configs.
+    /// List the resources that have configs.
     ListConfigResources = 74, m::ListConfigResourcesRequest, m::ListConfigResourcesResponse;
     /// Look up partitions with their eligible leader replicas.
     DescribeTopicPartitions = 75,
         m::DescribeTopicPartitionsRequest, m::DescribeTopicPartitionsResponse;
-    /// Of share groups (KIP-932), which are switched off.
+    /// A share group API (KIP-932). Share groups are disabled.
     ShareGroupHeartbeat = 76, m::ShareGroupHeartbeatRequest, m::ShareGroupHeartbeatResponse;
-    /// Of share groups.
+    /// A share group API.
     ShareGroupDescribe = 77, m::ShareGroupDescribeRequest, m::ShareGroupDescribeResponse;
-    /// Of share groups.
+    /// A share group API.
     ShareFetch = 78, m::ShareFetchRequest, m::ShareFetchResponse;
-    /// Of share groups.
+    /// A share group API.
     ShareAcknowledge = 79, m::ShareAcknowledgeRequest, m::ShareAcknowledgeResponse;
     /// Make a controller a voter.
     AddRaftVoter = 80, m::AddRaftVoterRequest, m::AddRaftVoterResponse;
     /// Make a voter an observer.
     RemoveRaftVoter = 81, m::RemoveRaftVoterRequest, m::RemoveRaftVoterResponse;
-    /// Of Streams groups (KIP-1071), which are switched off.
+    /// A Streams group API (KIP-1071). Streams groups are disabled.
     StreamsGroupHeartbeat = 88, m::StreamsGroupHeartbeatRequest, m::StreamsGroupHeartbeatResponse;
-    /// Of Streams groups.
+    /// A Streams group API.
     StreamsGroupDescribe = 89, m::StreamsGroupDescribeRequest, m::StreamsGroupDescribeResponse;
-    /// Of share groups.
+    /// A share group API.
     DescribeShareGroupOffsets = 90,
         m::DescribeShareGroupOffsetsRequest, m::DescribeShareGroupOffsetsResponse;
-    /// Of share groups.
+    /// A share group API.
     AlterShareGroupOffsets = 91,
         m::AlterShareGroupOffsetsRequest, m::AlterShareGroupOffsetsResponse;
-    /// Of share groups.
+    /// A share group API.
     DeleteShareGroupOffsets = 92,
         m::DeleteShareGroupOffsetsRequest, m::DeleteShareGroupOffsetsResponse;
-    /// Remove a controller that will not return.
+    /// Unregister a permanently removed controller.
     UnregisterController = 94, m::UnregisterControllerRequest, m::UnregisterControllerResponse;
 }
 
@@ -349,7 +351,7 @@ apis! {
 pub struct DecodedRequest {
     pub version: i16,
     pub correlation_id: i32,
-    /// Only of requests that join a group: nobody else needs it.
+    /// Set only for requests that join a group; no other request handler needs it.
     pub client_id: Option<m::StrBytes>,
     pub body: Request,
 }
@@ -357,7 +359,7 @@ pub struct DecodedRequest {
 /// Why a request cannot be handled.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RequestError {
-    /// The broker closes the connection.
+    /// The request is malformed. The broker closes the connection.
     Malformed(Malformed),
     /// The API or its version is not supported. The broker closes the connection.
     Unsupported { key: i16, version: i16 },
@@ -375,13 +377,13 @@ impl Default for Response {
 
 /// The body of any message.
 trait Body: Sized {
-    /// More bytes may follow it, as Kafka permits.
+    /// Decodes a message body. Trailing bytes are allowed, as in Kafka.
     fn decode(api: Api, bytes: Bytes, version: i16) -> Option<Self>;
 
-    /// Leaves out the fields that the version does not have.
+    /// Encodes the body, omitting fields that do not exist in this version.
     fn encode(&self, frame: &mut Vec<u8>, version: i16);
 
-    /// The size of the records, which are most of a long message.
+    /// The size of the records, which make up most of a large message.
     fn records_len(&self) -> usize;
 }
 

@@ -1,4 +1,4 @@
-//! A map with partitions as keys. A lookup compares the topic's name once per topic, not once per
+//! A map keyed by topic partition. A lookup compares topic names once per topic, not once per
 //! partition.
 use std::sync::Arc;
 
@@ -43,7 +43,7 @@ impl<T> PartitionMap<T> {
         }
     }
 
-    /// Returns the previous value.
+    /// Inserts a value and returns the previous one.
     pub fn insert(&mut self, partition: &TopicPartition, value: T) -> Option<T> {
         // `entry` would clone the name even if the topic exists.
         if let Some(of_topic) = self.0.get_mut(&partition.topic) {
@@ -63,12 +63,12 @@ impl<T> PartitionMap<T> {
         removed
     }
 
-    /// The values of a topic, in the order of its partitions.
+    /// The values for a topic, in partition order.
     pub fn topic_values(&self, topic: &str) -> impl Iterator<Item = &T> {
         self.0.get(topic).into_iter().flat_map(SortedMap::values)
     }
 
-    /// All values, in the order of the partitions.
+    /// All values, in partition order.
     pub fn values(&self) -> impl Iterator<Item = &T> {
         self.0.values().flat_map(SortedMap::values)
     }
@@ -82,7 +82,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_behaves_like_a_map_by_partition(
+        fn partition_map_behaves_like_a_plain_map(
             changes in prop::collection::vec((any::<bool>(), "[ab]{1,2}", 0..4), 0..40),
         ) {
             let mut map = PartitionMap::default();
@@ -98,7 +98,7 @@ mod tests {
                     prop_assert_eq!(map.remove(&partition), plain.remove(&partition));
                 }
                 prop_assert_eq!(map.get(&partition), plain.get(&partition));
-                let of_topic = plain.iter().filter(|(one, _)| one.topic == partition.topic);
+                let of_topic = plain.iter().filter(|(key, _)| key.topic == partition.topic);
                 let of_topic = of_topic.map(|(_, value)| value);
                 prop_assert!(map.topic_values(&partition.topic).eq(of_topic));
             }

@@ -1,6 +1,6 @@
-//! Produce requests and responses. As most messages are these or fetches, they have own types,
-//! which are smaller than generated ones and read in one pass: partitions are in one list, and what
-//! is not simulated is omitted.
+//! Produce requests and responses. Most messages are produce or fetch messages, so these have
+//! hand-written types that are smaller than the generated ones and are decoded in one pass.
+//! Partitions are stored in one flat list, and fields that are not simulated are omitted.
 
 use bytes::{BufMut, Bytes};
 
@@ -17,7 +17,7 @@ pub(crate) const NODE_ENDPOINTS_TAG: i32 = 0;
 pub struct ProduceRequest {
     /// Since version 3.
     pub transactional_id: Option<StrBytes>,
-    /// 0, 1, or -1 for all.
+    /// `acks`: 0, 1, or -1 for all.
     pub acks: i16,
     pub timeout_ms: i32,
     pub partitions: Partitions<PartitionProduceData>,
@@ -26,7 +26,7 @@ pub struct ProduceRequest {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PartitionProduceData {
     pub topic: TopicName,
-    /// Instead of the name since [`ProduceRequest::TOPIC_IDS_SINCE`].
+    /// Replaces the topic name since [`ProduceRequest::TOPIC_IDS_SINCE`].
     pub topic_id: Uuid,
     pub partition: i32,
     pub records: Bytes,
@@ -35,7 +35,7 @@ pub struct PartitionProduceData {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ProduceResponse {
     pub partitions: Partitions<PartitionProduceResponse>,
-    /// The leaders that the partitions name.
+    /// The endpoints of the leaders that the partition responses refer to.
     pub node_endpoints: Vec<NodeEndpoint>,
 }
 
@@ -46,17 +46,17 @@ pub struct PartitionProduceResponse {
     pub partition: i32,
     pub error_code: i16,
     pub base_offset: Offset,
-    /// Since version 2. -1 if records keep the time of their creation.
+    /// Since version 2. -1 if the topic uses `CreateTime` timestamps.
     pub log_append_time_ms: i64,
     /// Since version 5, otherwise `UNKNOWN`.
     pub log_start_offset: Offset,
     pub details: Option<Box<ProduceErrorDetails>>,
 }
 
-/// What a response can tell about an error.
+/// The optional error details in a produce response.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ProduceErrorDetails {
-    /// Since version 8 (KIP-467), as is the message.
+    /// Per-record errors. These and the error message exist since version 8 (KIP-467).
     pub record_errors: Vec<RecordError>,
     pub error_message: Option<StrBytes>,
     /// Since [`ProduceRequest::LEADER_HINTS_SINCE`].
@@ -70,7 +70,8 @@ crate::message_structs! {
         message: Option<StrBytes>,
     }
 
-    /// The leader of a partition, as known to a broker that refuses a request for it (KIP-951).
+    /// The current partition leader, as reported by a broker that rejects a request for the
+    /// partition (KIP-951).
     #[derive(Copy)]
     struct CurrentLeader {
         id: BrokerId = BrokerId::NONE,
@@ -90,7 +91,8 @@ of_topic!(PartitionProduceData, PartitionProduceResponse);
 impl ProduceRequest {
     pub const FLEXIBLE_SINCE: i16 = 9;
     pub const LEADER_HINTS_SINCE: i16 = 10;
-    /// From this version on, a request adds its partitions to their transaction (KIP-890).
+    /// From this version on, a produce request implicitly adds its partitions to the transaction
+    /// (KIP-890).
     pub const ADDS_TO_TRANSACTION_SINCE: i16 = 12;
     pub const TOPIC_IDS_SINCE: i16 = 13;
     pub const HIGHEST_VERSION: i16 = 13;
@@ -114,9 +116,9 @@ impl ProduceRequest {
         self.acks = reader.i16()?;
         self.timeout_ms = reader.i32()?;
         let by_id = FLEXIBLE && version >= Self::TOPIC_IDS_SINCE;
-        reader.by_topic(&mut self.partitions, 6, by_id, |reader, one| {
-            one.partition = reader.i32()?;
-            one.records = reader.bytes()?;
+        reader.by_topic(&mut self.partitions, 6, by_id, |reader, partition| {
+            partition.partition = reader.i32()?;
+            partition.records = reader.bytes()?;
             reader.skip_tags()
         })?;
         reader.skip_tags()
@@ -138,16 +140,16 @@ impl ProduceRequest {
         frame.put_i16(self.acks);
         frame.put_i32(self.timeout_ms);
         let by_id = FLEXIBLE && version >= Self::TOPIC_IDS_SINCE;
-        put_by_topic::<_, FLEXIBLE>(frame, &self.partitions, by_id, |frame, one| {
-            frame.put_i32(one.partition);
-            put_records::<FLEXIBLE>(frame, &one.records);
+        put_by_topic::<_, FLEXIBLE>(frame, &self.partitions, by_id, |frame, partition| {
+            frame.put_i32(partition.partition);
+            put_records::<FLEXIBLE>(frame, &partition.records);
             put_no_tags::<FLEXIBLE>(frame);
         });
         put_no_tags::<FLEXIBLE>(frame);
     }
 }
 
-/// Writes records with their length.
+/// Writes a length-prefixed records field.
 #[inline(always)]
 pub(crate) fn put_records<const FLEXIBLE: bool>(frame: &mut Vec<u8>, records: &Bytes) {
     put_count::<FLEXIBLE>(frame, records.len());
@@ -155,7 +157,7 @@ pub(crate) fn put_records<const FLEXIBLE: bool>(frame: &mut Vec<u8>, records: &B
 }
 
 impl PartitionProduceResponse {
-    /// The details, which are added if there are none.
+    /// Returns the error details, creating them if necessary.
     pub fn details_mut(&mut self) -> &mut ProduceErrorDetails {
         self.details.get_or_insert_default()
     }
@@ -217,17 +219,17 @@ impl ProduceResponse {
         version: i16,
     ) -> Option<()> {
         let by_id = FLEXIBLE && version >= ProduceRequest::TOPIC_IDS_SINCE;
-        reader.by_topic(&mut self.partitions, 14, by_id, |reader, one| {
-            one.partition = reader.i32()?;
-            one.error_code = reader.i16()?;
-            one.base_offset = Offset(reader.i64()?);
-            one.log_append_time_ms = if version >= 2 { reader.i64()? } else { -1 };
-            one.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
-            one.details = None;
-            if version >= 8 { one.read_details(reader) } else { Some(()) }
+        reader.by_topic(&mut self.partitions, 14, by_id, |reader, partition| {
+            partition.partition = reader.i32()?;
+            partition.error_code = reader.i16()?;
+            partition.base_offset = Offset(reader.i64()?);
+            partition.log_append_time_ms = if version >= 2 { reader.i64()? } else { -1 };
+            partition.log_start_offset = Offset(if version >= 5 { reader.i64()? } else { -1 });
+            partition.details = None;
+            if version >= 8 { partition.read_details(reader) } else { Some(()) }
         })?;
         if version >= 1 {
-            // The time for which the client was throttled.
+            // Skip `throttle_time_ms`.
             reader.i32()?;
         }
         read_node_endpoints(reader, &mut self.node_endpoints)
@@ -244,18 +246,18 @@ impl ProduceResponse {
     #[inline(always)]
     fn write_as<const FLEXIBLE: bool>(&self, frame: &mut Vec<u8>, version: i16) {
         let by_id = FLEXIBLE && version >= ProduceRequest::TOPIC_IDS_SINCE;
-        put_by_topic::<_, FLEXIBLE>(frame, &self.partitions, by_id, |frame, one| {
-            frame.put_i32(one.partition);
-            frame.put_i16(one.error_code);
-            frame.put_i64(one.base_offset.0);
+        put_by_topic::<_, FLEXIBLE>(frame, &self.partitions, by_id, |frame, partition| {
+            frame.put_i32(partition.partition);
+            frame.put_i16(partition.error_code);
+            frame.put_i64(partition.base_offset.0);
             if version >= 2 {
-                frame.put_i64(one.log_append_time_ms);
+                frame.put_i64(partition.log_append_time_ms);
             }
             if version >= 5 {
-                frame.put_i64(one.log_start_offset.0);
+                frame.put_i64(partition.log_start_offset.0);
             }
             if version >= 8 {
-                one.write_details::<FLEXIBLE>(frame, version);
+                partition.write_details::<FLEXIBLE>(frame, version);
             }
         });
         if version >= 1 {

@@ -1,5 +1,5 @@
-//! Frames of the metadata quorum, and the messages with which admin tools describe and change it.
-//! The messages that only its replicas exchange are in the crate `kraft`.
+//! Framing for the metadata quorum, and the messages that admin tools use to describe and change
+//! the quorum. Messages exchanged only between quorum replicas are in the `kraft` crate.
 
 use bytes::{BufMut, Bytes};
 use machine::address::split_host_port;
@@ -16,7 +16,7 @@ const METADATA_TOPIC_ID: Uuid = Uuid(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QuorumApi {
     Fetch = 1,
-    /// A leader calls it on a controller before it adds that to the voters.
+    /// The leader sends this to a controller before adding it as a voter.
     ApiVersions = 18,
     Vote = 52,
     BeginQuorumEpoch = 53,
@@ -36,7 +36,7 @@ pub struct QuorumRequestHeader {
 }
 
 impl QuorumRequestHeader {
-    /// The frame of the request, with its length prefix.
+    /// Encodes the request frame, including its length prefix.
     pub fn request(self, client_id: &str, body: &impl Codec) -> Bytes {
         let mut frame = Vec::with_capacity(256);
         frame.put_i32(0);
@@ -50,7 +50,7 @@ impl QuorumRequestHeader {
         finish_frame(frame)
     }
 
-    /// The frame of the response, with its length prefix.
+    /// Encodes the response frame, including its length prefix.
     pub fn response(self, body: &impl Codec) -> Bytes {
         let mut frame = Vec::with_capacity(256);
         frame.put_i32(0);
@@ -60,7 +60,7 @@ impl QuorumRequestHeader {
         finish_frame(frame)
     }
 
-    /// The header and the body of a request of this API.
+    /// Splits a request for this API into its header and body.
     pub fn read(api: QuorumApi, frame: Bytes) -> Option<(Self, Reader)> {
         let mut reader = Reader::new(frame, Encoding::flexible(0));
         reader.skip(2)?;
@@ -84,9 +84,9 @@ impl QuorumRequestHeader {
     }
 }
 
-/// The topics and partitions of a message: `__cluster_metadata-0` with the fields `P`, or nothing
-/// after an error. Any other partition makes the message invalid. `BY_ID`: the message has the id
-/// of the topic instead of its name.
+/// The topic and partition list of a quorum message: `__cluster_metadata-0` with the fields `P`, or
+/// empty after an error. Any other partition makes the message invalid. If `BY_ID` is true, the
+/// message identifies the topic by id instead of by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataPartition<P, const BY_ID: bool = false>(pub Option<P>);
 
@@ -124,7 +124,7 @@ impl<P: Codec, const BY_ID: bool> Codec for MetadataPartition<P, BY_ID> {
     }
 }
 
-/// The length of an array of one partition, and the index with which that begins.
+/// The encoded length of a one-element partition array, followed by partition index 0.
 const ONLY_PARTITION_0: &[u8] = &[2, 0, 0, 0, 0];
 
 message_structs! {
@@ -157,7 +157,7 @@ message_structs! {
         observers: Vec<QuorumReplica>,
     }
 
-    /// What the leader knows of a voter or an observer. Times are ms since 1970.
+    /// The leader's view of a voter or observer. Timestamps are in ms since the Unix epoch.
     struct QuorumReplica {
         id: BrokerId,
         directory_id: Uuid [2..],

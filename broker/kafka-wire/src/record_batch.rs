@@ -1,4 +1,4 @@
-//! Record batches of format 2.
+//! Record batches in message format v2.
 //!
 //! Brokers store the bytes of a batch, and usually change only its offset and leader epoch. Formats
 //! 0 and 1 are not supported.
@@ -16,10 +16,10 @@ pub const RECORD_BATCH_OVERHEAD: usize = 61;
 /// The size of the base offset and length fields, which the length does not include.
 const LOG_OVERHEAD: usize = 12;
 
-/// The checksum covers everything from here on.
+/// The checksum covers everything from this position onwards.
 const ATTRIBUTES_OFFSET: usize = 21;
 
-/// Bits of the attributes.
+/// Bit masks for the batch attributes.
 const CODEC: i16 = 0x07;
 const LOG_APPEND_TIME: i16 = 0x08;
 const TRANSACTIONAL: i16 = 0x10;
@@ -38,9 +38,9 @@ pub struct RecordBatchHeader {
     /// Compression (bits 0–2), timestamp type (3), transactional (4), control (5).
     pub attributes: i16,
     pub last_offset_delta: i32,
-    /// ms since 1970
+    /// Milliseconds since the Unix epoch.
     pub first_timestamp: i64,
-    /// ms since 1970
+    /// Milliseconds since the Unix epoch.
     pub max_timestamp: i64,
     /// -1 without idempotence.
     pub producer_id: i64,
@@ -55,7 +55,8 @@ impl RecordBatchHeader {
     /// Reads the header; the batch itself may be incomplete.
     ///
     /// # Errors
-    /// Fewer than [`RECORD_BATCH_OVERHEAD`] bytes, a size below that, or another format than 2.
+    /// Fails if there are fewer than [`RECORD_BATCH_OVERHEAD`] bytes, the declared size is smaller
+    /// than that, or the message format is not v2.
     #[inline]
     pub fn read(bytes: &[u8]) -> Result<Self, Malformed> {
         let Some(head) = bytes.first_chunk::<RECORD_BATCH_OVERHEAD>() else {
@@ -66,7 +67,7 @@ impl RecordBatchHeader {
             return Err(Malformed::new("a batch whose length is less than its header"));
         }
         if head[16] != 2 {
-            return Err(Malformed::new("a batch of another format than 2"));
+            return Err(Malformed::new("a batch whose message format is not v2"));
         }
         Ok(Self {
             base_offset: Offset(i64::from_be_bytes(read_at(head, 0))),
@@ -101,7 +102,8 @@ impl RecordBatchHeader {
         Compression::of_id(self.attributes & CODEC)
     }
 
-    /// Whether the largest timestamp is the time of the append, which then holds for all records.
+    /// Whether the batch uses `LogAppendTime`, in which case `max_timestamp` applies to all its
+    /// records.
     pub fn has_append_time(&self) -> bool {
         self.attributes & LOG_APPEND_TIME != 0
     }
@@ -112,7 +114,8 @@ impl RecordBatchHeader {
         self.is_valid_with(batch, crc32c::crc32c)
     }
 
-    /// The same with [`machine::Context::crc32c`], which is faster for batches on their way.
+    /// Like [`Self::is_valid_for`], but takes a checksum function such as
+    /// [`machine::Context::crc32c`], which is faster for batches in transit.
     #[inline]
     pub fn is_valid_with(&self, batch: &[u8], crc32c: impl FnOnce(&[u8]) -> u32) -> bool {
         self.size == batch.len() && self.crc == crc32c(&batch[ATTRIBUTES_OFFSET..])
@@ -122,30 +125,32 @@ impl RecordBatchHeader {
         ProducerIdAndEpoch { id: self.producer_id, epoch: self.producer_epoch }
     }
 
-    /// Whether it belongs to a transaction, or ends one.
+    /// Whether the batch is part of a transaction or is a transaction marker.
     pub fn is_transactional(&self) -> bool {
         self.attributes & TRANSACTIONAL != 0
     }
 
-    /// The same for the bytes of a batch, without reading the rest of its header.
+    /// Like [`Self::is_transactional`], but works on raw batch bytes without parsing the rest of
+    /// the header.
     #[inline(always)]
     pub fn is_transactional_batch(bytes: &[u8]) -> bool {
         bytes.get(ATTRIBUTES_OFFSET + 1).is_some_and(|low| i16::from(*low) & TRANSACTIONAL != 0)
     }
 
-    /// Whether it is a transaction marker.
+    /// Whether this is a control batch (a transaction marker).
     pub fn is_control(&self) -> bool {
         self.attributes & CONTROL != 0
     }
 
-    /// Why a leader rejects this batch from a client, if it does (`LogValidator.validateBatch`).
+    /// The reason why a leader would reject this batch from a client, if any
+    /// (`LogValidator.validateBatch`).
     pub fn validation_error(&self) -> Option<&'static str> {
         if self.last_offset_delta < 0 {
             Some("Batch has an invalid offset range")
         } else if self.record_count <= 0 {
             Some("Invalid reported count for record batch")
         } else if i64::from(self.last_offset_delta) + 1 != i64::from(self.record_count) {
-            Some("Inconsistent batch offset range: its records are not as many")
+            Some("Inconsistent batch offset range and count of records")
         } else if self.producer_id >= 0 && self.base_sequence < 0 {
             Some("Invalid sequence number in record batch with producerId")
         } else if self.is_control() {
@@ -165,14 +170,15 @@ pub fn is_valid(batch: &[u8]) -> bool {
     RecordBatchHeader::read(batch).is_ok_and(|header| header.is_valid_for(batch))
 }
 
-/// The checksum does not cover these fields.
+/// Sets the base offset and leader epoch. The checksum does not cover these fields.
 pub fn set_offset_and_epoch(batch: &mut BytesMut, base: Offset, epoch: LeaderEpoch) {
     assert!(batch.len() >= RECORD_BATCH_OVERHEAD, "the batch must be complete");
     batch[..8].copy_from_slice(&base.0.to_be_bytes());
     batch[LOG_OVERHEAD..16].copy_from_slice(&epoch.0.to_be_bytes());
 }
 
-/// The batch as an idempotent producer sends it (`MemoryRecordsBuilder.setProducerState`).
+/// Returns the batch with an idempotent producer's id, epoch and sequence set
+/// (`MemoryRecordsBuilder.setProducerState`).
 ///
 /// # Panics
 /// If the batch is not complete.
@@ -180,12 +186,12 @@ pub fn with_producer(batch: &Bytes, id: i64, epoch: i16, base_sequence: i32) -> 
     with_producer_state(batch, ProducerIdAndEpoch { id, epoch }, base_sequence, 0)
 }
 
-/// Like [`with_producer`], for a batch of a transaction.
+/// Like [`with_producer`], for a transactional batch.
 pub fn in_transaction(batch: &Bytes, producer: ProducerIdAndEpoch, base_sequence: i32) -> Bytes {
     with_producer_state(batch, producer, base_sequence, TRANSACTIONAL)
 }
 
-/// The batch as a control batch without a producer, as in the metadata log.
+/// Converts the batch to a control batch without a producer id, as used in the metadata log.
 pub fn as_control(batch: &Bytes) -> Bytes {
     with_producer_state(batch, ProducerIdAndEpoch::NONE, -1, CONTROL)
 }
@@ -203,7 +209,7 @@ fn with_producer_state(
     batch.into()
 }
 
-/// Changes a complete batch in place. [`set_checksum`] must follow.
+/// Sets the producer state of a complete batch in place. Call [`set_checksum`] afterwards.
 #[inline]
 pub fn set_producer_state(
     batch: &mut [u8],
@@ -229,16 +235,16 @@ pub struct EndTransactionMarker {
 }
 
 impl EndTransactionMarker {
-    /// `timestamp`: ms since 1970
+    /// Builds the control batch. `timestamp` is in ms since the Unix epoch.
     pub fn to_batch(self, producer: ProducerIdAndEpoch, timestamp: i64) -> Bytes {
-        // The key and the value begin with their version.
+        // The key and the value each start with a version number.
         let value = [&[0, 0], &self.coordinator_epoch.0.to_be_bytes()[..]].concat();
         let mut batch = BatchBuilder::with_capacity(0);
         batch.push(timestamp, Some(&[0, 0, 0, self.result as u8]), Some(&value));
         with_producer_state(&batch.finish().0, producer, -1, TRANSACTIONAL | CONTROL)
     }
 
-    /// The marker in the batch with which `bytes` begin, if that is a control batch.
+    /// Reads the marker from the batch at the start of `bytes`, if it is a control batch.
     pub fn read(header: &RecordBatchHeader, bytes: &[u8]) -> Option<Self> {
         if !header.is_control() {
             return None;
@@ -278,7 +284,7 @@ pub fn split_batches(bytes: &Bytes) -> Result<Vec<(RecordBatchHeader, Bytes)>, M
 /// A record without its offset and its headers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// ms since 1970
+    /// Milliseconds since the Unix epoch.
     pub timestamp: i64,
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
@@ -305,7 +311,7 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// An empty batch with memory for this many bytes.
+    /// Creates an empty batch with a capacity of `bytes`.
     pub fn with_capacity(bytes: usize) -> Self {
         let mut batch = Vec::with_capacity(bytes.max(RECORD_BATCH_OVERHEAD));
         batch.resize(RECORD_BATCH_OVERHEAD, 0);
@@ -318,12 +324,12 @@ impl BatchBuilder {
         self.batch.len()
     }
 
-    /// Adds a record without headers. `timestamp`: ms since 1970
+    /// Adds a record without headers. `timestamp` is in ms since the Unix epoch.
     pub fn push(&mut self, timestamp: i64, key: Option<&[u8]>, value: Option<&[u8]>) {
         self.push_with_headers(timestamp, key, value, &[]);
     }
 
-    /// `headers`: names with their values
+    /// Adds a record. `headers` contains name-value pairs.
     #[inline]
     pub fn push_with_headers(
         &mut self,
@@ -341,7 +347,7 @@ impl BatchBuilder {
             field.map_or(1, |bytes| varint_size(bytes.len() as i64) + bytes.len())
         };
         let deltas_size = varint_size(deltas[0]) + varint_size(deltas[1]);
-        let header_sizes = headers.as_flattened().iter().map(|it| field_size(Some(it)));
+        let header_sizes = headers.as_flattened().iter().map(|field| field_size(Some(field)));
         let headers_size = varint_size(headers.len() as i64) + header_sizes.sum::<usize>();
         // One byte of attributes comes first.
         let size = 1 + deltas_size + field_size(key) + field_size(value) + headers_size;
@@ -360,7 +366,7 @@ impl BatchBuilder {
         self.count += 1;
     }
 
-    /// The batch and its checksum.
+    /// Returns the finished batch and its checksum.
     ///
     /// # Panics
     /// If there are no records.
@@ -378,7 +384,7 @@ impl BatchBuilder {
         rest.put_i32(count - 1);
         rest.put_i64(first_timestamp);
         rest.put_i64(max_timestamp);
-        // Without idempotence there is no producer id, producer epoch and sequence number.
+        // Without idempotence there is no producer id, producer epoch or sequence number.
         rest.put_i64(-1);
         rest.put_i16(-1);
         rest.put_i32(-1);
@@ -388,8 +394,8 @@ impl BatchBuilder {
     }
 }
 
-/// Sets the time of all records (ms since 1970) of a batch in which it is the same.
-/// [`set_checksum`] must follow.
+/// Sets the timestamp (ms since the Unix epoch) of a batch whose records all share one timestamp.
+/// Call [`set_checksum`] afterwards.
 #[inline]
 pub fn set_timestamp(batch: &mut [u8], timestamp: i64) {
     batch[27..35].copy_from_slice(&timestamp.to_be_bytes());
@@ -423,7 +429,7 @@ fn put_varint(batch: &mut Vec<u8>, value: i64) {
 /// Reads the records of an uncompressed batch with their offsets, without copying them.
 ///
 /// # Errors
-/// Incomplete, compressed or invalid batches.
+/// Fails if the batch is incomplete, compressed or invalid.
 pub fn read_records(batch: &Bytes) -> Result<Vec<(Offset, Record)>, Malformed> {
     let header = RecordBatchHeader::read(batch)?;
     if header.size != batch.len() {
@@ -453,7 +459,7 @@ pub fn starts_with_key(header: &RecordBatchHeader, batch: &Bytes) -> bool {
 /// which may be compressed.
 ///
 /// # Errors
-/// Invalid records, or compressed ones of more than 32 MiB.
+/// Fails if the records are invalid or decompress to more than 32 MiB.
 pub fn visit_records(
     header: &RecordBatchHeader,
     batch: &Bytes,
@@ -462,10 +468,11 @@ pub fn visit_records(
     visit_uncompressed_records(header, &uncompressed_records(header, batch)?, visit)
 }
 
-/// The value of the last header with this name, in the bytes of a record of [`visit_records`].
+/// Returns the value of the last header with this name, given the raw record bytes from
+/// [`visit_records`].
 pub fn last_header(record: &[u8], name: &str) -> Option<Bytes> {
     let mut reader = RecordReader { bytes: &Bytes::copy_from_slice(record), position: 0 };
-    // Length, attributes, timestamp and offset; then key and value.
+    // Skip the length, attributes, timestamp and offset, then the key and value.
     for _ in 0..4 {
         reader.varint().ok()?;
     }
@@ -485,7 +492,8 @@ pub fn last_header(record: &[u8], name: &str) -> Option<Bytes> {
 /// The bytes of all records of a complete batch.
 ///
 /// # Errors
-/// An unknown codec, invalid compressed data, or more than 32 MiB of it.
+/// Fails if the codec is unknown, or the compressed data is invalid or decompresses to more than 32
+/// MiB.
 pub fn uncompressed_records(header: &RecordBatchHeader, batch: &Bytes) -> Result<Bytes, Malformed> {
     let bytes = batch.slice(RECORD_BATCH_OVERHEAD..);
     if !header.is_compressed() {
@@ -495,10 +503,10 @@ pub fn uncompressed_records(header: &RecordBatchHeader, batch: &Bytes) -> Result
     records.map(Bytes::from).ok_or_else(|| Malformed::new("invalid compressed records"))
 }
 
-/// [`visit_records`] for the result of [`uncompressed_records`].
+/// Like [`visit_records`], but takes the result of [`uncompressed_records`].
 ///
 /// # Errors
-/// Invalid records, or another number of them than the header says.
+/// Fails if the records are invalid or their count does not match the header.
 pub fn visit_uncompressed_records(
     header: &RecordBatchHeader,
     records: &Bytes,
@@ -516,10 +524,10 @@ pub fn visit_uncompressed_records(
     Ok(())
 }
 
-/// The same as [`read_records`] for a batch that may be compressed.
+/// Like [`read_records`], but also accepts compressed batches.
 ///
 /// # Errors
-/// As [`visit_records`].
+/// See [`visit_records`].
 pub fn decompress_records(batch: &Bytes) -> Result<Vec<(Offset, Record)>, Malformed> {
     let header = RecordBatchHeader::read(batch)?;
     let mut records = Vec::new();
@@ -527,8 +535,9 @@ pub fn decompress_records(batch: &Bytes) -> Result<Vec<(Offset, Record)>, Malfor
     Ok(records)
 }
 
-/// The batch with only some of its records, as [`visit_records`] has shown them
-/// (`MemoryRecords.filterTo`). It keeps its range of offsets and its producer, also if it is empty.
+/// Rebuilds the batch with a subset of the raw records from [`visit_records`]
+/// (`MemoryRecords.filterTo`). The batch keeps its offset range and producer state, even if it
+/// becomes empty.
 pub fn with_records(header: &RecordBatchHeader, batch: &[u8], records: &[u8], count: i32) -> Bytes {
     let mut head = batch[..RECORD_BATCH_OVERHEAD].to_vec();
     head[57..].copy_from_slice(&count.to_be_bytes());
@@ -536,7 +545,8 @@ pub fn with_records(header: &RecordBatchHeader, batch: &[u8], records: &[u8], co
     with_compression(&head, records, codec.unwrap_or(Compression::None))
 }
 
-/// The header of a batch, followed by these uncompressed records in another codec.
+/// Rebuilds the batch from its header and these uncompressed records, using `codec` for
+/// compression.
 pub fn with_compression(batch: &[u8], records: &[u8], codec: Compression) -> Bytes {
     let mut batch = batch[..RECORD_BATCH_OVERHEAD].to_vec();
     batch[ATTRIBUTES_OFFSET + 1] &= !CODEC as u8;
@@ -548,7 +558,7 @@ pub fn with_compression(batch: &[u8], records: &[u8], codec: Compression) -> Byt
     batch.into()
 }
 
-/// The batch with another largest timestamp (`DefaultRecordBatch.setMaxTimestamp`).
+/// Returns the batch with a new maximum timestamp (`DefaultRecordBatch.setMaxTimestamp`).
 pub fn with_max_timestamp(batch: &[u8], timestamp: i64, is_append_time: bool) -> Bytes {
     let mut batch = batch.to_vec();
     batch[ATTRIBUTES_OFFSET + 1] &= !LOG_APPEND_TIME as u8;
@@ -566,12 +576,12 @@ struct RecordReader<'a> {
 }
 
 impl RecordReader<'_> {
-    /// Skips the headers of the record.
+    /// Reads the next record, skipping its headers.
     fn record(&mut self, header: &RecordBatchHeader) -> Result<(Offset, Record), Malformed> {
         let outside = || Malformed::new("a record with an invalid offset or timestamp");
         let length = self.varint()?;
         let end = self.end(length)?;
-        // The attributes, which are unused.
+        // Skip the unused attributes.
         self.position = self.end(1)?;
         let created = header.first_timestamp.checked_add(self.varint()?).ok_or_else(outside)?;
         let timestamp = if header.has_append_time() { header.max_timestamp } else { created };
@@ -583,7 +593,7 @@ impl RecordReader<'_> {
             self.field()?;
         }
         if self.position != end {
-            return Err(Malformed::new("a record with a wrong length"));
+            return Err(Malformed::new("a record with an invalid length"));
         }
         Ok((Offset(offset), Record { timestamp, key, value }))
     }

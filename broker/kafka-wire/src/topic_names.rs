@@ -1,7 +1,7 @@
-//! Validation of topic names (`org.apache.kafka.common.internals.Topic`), and the partitions of
+//! Topic name validation (`org.apache.kafka.common.internals.Topic`) and partition selection for
 //! internal topics.
 
-/// The name of a log directory consists of the topic's name and the partition number.
+/// The limit leaves room for the partition number in the log directory name.
 pub const MAX_NAME_LENGTH: usize = 249;
 
 /// Kafka's error message for an invalid topic name; `None` if the name is valid.
@@ -28,8 +28,8 @@ pub fn has_collision_chars(topic: &str) -> bool {
 }
 
 /// Whether the metric names of two topics collide, because `.` is replaced by `_`.
-pub fn has_collision(one: &str, other: &str) -> bool {
-    one.replace('.', "_") == other.replace('.', "_")
+pub fn has_collision(left: &str, right: &str) -> bool {
+    left.replace('.', "_") == right.replace('.', "_")
 }
 
 /// The topic in which group coordinators store groups and their offsets.
@@ -58,9 +58,9 @@ fn java_hash(text: &str) -> i32 {
 mod tests {
     use super::partition_for;
 
-    /// Values of Java's `Math.abs(name.hashCode()) % 50`.
+    /// The expected values come from Java's `Math.abs(name.hashCode()) % 50`.
     #[test]
-    fn names_have_the_partitions_of_java() {
+    fn partition_for_matches_java() {
         let known = [("", 0), ("a", 47), ("billing", 9), ("группа", 8), ("polygenelubricants", 0)];
         for (name, partition) in known {
             assert_eq!(partition_for(name, 50), partition, "{name}");

@@ -1,4 +1,5 @@
-//! Messages with their headers: the exact bytes of special headers, and recordings.
+//! Tests of message framing: the exact bytes of special headers, and frames recorded from real
+//! clusters.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_wire::api_versions::ApiVersionRanges;
@@ -50,7 +51,9 @@ fn headers_depend_on_the_version() {
 #[test]
 fn recorded_frames_are_decoded_and_encoded_to_the_same_bytes() {
     let from_hex = |text: &str| -> Bytes {
-        let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).expect("it is hexadecimal");
+        let byte = |at| {
+            u8::from_str_radix(&text[at..at + 2], 16).expect("the recording is valid hexadecimal")
+        };
         (0..text.len()).step_by(2).map(byte).collect()
     };
     for line in include_str!("recorded-frames.txt").lines() {
@@ -75,8 +78,8 @@ fn records_of_a_produce_request_are_not_copied() {
     let partition = PartitionProduceData { records: records.clone(), ..Default::default() };
     let body = ProduceRequest { partitions: vec![partition].into(), ..Default::default() };
     let frame = encode_request(body, 7);
-    let request =
-        kafka_wire::decode_request(frame.clone(), &supported()).expect("it was written here");
+    let request = kafka_wire::decode_request(frame.clone(), &supported())
+        .expect("the frame was encoded by this test");
     let Request::Produce(body) = request.body else { panic!("another API") };
     let read = &body.partitions[0].records;
     assert_eq!(*read, records);
@@ -84,7 +87,7 @@ fn records_of_a_produce_request_are_not_copied() {
 }
 
 #[test]
-fn unsupported_requests_are_errors_of_their_own() {
+fn unsupported_requests_have_distinct_errors() {
     let head = |key: i16, version: i16| {
         let mut head = BytesMut::new();
         head.put_i16(key);
@@ -102,7 +105,7 @@ fn unsupported_requests_are_errors_of_their_own() {
 
 proptest::proptest! {
     #[test]
-    fn nothing_remains_of_a_message_that_another_is_read_over(
+    fn decoding_into_a_reused_message_leaves_no_stale_data(
         messages in proptest::collection::vec(
             (4..=17_i16, proptest::collection::vec(("a{1,9}[ab]a{0,9}", 0..3_i64), 0..3)),
             1..6,
@@ -137,10 +140,10 @@ current_leader: (number == 0).then(Default::default),
             }
             let frame = encode_request(asked, version);
             assert_eq!(read_request(&frame, &supported, &mut request), Some((version, 7)));
-            let fresh = kafka_wire::decode_request(frame, &supported).expect("it is valid");
+            let fresh = kafka_wire::decode_request(frame, &supported).expect("the frame is valid");
             assert_eq!(request, fresh.body);
             let frame = encode_response(answered, version);
-            read_response(&frame, Api::Fetch, version, &mut response).expect("it is valid");
+            read_response(&frame, Api::Fetch, version, &mut response).expect("the frame is valid");
             let fresh = kafka_wire::decode_response(frame, Api::Fetch, version);
             assert_eq!(Ok(&response), fresh.as_ref());
         }

@@ -1,5 +1,5 @@
-//! No input makes the decoders panic or use too much memory. The memory of the whole process is
-//! limited: an allocation beyond the limit fails and ends the test.
+//! Tests that no input makes the decoders panic or use too much memory. The whole process has a
+//! memory limit, so an allocation beyond it fails and aborts the test.
 
 use std::alloc::System;
 
@@ -50,7 +50,7 @@ fn with_header(api: Api, version: i16, body: &[u8]) -> Bytes {
 }
 
 #[test]
-fn a_small_request_cannot_announce_billions_of_topics() {
+fn a_small_request_cannot_declare_billions_of_topics() {
     let mut frame = BytesMut::new();
     frame.put_i16(3);
     frame.put_i16(1);
@@ -65,12 +65,12 @@ fn a_small_request_cannot_announce_billions_of_topics() {
 }
 
 #[test]
-fn a_million_elements_are_accepted_and_not_more() {
+fn at_most_a_million_elements_are_accepted() {
     let mut body = BytesMut::new();
     body.put_i32(1 << 20);
     body.put_bytes(0, 2 << 20);
     let asked = decode_request(with_header(Api::Metadata, 1, &body), &supported());
-    assert!(asked.is_ok(), "a million empty names are many, not too many");
+    assert!(asked.is_ok(), "a million empty names are within the limit");
     body.clear();
     body.put_i32((1 << 20) + 1);
     body.put_bytes(0, 3 << 20);
@@ -156,14 +156,14 @@ proptest! {
         for api in Api::ALL {
             for version in 0..=supported().latest(*api) {
                 drop(decode_request(with_header(*api, version, &body), &supported()));
-                let answer = [&[0, 0, 0, 1][..], &body[..]].concat();
-                drop(decode_response(Bytes::from(answer), *api, version));
+                let response_frame = [&[0, 0, 0, 1][..], &body[..]].concat();
+                drop(decode_response(Bytes::from(response_frame), *api, version));
             }
         }
     }
 
     #[test]
-    fn no_changed_request_causes_a_panic(
+    fn mutated_requests_do_not_panic(
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..5),
     ) {
         for sample in samples() {

@@ -1,4 +1,4 @@
-//! The calls of each command, in order, and how it uses their responses.
+//! The sequence of admin calls that each command makes, and the handling of their responses.
 //!
 //! ```text
 //!   create     list topics ─► create                     delete   list topics ─► delete
@@ -8,8 +8,9 @@
 //!   throttle   list brokers ─► list reassignments ─► alter configs ─► alter reassignments
 //!   verify     list brokers ─► list reassignments ─► alter configs
 //! ```
-//! The tools of 2.8 and later create without listing, and end a description by asking the
-//! controller for reassignments. So they cannot describe a topic without a controller.
+//! Since 2.8, the tools create a topic without listing topics first, and finish a describe by
+//! fetching reassignments from the controller. They therefore cannot describe a topic while there
+//! is no controller.
 
 use kafka_wire::Api;
 use kafka_wire::id::{BrokerId, Uuid};
@@ -41,7 +42,7 @@ use crate::describe::{self, PartitionDescription, TopicDescription};
 /// The resource type of a topic in DescribeConfigs and AlterConfigs.
 const TOPIC: i8 = 2;
 
-/// The source of a config: the topic itself. Others are defaults.
+/// The config source for a topic-level override. Configs from any other source are defaults.
 const TOPIC_CONFIG: i8 = 1;
 const DEFAULT_CONFIG: i8 = 5;
 
@@ -61,11 +62,11 @@ pub enum Call {
 #[derive(Debug)]
 pub enum NextAction {
     Call(Call),
-    /// Repeat the call, which failed with this error.
+    /// Retry the call, which failed with this error code.
     RetryCall(i16),
-    /// The command has succeeded with this output.
+    /// The command succeeded with this output.
     Done(String),
-    /// The same with the exit code 1.
+    /// The command prints this output and exits with code 1.
     Refuse(String),
     Failed(CommandError),
 }
@@ -80,9 +81,9 @@ pub struct CommandExecution {
     /// The configs of these topics.
     configs: SortedMap<String, Vec<(String, String)>>,
     described: SortedMap<String, TopicDescription>,
-    /// Where the description continues, if it needs several requests.
+    /// The pagination cursor, if describing the topics takes several requests.
     cursor: Option<Cursor>,
-    /// The coordinator of the group, once it is found.
+    /// The group coordinator, once discovered.
     coordinator: Option<BrokerId>,
     throttles: ThrottleChanges,
 }
@@ -128,7 +129,7 @@ impl CommandExecution {
             (_, Command::ElectLeaders { .. }) => "electLeaders",
             (_, Command::UpgradeFeatures { .. }) => "updateFeatures",
             (_, Command::UnregisterBroker { .. }) => "unregisterBroker",
-            _ => unreachable!("the others have tools of their own"),
+            _ => unreachable!("other commands are run by separate tools"),
         }
     }
 
@@ -146,12 +147,12 @@ impl CommandExecution {
         }
     }
 
-    /// The broker to which the next call must go, if it is about a group.
+    /// The group coordinator that must receive the next call, if that call is a group operation.
     pub fn coordinator(&self) -> Option<BrokerId> {
         self.coordinator
     }
 
-    /// The broker to which the next call must go, if it changes the config of one.
+    /// The broker that must receive the next call, if that call alters the broker's config.
     pub fn configured_broker(&self) -> Option<BrokerId> {
         self.throttles.pending.front()?.0
     }
@@ -165,12 +166,13 @@ impl CommandExecution {
         }
     }
 
-    /// The call with which to go on after this one has failed: a coordinator may have moved.
+    /// Returns the call to retry after `failed`. It can be an earlier call, because the coordinator
+    /// may have moved.
     pub fn call_to_repeat(&mut self, failed: Call) -> Call {
         if self.coordinator.take().is_some() { Call::FindCoordinator } else { failed }
     }
 
-    /// Checks the arguments as the tool does, and returns the first action.
+    /// Validates the arguments as the real tool does, and returns the first action.
     pub fn first_action(&self) -> NextAction {
         let tools = &self.release.tools;
         let create =
@@ -229,8 +231,10 @@ impl CommandExecution {
                 .with_timeout_ms(timeout_ms)
                 .into(),
             Call::DescribeTopics if knows_elr => {
-                let topics =
-                    self.topics.iter().map(|it| TopicRequest::default().with_name(topic_name(it)));
+                let topics = self
+                    .topics
+                    .iter()
+                    .map(|topic| TopicRequest::default().with_name(topic_name(topic)));
                 m::DescribeTopicPartitionsRequest::default()
                     .with_topics(topics.collect())
                     .with_cursor(self.cursor.clone())
@@ -256,7 +260,7 @@ impl CommandExecution {
             }
             Call::FindCoordinator => {
                 let Command::DeleteGroup { group } = &self.command else {
-                    unreachable!("only a group has a coordinator")
+                    unreachable!("only group commands look up a coordinator")
                 };
                 m::FindCoordinatorRequest::default().with_key(text(group)).into()
             }
@@ -359,7 +363,7 @@ impl CommandExecution {
             | Command::AddVoter { .. }
             | Command::RemoveVoter { .. }
             | Command::ReadBack => {
-                unreachable!("these have tools of their own")
+                unreachable!("these commands are run by separate tools")
             }
             Command::ElectLeaders { partitions, unclean } => {
                 let by_topic = partitions.as_ref().map(|partitions| {
@@ -383,9 +387,11 @@ impl CommandExecution {
                 request.into()
             }
             Command::ListTopics | Command::CheckPartitions(_) | Command::DescribeTopic { .. } => {
-                unreachable!("they only read")
+                unreachable!("read-only commands have no execute call")
             }
-            Command::VerifyReassignment { .. } => unreachable!("it only alters throttles"),
+            Command::VerifyReassignment { .. } => {
+                unreachable!("verifying a reassignment only alters throttles")
+            }
         }
     }
 
@@ -416,39 +422,51 @@ impl CommandExecution {
             (_, Response::FindCoordinator(response)) => Some((response.error_code, None)),
             (_, Response::UnregisterBroker(response)) => Some((response.error_code, None)),
             (_, Response::UpdateFeatures(response)) => {
-                let mut results =
-                    response.results.into_iter().map(|one| (one.error_code, one.error_message));
+                let mut results = response
+                    .results
+                    .into_iter()
+                    .map(|result| (result.error_code, result.error_message));
                 results
                     .find(|(code, _)| *code != error::NONE)
                     .or(Some((response.error_code, response.error_message)))
             }
             (_, Response::DeleteGroups(response)) => {
-                response.results.first().map(|one| (one.error_code, None))
+                response.results.first().map(|result| (result.error_code, None))
             }
-            (_, Response::IncrementalAlterConfigs(response)) => {
-                response.responses.into_iter().next().map(|one| (one.error_code, one.error_message))
-            }
-            (_, Response::CreateTopics(response)) => {
-                response.topics.into_iter().next().map(|one| (one.error_code, one.error_message))
-            }
-            (_, Response::DeleteTopics(response)) => {
-                response.responses.into_iter().next().map(|one| (one.error_code, one.error_message))
-            }
-            (_, Response::CreatePartitions(response)) => {
-                response.results.into_iter().next().map(|one| (one.error_code, one.error_message))
-            }
+            (_, Response::IncrementalAlterConfigs(response)) => response
+                .responses
+                .into_iter()
+                .next()
+                .map(|result| (result.error_code, result.error_message)),
+            (_, Response::CreateTopics(response)) => response
+                .topics
+                .into_iter()
+                .next()
+                .map(|result| (result.error_code, result.error_message)),
+            (_, Response::DeleteTopics(response)) => response
+                .responses
+                .into_iter()
+                .next()
+                .map(|result| (result.error_code, result.error_message)),
+            (_, Response::CreatePartitions(response)) => response
+                .results
+                .into_iter()
+                .next()
+                .map(|result| (result.error_code, result.error_message)),
             (_, Response::AlterPartitionReassignments(response)) => {
                 let results = response.responses.into_iter().flat_map(|topic| topic.partitions);
-                // The tool cancels only what is in progress.
+                // The tool only cancels reassignments that are in progress.
                 let harmless = [error::NONE, error::NO_REASSIGNMENT_IN_PROGRESS];
-                let mut results = results.map(|one| (one.error_code, one.error_message));
+                let mut results = results.map(|result| (result.error_code, result.error_message));
                 results
                     .find(|(code, _)| !harmless.contains(code))
                     .or(Some((response.error_code, response.error_message)))
             }
-            (_, Response::AlterConfigs(response)) => {
-                response.responses.into_iter().next().map(|one| (one.error_code, one.error_message))
-            }
+            (_, Response::AlterConfigs(response)) => response
+                .responses
+                .into_iter()
+                .next()
+                .map(|result| (result.error_code, result.error_message)),
             _ => None,
         }
         .unwrap_or((error::UNKNOWN_SERVER_ERROR, None));
@@ -475,13 +493,13 @@ impl CommandExecution {
         }
     }
 
-    /// Every broker in the new lists must be alive, also one that has its replica already
+    /// Every broker in the target assignment must be alive, even if it already hosts the replica
     /// (`ReassignPartitionsCommand.verifyBrokerIds`).
     fn verify_broker_ids(&self, response: &m::MetadataResponse) -> NextAction {
         let Command::ReassignPartitions { replicas, throttle, .. } = &self.command else {
             return NextAction::Call(Call::ListReassignments);
         };
-        let is_unknown = |id: &&i32| response.brokers.iter().all(|it| it.node_id.0 != **id);
+        let is_unknown = |id: &&i32| response.brokers.iter().all(|broker| broker.node_id.0 != **id);
         match replicas.values().flatten().flatten().filter(is_unknown).min() {
             Some(id) => NextAction::Failed(CommandError::unknown_broker(*id)),
             None if throttle.is_some() => NextAction::Call(Call::ListReassignments),
@@ -509,14 +527,15 @@ impl CommandExecution {
             Command::ListTopics => {
                 NextAction::Done(names.into_iter().map(|name| name + "\n").collect())
             }
-            // A broker in ZooKeeper mode may serve before any controller has told it of the topics.
+            // In ZooKeeper mode, a broker may serve requests before it has received topic metadata
+            // from a controller.
             Command::CheckPartitions(_) if response.brokers.is_empty() => {
                 NextAction::Refuse("a broker has no metadata yet".to_owned())
             }
             Command::CheckPartitions(check) => {
                 self.topics = names;
-                match check.controller_obstacle(response.controller_id) {
-                    Some(obstacle) => NextAction::Refuse(obstacle),
+                match check.controller_blocker(response.controller_id) {
+                    Some(blocker) => NextAction::Refuse(blocker),
                     None if self.topics.is_empty() => NextAction::Done(String::new()),
                     None => NextAction::Call(Call::DescribeConfigs),
                 }
@@ -650,10 +669,13 @@ impl CommandExecution {
         for topic in &response.topics {
             let Some(described) = self.described.get_mut(topic.name.as_str()) else { continue };
             for partition in &mut described.partitions {
-                let ongoing =
-                    topic.partitions.iter().find(|it| it.partition_index == partition.partition);
-                partition.reassignment =
-                    ongoing.map(|it| (it.adding_replicas.clone(), it.removing_replicas.clone()));
+                let ongoing = topic
+                    .partitions
+                    .iter()
+                    .find(|ongoing| ongoing.partition_index == partition.partition);
+                partition.reassignment = ongoing.map(|ongoing| {
+                    (ongoing.adding_replicas.clone(), ongoing.removing_replicas.clone())
+                });
             }
         }
         self.print_descriptions()
@@ -661,8 +683,8 @@ impl CommandExecution {
 
     fn print_descriptions(&mut self) -> NextAction {
         if let Command::CheckPartitions(check) = &self.command {
-            let obstacle = self.described.values().find_map(|topic| check.topic_obstacle(topic));
-            return obstacle.map_or(NextAction::Done(String::new()), NextAction::Refuse);
+            let blocker = self.described.values().find_map(|topic| check.topic_blocker(topic));
+            return blocker.map_or(NextAction::Done(String::new()), NextAction::Refuse);
         }
         let topics: Vec<_> = std::mem::take(&mut self.described).into_values().collect();
         NextAction::Done(describe::topics(self.release, &topics))
@@ -691,8 +713,8 @@ impl CommandExecution {
     }
 }
 
-/// `KafkaAdminClient` retries only if the broker is not the controller or the coordinator. Other
-/// errors are final, even retriable ones. (For elections, that error is final as well.)
+/// `KafkaAdminClient` retries only on NOT_CONTROLLER and coordinator errors. All other errors fail
+/// the call, even retriable ones. (Leader elections are never retried, even on NOT_CONTROLLER.)
 fn error_action(code: i16, message: Option<&StrBytes>) -> NextAction {
     let is_wrong_broker = matches!(
         code,

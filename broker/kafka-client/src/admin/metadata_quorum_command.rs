@@ -1,9 +1,10 @@
 //! `kafka-metadata-quorum --bootstrap-controller`: `describe --status`, `add-controller` and
 //! `remove-controller`.
 //!
-//! It asks the controllers in turn to describe the quorum, which only the leader does, and sends
-//! the change to that one. The directory id of a voter to remove is taken from the description, as
-//! an operator would. Not simulated: DescribeCluster, and so the line with the cluster id.
+//! The tool sends DescribeQuorum to each controller in turn until it reaches the leader, then sends
+//! the voter change to the leader. It takes the directory id of a voter to remove from the quorum
+//! description, as an operator would. DescribeCluster is not simulated, so the output has no
+//! cluster id line.
 
 use bytes::Bytes;
 use kafka_wire::codec::Codec;
@@ -29,12 +30,12 @@ const DESCRIBE: QuorumRequestHeader =
 pub struct MetadataQuorumCommand {
     config: AdminConfig,
     client_id: String,
-    /// The next one to ask comes first.
+    /// The controller addresses, with the next one to try first.
     controllers: Vec<String>,
     connection: Option<(Conn, FrameDecoder)>,
-    /// The request for a change that is in flight, and what is printed if it succeeds.
+    /// The in-flight voter change request, and the output to print if it succeeds.
     change: Option<(QuorumRequestHeader, String)>,
-    /// When the next controller is asked.
+    /// When to try the next controller.
     retry_at: Instant,
     deadline: Instant,
 }
@@ -55,7 +56,7 @@ impl MetadataQuorumCommand {
         }
     }
 
-    /// Returns when the tool needs the next input.
+    /// Handles an input and returns the tool's next wake-up time.
     pub fn handle(&mut self, input: &Input, cx: &mut Cx<'_>) -> Instant {
         let now = cx.now();
         if self.deadline <= now {
@@ -76,7 +77,8 @@ impl MetadataQuorumCommand {
         self.deadline.min(self.retry_at)
     }
 
-    /// `None` if this controller cannot help.
+    /// Handles an input on the current connection. Returns `None` if this controller cannot serve
+    /// the request.
     fn handle_connection(&mut self, input: &Input, cx: &mut Cx<'_>) -> Option<()> {
         match (input, &mut self.connection) {
             (Input::Opened { conn, .. }, _) => {
@@ -132,8 +134,9 @@ impl MetadataQuorumCommand {
                 cx.send(conn, header.request(&self.client_id, &request));
             }
             Command::RemoveVoter { id } => {
-                let listed = quorum.voters.iter().chain(&quorum.observers).find(|it| it.id == id);
-                let voter_directory_id = listed.map_or(Uuid::ZERO, |it| it.directory_id);
+                let listed =
+                    quorum.voters.iter().chain(&quorum.observers).find(|replica| replica.id == id);
+                let voter_directory_id = listed.map_or(Uuid::ZERO, |replica| replica.directory_id);
                 let request =
                     RemoveRaftVoterRequest { cluster_id: None, voter_id: id, voter_directory_id };
                 let output = format!(
@@ -143,8 +146,8 @@ impl MetadataQuorumCommand {
                 cx.send(conn, header.request(&self.client_id, &request));
             }
             Command::CheckQuorum(check) => {
-                let obstacle = check.quorum_obstacle(&quorum);
-                self.exit(obstacle.is_some().into(), obstacle.unwrap_or_default(), None, cx);
+                let blocker = check.quorum_blocker(&quorum);
+                self.exit(blocker.is_some().into(), blocker.unwrap_or_default(), None, cx);
             }
             _ => self.finish(Ok(status(&quorum, &response.nodes)?), cx),
         }

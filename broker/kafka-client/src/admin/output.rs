@@ -1,4 +1,4 @@
-//! The output of the tools of Kafka, for success and failure.
+//! The output of the Kafka command-line tools, on success and on failure.
 //!
 //! Standard output and standard error are combined. Stack traces contain only the exception and its
 //! causes.
@@ -12,12 +12,12 @@ use crate::{Command, errors};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommandError {
-    /// The output before the error.
+    /// The output printed before the error.
     printed: String,
-    /// The class of the exception, or of its cause if the tool throws an `ExecutionException`.
+    /// The exception class, or the class of its cause if the tool throws an `ExecutionException`.
     class: String,
     message: String,
-    /// The cause of the cause, as printed by `Throwable.toString`.
+    /// The nested cause, as printed by `Throwable.toString`.
     cause: Option<String>,
     /// `Throwable.getSuppressed`
     suppressed: Vec<String>,
@@ -39,17 +39,19 @@ impl CommandError {
         Self { printed: String::new(), class, message, cause, suppressed, thrown_by }
     }
 
-    /// The tool rejects its arguments.
+    /// The error for invalid command-line arguments.
     pub fn illegal_argument(message: impl Into<String>) -> Self {
         Self::new("java.lang.IllegalArgumentException", message, ThrownBy::Tool)
     }
 
-    /// A list for `kafka-reassign-partitions` has a broker that is not alive.
+    /// The error for a `kafka-reassign-partitions` assignment that includes a broker that is not
+    /// alive.
     pub fn unknown_broker(id: i32) -> Self {
         Self::new(COMMAND_FAILED, format!("Unknown broker id {id}"), ThrownBy::Tool)
     }
 
-    /// A broker responded with an error. Without a message, the client uses that of the error code.
+    /// An error response from a broker. If it has no message, the client uses the default message
+    /// for the error code.
     pub fn from_broker(code: i16, message: Option<&str>) -> Self {
         let (class, default) = errors::exception_class_and_message(code);
         let class = format!("org.apache.kafka.common.errors.{class}");
@@ -60,7 +62,8 @@ impl CommandError {
         Self { message: message.into(), ..Self::from_broker(error::REQUEST_TIMED_OUT, None) }
     }
 
-    /// A call exceeded its deadline or its number of attempts; `last` is its last error.
+    /// The error for a call that exceeded its deadline or retry limit. `last` is the error from its
+    /// last attempt.
     pub fn timed_out_after(message: String, last: &Self) -> Self {
         Self { cause: Some(last.exception()), ..Self::timed_out(message) }
     }
@@ -71,8 +74,8 @@ impl CommandError {
 
     pub fn disconnected(call: &str, correlation_id: i32, node: BrokerId) -> Self {
         let message = format!(
-            "Cancelled {call} request with correlation id {correlation_id} due to node {node} being \
-             disconnected"
+            "Cancelled {call} request with correlation id {correlation_id} due to node {node} \
+             being disconnected"
         );
         let class = "org.apache.kafka.common.errors.DisconnectException";
         Self::new(class, message, ThrownBy::Call)
@@ -90,7 +93,8 @@ impl CommandError {
 
     /// The lines of the stack trace after the exception itself.
     fn causes(&self) -> String {
-        let suppressed = self.suppressed.iter().map(|one| format!("\tSuppressed: {one}\n"));
+        let suppressed =
+            self.suppressed.iter().map(|exception| format!("\tSuppressed: {exception}\n"));
         let cause = self.cause.iter().map(|cause| format!("Caused by: {cause}\n"));
         suppressed.chain(cause).collect()
     }
@@ -108,7 +112,7 @@ impl CommandError {
 
 const COMMAND_FAILED: &str = "kafka.common.AdminCommandFailedException";
 
-/// What the tool prints before it executes the command.
+/// The warning that the tool prints before it executes the command.
 pub fn initial_warning(command: &Command) -> String {
     match command {
         Command::CreateTopic { topic, .. } if topic.contains(['.', '_']) => {
@@ -121,8 +125,8 @@ pub fn initial_warning(command: &Command) -> String {
     }
 }
 
-/// What a command prints when it has succeeded. (The output of `describe` and of elections is
-/// produced elsewhere.)
+/// The output of a successful command. (The output of `describe` and of leader elections is built
+/// elsewhere.)
 pub fn success_output(command: &Command, release: &'static KafkaRelease) -> String {
     match (command, release.tools.wording) {
         (Command::CreateTopic { .. }, ToolWording::Terse) => String::new(),
@@ -155,7 +159,8 @@ pub fn success_output(command: &Command, release: &'static KafkaRelease) -> Stri
     }
 }
 
-/// The output for elections (partition, error, message), and the exceptions of the failed ones.
+/// Formats leader election results (partition, error, message). Returns the output and the
+/// exceptions for the failed elections.
 pub fn elections_output(
     results: &[(String, i16, Option<String>)],
     unclean: bool,
@@ -207,7 +212,7 @@ fn not_completed(
     format!("Error completing {what} for partition{colon} {partition}: {exception}\n")
 }
 
-/// What a command prints when it fails at this time.
+/// The output of a command that fails at the given time.
 pub fn failure_output(
     command: &Command,
     error: &CommandError,
@@ -216,7 +221,7 @@ pub fn failure_output(
     wall: WallTime,
 ) -> String {
     let exception = error.exception();
-    // The tool waits for a future, which wraps the exception of the call.
+    // The tool waits on a future, which wraps the call's exception.
     let (thrown, message, cause) = match error.thrown_by {
         ThrownBy::Tool => (exception.clone(), error.message.clone(), String::new()),
         ThrownBy::Call => (
@@ -280,11 +285,11 @@ pub fn failure_output(
     format!("{}{text}", error.printed)
 }
 
-/// The election tools throw their exceptions out of `main`.
+/// The election tools let their exceptions propagate out of `main`.
 ///
-/// `PreferredReplicaLeaderElectionCommand` of 2.3 reports each partition given as an argument;
-/// without any, it wraps the exception without a message. `LeaderElectionCommand` of 2.5 has a
-/// message only for timeouts.
+/// `PreferredReplicaLeaderElectionCommand` of 2.3 reports each partition given as an argument; if
+/// no partitions are given, it wraps the exception without a message. `LeaderElectionCommand` of
+/// 2.5 has a message only for timeouts.
 fn elections_failure_output(
     named: Option<&[TopicPartition]>,
     error: &CommandError,
@@ -334,8 +339,8 @@ fn timestamp(wall: WallTime) -> String {
     )
 }
 
-/// Year, month and day of a number of days after 1970-01-01 (proleptic Gregorian calendar; years
-/// begin in March here).
+/// Converts days since 1970-01-01 to year, month and day (proleptic Gregorian calendar; the
+/// algorithm starts each year in March).
 fn civil_date(days: u64) -> (u64, u64, u64) {
     let days = days + 719_468;
     let era = days / 146_097;
@@ -348,7 +353,7 @@ fn civil_date(days: u64) -> (u64, u64, u64) {
     (era * 400 + year_of_era + u64::from(month <= 2), month, day)
 }
 
-/// `retention.ms=1000,cleanup.policy=delete`
+/// Formats configs as `retention.ms=1000,cleanup.policy=delete`.
 pub fn config_list(config: &SortedMap<String, String>) -> String {
     let pairs: Vec<String> = config.iter().map(|(key, value)| format!("{key}={value}")).collect();
     pairs.join(",")

@@ -20,17 +20,17 @@ struct PartitionMove {
     destinations: Vec<BrokerId>,
 }
 
-/// What the tool has learnt, and the changes that it still has to make, one for each request.
+/// The assignments that the tool has looked up and its pending config changes, one per request.
 #[derive(Debug, Default)]
 pub struct ThrottleChanges {
     live_brokers: SortedSet<BrokerId>,
-    /// Of the command's topic, by partition.
+    /// The current replicas of the command's topic, keyed by partition.
     replicas: SortedMap<i32, Vec<BrokerId>>,
-    /// By topic and partition.
+    /// Partition moves, keyed by topic and partition.
     moves: SortedMap<String, SortedMap<i32, PartitionMove>>,
-    /// Each with the broker that has to get it, unless any will do.
+    /// Pending config changes, each with its target broker, or `None` if any broker can handle it.
     pub pending: VecDeque<(Option<BrokerId>, AlterConfigsResource)>,
-    /// What the tool prints about them.
+    /// The tool's output for these changes.
     pub output: String,
 }
 
@@ -55,7 +55,7 @@ impl ThrottleChanges {
         }
     }
 
-    /// Throttles these moves and all that are in progress (`modifyReassignmentThrottle`).
+    /// Throttles the given moves and all moves already in progress (`modifyReassignmentThrottle`).
     pub fn set(&mut self, topic: &str, targets: &SortedMap<i32, Option<Vec<i32>>>, rate: u64) {
         let moves = self.moves.entry(topic.to_owned()).or_default();
         for (number, target) in targets {
@@ -85,10 +85,11 @@ impl ThrottleChanges {
         self.output = format!("The inter-broker throttle limit was set to {rate} B/s\n");
     }
 
-    /// Removes the throttles, unless a partition of any topic still moves (`verifyAssignment`).
+    /// Removes the throttles, unless a partition of any topic is still being reassigned
+    /// (`verifyAssignment`).
     pub fn verify(&mut self, topic: &str) {
         for number in self.replicas.keys() {
-            let is_moving = self.moves.get(topic).is_some_and(|it| it.contains_key(number));
+            let is_moving = self.moves.get(topic).is_some_and(|moves| moves.contains_key(number));
             let state = if is_moving { "still in progress" } else { "completed" };
             self.output += &format!("Reassignment of partition {topic}-{number} is {state}.\n");
         }

@@ -1,10 +1,12 @@
-//! Which batches of a fetch response a `read_committed` consumer drops (`CompletedFetch`).
+//! Determines which batches in a fetch response a `read_committed` consumer discards
+//! (`CompletedFetch`).
 
 use kafka_wire::fetch::PartitionData;
 use kafka_wire::id::{Offset, TransactionResult};
 use kafka_wire::record_batch::{EndTransactionMarker, RecordBatchHeader};
 
-/// The producer ids and first offsets of the aborted transactions whose markers are still ahead.
+/// The producer id and first offset of each aborted transaction whose abort marker has not been
+/// reached yet.
 #[derive(Debug)]
 pub struct AbortedTransactions(Vec<(i64, Offset)>);
 
@@ -18,14 +20,14 @@ impl AbortedTransactions {
         if !header.is_transactional() {
             return header.is_control();
         }
-        let has_begun = |(id, first): &(i64, Offset)| {
+        let has_started = |(id, first): &(i64, Offset)| {
             *id == header.producer_id && *first <= header.last_offset()
         };
         if EndTransactionMarker::read(header, batch)
-            .is_some_and(|it| it.result == TransactionResult::Abort)
+            .is_some_and(|marker| marker.result == TransactionResult::Abort)
         {
-            self.0.retain(|aborted| !has_begun(aborted));
+            self.0.retain(|aborted| !has_started(aborted));
         }
-        header.is_control() || self.0.iter().any(has_begun)
+        header.is_control() || self.0.iter().any(has_started)
     }
 }

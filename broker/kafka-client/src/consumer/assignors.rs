@@ -1,6 +1,6 @@
-//! How the leader of a classic group assigns partitions (`RangeAssignor`,
-//! `CooperativeStickyAssignor`), and the messages that members send through the coordinator for
-//! that (`ConsumerProtocol`).
+//! Partition assignment by the leader of a classic group (`RangeAssignor`,
+//! `CooperativeStickyAssignor`), and the subscription and assignment messages that members exchange
+//! through the coordinator (`ConsumerProtocol`).
 
 use bytes::Bytes;
 use kafka_wire::codec::{Codec, Encoding, Reader};
@@ -48,8 +48,8 @@ fn numbers(topics: Vec<TopicPartitions>) -> SortedSet<i32> {
     topics.into_iter().flat_map(|topic| topic.partitions).collect()
 }
 
-/// What a member tells the leader: the partitions that it keeps during the rebalance, and the
-/// generation in which it has got them.
+/// What a member reports to the group leader: the partitions that it keeps during the rebalance,
+/// and the generation in which they were assigned.
 #[derive(Debug, Default)]
 pub struct Claim {
     pub owned: SortedSet<i32>,
@@ -80,21 +80,22 @@ pub fn decode_assignment(bytes: &Bytes) -> SortedSet<i32> {
     numbers(decode::<Assignment>(bytes).partitions)
 }
 
-/// Each member gets the same number of consecutive partitions, and the first ones one more if there
-/// is a rest.
+/// Assigns each member an equal range of consecutive partitions. If there is a remainder, the first
+/// members get one extra partition each.
 pub fn range(members: usize, partitions: usize) -> Vec<SortedSet<i32>> {
     let mut unassigned = 0..;
     let share = |index| partitions / members + usize::from(index < partitions % members);
     (0..members).map(|index| unassigned.by_ref().take(share(index)).collect()).collect()
 }
 
-/// Members keep their partitions as far as the balance allows. One that has to move is given to
-/// nobody, until its owner has joined again without it (KIP-429).
+/// Members keep their partitions as far as a balanced assignment allows. A partition that must move
+/// stays unassigned until its owner has rejoined without it (KIP-429).
 pub fn cooperative_sticky(members: &[Claim], partitions: usize) -> Vec<SortedSet<i32>> {
-    // Of two members that claim a partition, the later generation has it.
+    // If two members claim a partition, the member with the later generation owns it.
     let mut owners: SortedMap<i32, usize> = SortedMap::new();
     for (index, member) in members.iter().enumerate() {
-        for partition in member.owned.iter().filter(|it| (it.unsigned_abs() as usize) < partitions)
+        for partition in
+            member.owned.iter().filter(|number| (number.unsigned_abs() as usize) < partitions)
         {
             let owner = owners.entry(*partition).or_insert(index);
             if members[*owner].generation < member.generation {
@@ -114,9 +115,11 @@ pub fn cooperative_sticky(members: &[Claim], partitions: usize) -> Vec<SortedSet
         *kept = kept.iter().copied().take(each + usize::from(gets_extra)).collect();
     }
     let kept: SortedSet<i32> = assignments.iter().flatten().copied().collect();
-    let mut counts: Vec<usize> = assignments.iter().map(|it| it.len()).collect();
-    for partition in (0..).take(partitions).filter(|it| !kept.contains(it)) {
-        let index = (0..members.len()).min_by_key(|it| counts[*it]).expect("there are members");
+    let mut counts: Vec<usize> = assignments.iter().map(|assignment| assignment.len()).collect();
+    for partition in (0..).take(partitions).filter(|partition| !kept.contains(partition)) {
+        let index = (0..members.len())
+            .min_by_key(|index| counts[*index])
+            .expect("the group has at least one member");
         counts[index] += 1;
         if owners.get(&partition).is_none_or(|owner| *owner == index) {
             assignments[index].insert(partition);
@@ -129,8 +132,8 @@ pub fn cooperative_sticky(members: &[Claim], partitions: usize) -> Vec<SortedSet
 mod tests {
     use super::*;
 
-    /// Whoever has which partitions, nobody gets one that another member has, and the second
-    /// rebalance assigns all of them evenly and takes none away.
+    /// For any initial ownership, no member is assigned a partition that another member still owns,
+    /// and the second rebalance assigns all partitions evenly without revoking any.
     #[test]
     fn a_cooperative_group_is_balanced_after_two_rebalances() {
         const PARTITIONS: usize = 5;
@@ -139,16 +142,22 @@ mod tests {
                 let owner = |partition: i32| {
                     case / (members + 1).pow(partition.unsigned_abs()) % (members + 1)
                 };
-                let owned_by =
-                    |member| (0..).take(PARTITIONS).filter(|it| owner(*it) == member).collect();
+                let owned_by = |member| {
+                    (0..).take(PARTITIONS).filter(|partition| owner(*partition) == member).collect()
+                };
                 let rebalance = |owned: &[SortedSet<i32>]| {
-                    let claims = owned.iter().map(|it| Claim { owned: it.clone(), generation: 1 });
+                    let claims =
+                        owned.iter().map(|owned| Claim { owned: owned.clone(), generation: 1 });
                     cooperative_sticky(&claims.collect::<Vec<_>>(), PARTITIONS)
                 };
                 let first = rebalance(&(0..members).map(owned_by).collect::<Vec<_>>());
                 let second = rebalance(&first);
                 for member in 0..members {
-                    assert!(first[member].iter().all(|it| [member, members].contains(&owner(*it))));
+                    assert!(
+                        first[member]
+                            .iter()
+                            .all(|partition| [member, members].contains(&owner(*partition)))
+                    );
                     assert!(first[member].is_subset(&second[member]), "{first:?} {second:?}");
                     assert!(second[member].len().abs_diff(PARTITIONS / members) <= 1);
                 }

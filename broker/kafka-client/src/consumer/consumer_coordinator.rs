@@ -1,14 +1,15 @@
-//! A member of a group with the classic protocol (`ConsumerCoordinator`, `AbstractCoordinator`).
+//! Group membership with the classic protocol (`ConsumerCoordinator`, `AbstractCoordinator`).
 //!
 //! ```text
 //!   Commit ─► Join ─► Sync ─► Stable ── closed ──► LastCommit ─► Leave ─► Left
 //!     ▲        ▲               │ │
 //!     │        └── removed ────┘ │
-//!     └─ a rebalance has begun ──┘
+//!     └─ a rebalance starts ─────┘
 //! ```
-//! A stable member that has lost its coordinator goes on reading, even when the group has given its
-//! partitions to others. In a rebalance an eager member gives up all partitions. A cooperative one
-//! goes on reading, gives up those that its new assignment lacks, and then joins again (KIP-429).
+//! A stable member that loses its coordinator continues to consume, even after the group has
+//! reassigned its partitions. In a rebalance, an eager member revokes all its partitions. A
+//! cooperative member continues to consume, revokes only the partitions missing from its new
+//! assignment, and then rejoins (KIP-429).
 
 use kafka_wire::messages as m;
 use kafka_wire::messages::StrBytes;
@@ -30,7 +31,7 @@ const PROTOCOL_TYPE: &str = "consumer";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// Commits the positions before the partitions may be given to others.
+    /// The member commits its positions before its partitions can be reassigned.
     Commit,
     Join,
     Sync,
@@ -47,15 +48,15 @@ pub struct ConsumerCoordinator {
     phase: Phase,
     /// The phase in which the last commit was sent.
     committed_in: Phase,
-    /// Whether the next `poll` begins a rebalance. Heartbeats go on until then.
+    /// Whether the next `poll` starts a rebalance. Heartbeats continue until then.
     needs_rejoin: bool,
     /// The assignment that the next `poll` applies.
     assignment: Option<SortedSet<i32>>,
-    /// The member id with which it has to leave, because the application does not poll.
+    /// The member id to send in LeaveGroup after the application stopped polling.
     abandoned_id: Option<StrBytes>,
-    /// Of the group's leader: the assignments that it has computed.
+    /// Group leader only: the computed assignments.
     computed: Vec<SyncGroupRequestAssignment>,
-    /// Of the group's leader: the number of partitions that it has assigned.
+    /// Group leader only: the number of partitions assigned.
     assigned_partitions: Option<usize>,
     next_heartbeat: Instant,
     heartbeat_sent_at: Instant,
@@ -88,18 +89,19 @@ impl ConsumerCoordinator {
         StrBytes::from_static_str(if self.is_cooperative { "cooperative-sticky" } else { "range" })
     }
 
-    /// A static member does not leave, so that it finds its partitions after a restart.
+    /// A static member does not leave the group, so that it gets its partitions back after a
+    /// restart.
     fn leaving_phase(&self) -> Phase {
         if self.member.instance_id.is_some() { Phase::Left } else { Phase::Leave }
     }
 
-    /// The application has to finish its work before it loses partitions.
+    /// The application must finish processing before its partitions are revoked.
     fn may_join(&self, application: &Application<'_>) -> bool {
         application.is_settled
             || application.is_polling && self.is_cooperative && self.member.is_reading()
     }
 
-    /// It is no longer a member.
+    /// Resets the generation after the consumer has lost its group membership.
     fn reset_generation(&mut self) {
         self.member.member_id = StrBytes::default();
         self.member.generation = -1;
@@ -141,18 +143,19 @@ impl ConsumerCoordinator {
         }
     }
 
-    /// `partitions` is the number of partitions of the topic.
+    /// Handles a JoinGroup response. `partitions` is the topic's partition count.
     fn joined(&mut self, body: &m::JoinGroupResponse, partitions: usize) {
         self.member.member_id = body.member_id.detached();
         self.member.generation = body.generation_id;
         self.phase = Phase::Sync;
         self.assigned_partitions = (body.leader == body.member_id).then_some(partitions);
-        // A static leader that has restarted finds its assignment as it was (KIP-814).
+        // When a static group leader restarts, the existing assignment is kept (KIP-814).
         let mut members =
             if body.skip_assignment { Vec::new() } else { Vec::from_iter(&body.members) };
         members.sort_by_key(|member| &member.member_id);
         let assignments = if self.is_cooperative {
-            let claims: Vec<_> = members.iter().map(|it| Claim::decode(&it.metadata)).collect();
+            let claims: Vec<_> =
+                members.iter().map(|member| Claim::decode(&member.metadata)).collect();
             assignors::cooperative_sticky(&claims, partitions)
         } else {
             assignors::range(members.len(), partitions)
@@ -166,7 +169,7 @@ impl ConsumerCoordinator {
     }
 
     fn heartbeat_accepted(&self, cx: &mut Cx<'_>) {
-        // A rebalance may begin at once, and waits for this member only for its poll interval.
+        // A rebalance may start immediately, and waits only `max.poll.interval.ms` for this member.
         let config = &self.member.config;
         let session_end =
             self.heartbeat_sent_at + config.session_timeout.min(config.poll_interval_max);
@@ -200,7 +203,7 @@ impl GroupMember for ConsumerCoordinator {
     fn may_consume(&self) -> bool {
         let keeps_partitions = match self.phase {
             Phase::Stable if self.is_cooperative => {
-                self.assignment.as_ref().is_none_or(|it| self.member.owns_only(it))
+                self.assignment.as_ref().is_none_or(|assignment| self.member.owns_only(assignment))
             }
             Phase::Stable => !self.needs_rejoin,
             Phase::Commit | Phase::Join | Phase::Sync => self.is_cooperative,
@@ -214,7 +217,7 @@ impl GroupMember for ConsumerCoordinator {
 
     fn poll(&mut self, application: &Application<'_>, metadata: &mut Metadata, cx: &mut Cx<'_>) {
         if self.phase == Phase::Join && metadata.partitions().is_empty() {
-            // The leader of the group has to know the partitions.
+            // The group leader needs the topic's partition metadata.
             metadata.request_update();
         }
         if self.phase != Phase::Stable || !application.is_polling {
@@ -229,9 +232,9 @@ impl GroupMember for ConsumerCoordinator {
             self.assignment = None;
             self.needs_rejoin |= is_revoking;
         }
-        // The leader of the group assigns all partitions again if there are more.
+        // The group leader triggers a rebalance if partitions were added.
         self.needs_rejoin |=
-            self.assigned_partitions.is_some_and(|it| it != metadata.partitions().len());
+            self.assigned_partitions.is_some_and(|count| count != metadata.partitions().len());
         if self.needs_rejoin && self.may_join(application) {
             let commits = self.member.config.auto_commit.is_some()
                 && !self.member.positions(application).is_empty();
@@ -239,7 +242,8 @@ impl GroupMember for ConsumerCoordinator {
         }
     }
 
-    /// `AbstractCoordinator.handlePollTimeoutExpiry`. A static member only falls silent.
+    /// `AbstractCoordinator.handlePollTimeoutExpiry`. A static member only stops sending
+    /// heartbeats.
     fn poll_timer_expired(&mut self, cx: &mut Cx<'_>) {
         if self.sends_heartbeats() {
             cx.emit(KafkaClientEvent::PollTimerExpired { group: self.member.config.id.clone() });
@@ -322,9 +326,9 @@ impl GroupMember for ConsumerCoordinator {
         let now = cx.now();
         self.last_response = now;
         match response {
-            // An earlier commit, which lacks the latest positions.
+            // This response is for an earlier commit, which did not include the latest positions.
             Response::OffsetCommit(_) if self.committed_in != self.phase => {}
-            // Without a commit, records are consumed again. That does not stop the rebalance.
+            // If the commit failed, records are consumed again, but the rebalance proceeds.
             Response::OffsetCommit(_) if self.phase == Phase::Commit => self.phase = Phase::Join,
             Response::OffsetCommit(_) if self.phase == Phase::LastCommit => {
                 self.phase = self.leaving_phase();
@@ -368,7 +372,7 @@ impl GroupMember for ConsumerCoordinator {
         }
     }
 
-    /// For `session.timeout.ms`.
+    /// Whether the coordinator has not responded for `session.timeout.ms`.
     fn is_coordinator_silent(&self, now: Instant) -> bool {
         self.sends_heartbeats() && self.last_response + self.member.config.session_timeout <= now
     }

@@ -18,9 +18,9 @@ const BYTES_MAX: i32 = 50 << 20;
 #[derive(Debug, Default)]
 pub struct FetchSessionHandler {
     id: i32,
-    /// 0 for a full request.
+    /// The session epoch; 0 for a full fetch request.
     epoch: i32,
-    /// By which the session names the topic; `ZERO` for its name.
+    /// The topic id that the session uses; `ZERO` if it identifies the topic by name.
     topic_id: Uuid,
     /// All partitions to fetch from this broker.
     partitions: SortedSet<i32>,
@@ -113,7 +113,8 @@ impl FetchSessionHandler {
         }
     }
 
-    /// After an error of the session, the next request begins a new one.
+    /// Handles the session fields of a response. After a session error, the next request starts a
+    /// new session.
     pub fn handle_response(&mut self, error: i16, id: i32) {
         self.is_in_flight = false;
         if error != error::NONE {
@@ -131,7 +132,7 @@ impl FetchSessionHandler {
         }
     }
 
-    /// The request has failed: the next one begins a new session.
+    /// Handles a failed request: the next request starts a new session.
     pub fn handle_error(&mut self) {
         self.is_in_flight = false;
         self.epoch = 0;

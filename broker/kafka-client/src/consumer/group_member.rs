@@ -1,8 +1,8 @@
-//! What the members of a group have in common, whichever protocol they speak: the coordinator, the
-//! partitions that they have got, and the offsets of those.
+//! Member state shared by both group protocols: the coordinator, the assigned partitions and their
+//! offsets.
 //!
-//! All members subscribe to the same topic. After an error that the Java client throws to the
-//! application, the consumer tries again.
+//! All members subscribe to the same topic. Where the Java client would throw an error to the
+//! application, this consumer retries.
 
 use std::fmt::Debug;
 
@@ -35,13 +35,14 @@ pub enum GroupRequest {
 /// The next offset of a partition, and the epoch of the batch before it.
 pub type CommittedOffset = (Offset, LeaderEpoch);
 
-/// By partition.
+/// Offsets to commit, keyed by partition.
 pub type Positions = SortedMap<i32, CommittedOffset>;
 
-/// The application of a consumer. Its partitions only change while it calls `poll`.
+/// The state of the consumer application. The assignment changes only while the application is in
+/// `poll`.
 pub struct Application<'a> {
     pub is_polling: bool,
-    /// It polls, and is done with all records that it has got.
+    /// Whether the application is polling and has finished processing all records it received.
     pub is_settled: bool,
     pub positions: &'a dyn Fn() -> Positions,
 }
@@ -49,15 +50,15 @@ pub struct Application<'a> {
 #[derive(Debug)]
 pub enum AssignmentChange {
     Revoked(SortedSet<i32>),
-    /// The consumer has these partitions and no others. It continues the new ones at their
-    /// committed offsets, if they have any.
+    /// The consumer's complete new assignment. Newly assigned partitions resume from their
+    /// committed offsets, if any.
     Assigned {
         kept: SortedSet<i32>,
         added: SortedMap<i32, Option<CommittedOffset>>,
     },
 }
 
-/// One of the two group protocols.
+/// The interface that both group protocols implement.
 pub trait GroupMember: Debug + Send {
     fn membership(&self) -> &Membership;
 
@@ -66,16 +67,16 @@ pub trait GroupMember: Debug + Send {
     /// Whether `poll` may return records.
     fn may_consume(&self) -> bool;
 
-    /// Does what has waited for the application or for metadata.
+    /// Performs any work that was waiting for the application or for metadata.
     fn poll(&mut self, application: &Application<'_>, metadata: &mut Metadata, cx: &mut Cx<'_>);
 
-    /// The application has not called `poll` for `max.poll.interval.ms`.
+    /// Called when the application has not called `poll` for `max.poll.interval.ms`.
     fn poll_timer_expired(&mut self, cx: &mut Cx<'_>);
 
-    /// The next request for a known coordinator, if it is time for one.
+    /// The next request to send to a known coordinator, if one is due.
     fn next_request(&self, application: &Application<'_>, now: Instant) -> Option<GroupRequest>;
 
-    /// Builds a request for the coordinator that will be sent at once.
+    /// Builds a coordinator request, which the caller sends immediately.
     fn build(
         &mut self,
         request: GroupRequest,
@@ -83,7 +84,7 @@ pub trait GroupMember: Debug + Send {
         cx: &mut Cx<'_>,
     ) -> Request;
 
-    /// Handles a response whose error is `code`.
+    /// Handles a response with error code `code`.
     fn handle_response(
         &mut self,
         request: GroupRequest,
@@ -93,17 +94,18 @@ pub trait GroupMember: Debug + Send {
         cx: &mut Cx<'_>,
     );
 
-    /// Looks for the coordinator again.
+    /// Starts coordinator rediscovery.
     fn coordinator_failed(&mut self, now: Instant);
 
-    /// Whether the coordinator has not answered for so long that its connection is to be closed.
+    /// Whether the coordinator has been unresponsive for so long that the connection should be
+    /// closed.
     fn is_coordinator_silent(&self, now: Instant) -> bool;
 
-    /// The next time after `now` at which a request is due. What is due already waits for a
-    /// connection, a response or the application.
+    /// The next time after `now` at which a request is due. Requests that are already due are
+    /// waiting for a connection, a response or the application.
     fn wake_at(&self, now: Instant) -> Instant;
 
-    /// Begins to leave the group, so that the others need not wait for the end of the session.
+    /// Starts leaving the group, so that the other members need not wait for the session timeout.
     fn close(&mut self);
 
     fn has_left(&self) -> bool;
@@ -115,12 +117,13 @@ pub struct Membership {
     pub topic: m::TopicName,
     pub release: &'static KafkaRelease,
     retry_backoff: Duration,
-    /// Whether the previous owner of a partition may have offsets in a transaction (KIP-447).
+    /// Whether the previous owner of a partition may have pending transactional offset commits
+    /// (KIP-447).
     requires_stable_offsets: bool,
-    /// The connection to the coordinator. It is not used for other requests, which would have to
-    /// wait until all members have joined.
+    /// The dedicated connection to the coordinator. Other requests do not use it, because they
+    /// would be blocked behind JoinGroup until all members have joined.
     pub coordinator: Option<BrokerId>,
-    /// Requests without a response.
+    /// Requests that are awaiting a response.
     pub in_flight: Vec<GroupRequest>,
     pub retry_at: Instant,
     pub member_id: StrBytes,
@@ -131,15 +134,15 @@ pub struct Membership {
     pub next_commit: Instant,
     /// The partitions that the consumer reads; `None` if what it has read last belongs to others.
     reading: Option<SortedSet<i32>>,
-    /// The partitions that it will read when it knows their committed offsets.
+    /// Assigned partitions whose committed offsets must be fetched before consumption starts.
     awaiting_offsets: SortedSet<i32>,
-    /// Whether those have changed since the last OffsetFetch was sent.
+    /// Whether `awaiting_offsets` changed since the last OffsetFetch was sent.
     is_offset_fetch_outdated: bool,
-    /// What the consumer has not applied yet.
+    /// Assignment changes that the consumer has not applied yet.
     pub changes: Vec<AssignmentChange>,
 }
 
-/// The coordinator.
+/// Communication with the coordinator.
 impl Membership {
     pub fn new(
         client: &ClientConfig,
@@ -175,7 +178,7 @@ impl Membership {
         self.in_flight.contains(&request)
     }
 
-    /// The first of these requests that is due, and not in flight.
+    /// Returns the first of these requests that is due and not already in flight.
     pub fn first_due<const N: usize>(
         &self,
         requests: [(GroupRequest, bool); N],
@@ -192,7 +195,7 @@ impl Membership {
         }
     }
 
-    /// Reports the outcome of a request, and returns its error.
+    /// Reports the outcome of a request, and returns its error code.
     pub fn response_received(
         &mut self,
         request: GroupRequest,
@@ -225,8 +228,8 @@ impl Membership {
         self.back_off(now);
     }
 
-    /// What a producer needs to commit offsets for this member (`ConsumerGroupMetadata`). Before
-    /// 2.5 (KIP-447), it only names the group.
+    /// The group metadata that a producer needs to commit offsets for this member
+    /// (`ConsumerGroupMetadata`). Before 2.5 (KIP-447), it contains only the group id.
     pub fn group_metadata(&self) -> m::TxnOffsetCommitRequest {
         let commit = m::TxnOffsetCommitRequest::default().with_group_id(self.group_id());
         if !self.release.has_api(Api::TxnOffsetCommit, 3) {
@@ -245,7 +248,7 @@ impl Membership {
         self.reading.is_some()
     }
 
-    /// The partitions that it has got and not given up.
+    /// The partitions that this member currently owns.
     pub fn owned(&self) -> SortedSet<i32> {
         self.reading.iter().flatten().chain(&self.awaiting_offsets).copied().collect()
     }
@@ -254,19 +257,21 @@ impl Membership {
         self.owned().is_subset(partitions)
     }
 
-    /// Gives up all other partitions.
+    /// Revokes all partitions that are not in `partitions`.
     pub fn keep_only(&mut self, partitions: &SortedSet<i32>) {
         let revoked: SortedSet<_> = self.owned().difference(partitions).copied().collect();
         if revoked.is_empty() {
             return;
         }
-        self.reading.iter_mut().for_each(|it| it.retain(|one| partitions.contains(one)));
-        self.awaiting_offsets.retain(|one| partitions.contains(one));
+        self.reading
+            .iter_mut()
+            .for_each(|reading| reading.retain(|partition| partitions.contains(partition)));
+        self.awaiting_offsets.retain(|partition| partitions.contains(partition));
         self.is_offset_fetch_outdated = true;
         self.changes.push(AssignmentChange::Revoked(revoked));
     }
 
-    /// The member has exactly these partitions from now on.
+    /// Replaces the member's assignment with `partitions`.
     pub fn assign(&mut self, partitions: &SortedSet<i32>, now: Instant) {
         self.keep_only(partitions);
         let added: Vec<_> = partitions.difference(&self.owned()).copied().collect();
@@ -278,14 +283,14 @@ impl Membership {
         }
     }
 
-    /// The partitions may belong to others now, so it is too late for a commit.
+    /// Drops all partitions without a commit, because they may already belong to other members.
     pub fn lose_partitions(&mut self) {
         self.reading = None;
         self.awaiting_offsets.clear();
         self.is_offset_fetch_outdated = true;
     }
 
-    /// Reads all partitions again from their committed offsets.
+    /// Rewinds all partitions to their committed offsets.
     pub fn rewind(&mut self) {
         self.awaiting_offsets.extend(self.reading.take().into_iter().flatten());
         self.is_offset_fetch_outdated = true;
@@ -303,7 +308,8 @@ impl Membership {
         !self.awaiting_offsets.is_empty()
     }
 
-    /// Members of the classic protocol name only their group.
+    /// Builds an OffsetFetch request. With the classic protocol, it identifies only the group, not
+    /// the member.
     pub fn offset_fetch(&mut self, names_member: bool) -> Request {
         self.is_offset_fetch_outdated = false;
         let partitions = self.awaiting_offsets.to_vec();
@@ -336,18 +342,20 @@ impl Membership {
     }
 
     fn restart_commit_timer(&mut self, now: Instant) {
-        self.next_commit = self.config.auto_commit.map_or(Instant::NEVER, |it| now + it);
+        self.next_commit =
+            self.config.auto_commit.map_or(Instant::NEVER, |interval| now + interval);
     }
 
     pub fn is_commit_due(&self, application: &Application<'_>, now: Instant) -> bool {
         self.next_commit <= now && application.is_settled && self.is_reading()
     }
 
-    /// The positions in the partitions that it reads.
+    /// The current positions of the partitions being consumed.
     pub fn positions(&self, application: &Application<'_>) -> Positions {
         let mut positions = (application.positions)();
-        positions
-            .retain(|partition, _| self.reading.as_ref().is_some_and(|it| it.contains(partition)));
+        positions.retain(|partition, _| {
+            self.reading.as_ref().is_some_and(|reading| reading.contains(partition))
+        });
         positions
     }
 
@@ -383,29 +391,30 @@ impl Membership {
     }
 }
 
-/// The partitions of a response in either of its forms, each with its offset and its error.
+/// Returns each partition of a response with its offset and error code. Handles both response
+/// formats.
 fn fetched_offsets(
     response: &m::OffsetFetchResponse,
 ) -> impl Iterator<Item = (i32, CommittedOffset, i16)> {
     let committed = |offset, epoch| (Offset(offset), LeaderEpoch(epoch));
-    let alone = response.topics.iter().flat_map(|topic| &topic.partitions).map(move |it| {
+    let alone = response.topics.iter().flat_map(|topic| &topic.partitions).map(move |partition| {
         (
-            it.partition_index,
-            committed(it.committed_offset, it.committed_leader_epoch),
-            it.error_code,
+            partition.partition_index,
+            committed(partition.committed_offset, partition.committed_leader_epoch),
+            partition.error_code,
         )
     });
     let topics = response.groups.iter().flat_map(|group| &group.topics);
-    alone.chain(topics.flat_map(|topic| &topic.partitions).map(move |it| {
+    alone.chain(topics.flat_map(|topic| &topic.partitions).map(move |partition| {
         (
-            it.partition_index,
-            committed(it.committed_offset, it.committed_leader_epoch),
-            it.error_code,
+            partition.partition_index,
+            committed(partition.committed_offset, partition.committed_leader_epoch),
+            partition.error_code,
         )
     }))
 }
 
-/// The error of a response, or of the first partition that has one.
+/// The top-level error code of a response, or else the first partition-level error.
 fn error_of(response: &Response) -> i16 {
     let is_error = |code: &i16| *code != error::NONE;
     match response {
@@ -416,12 +425,12 @@ fn error_of(response: &Response) -> i16 {
         Response::ConsumerGroupHeartbeat(body) => body.error_code,
         Response::OffsetFetch(body) => {
             let of_partitions = fetched_offsets(body).map(|(.., code)| code);
-            let mut codes = of_partitions.chain(body.groups.iter().map(|it| it.error_code));
+            let mut codes = of_partitions.chain(body.groups.iter().map(|group| group.error_code));
             codes.find(is_error).unwrap_or(body.error_code)
         }
         Response::OffsetCommit(body) => {
             let partitions = body.topics.iter().flat_map(|topic| &topic.partitions);
-            partitions.map(|it| it.error_code).find(is_error).unwrap_or(error::NONE)
+            partitions.map(|partition| partition.error_code).find(is_error).unwrap_or(error::NONE)
         }
         _ => error::NONE,
     }
@@ -436,8 +445,8 @@ pub fn milliseconds(duration: Duration) -> i32 {
     i32::try_from(duration.as_millis()).unwrap_or(i32::MAX)
 }
 
-/// The id of the separate connection to a coordinator, as in the Java client. For such an id,
-/// that of its broker.
+/// Maps a broker id to the id of the dedicated coordinator connection, as in the Java client. Also
+/// maps such a connection id back to the broker id.
 pub fn coordinator_connection(broker: BrokerId) -> BrokerId {
     BrokerId(i32::MAX - broker.0)
 }

@@ -1,4 +1,4 @@
-//! A member of a group with the consumer protocol of KIP-848 (`ConsumerMembershipManager`,
+//! Group membership with the KIP-848 consumer protocol (`ConsumerMembershipManager`,
 //! `ConsumerHeartbeatRequestManager`).
 //!
 //! ```text
@@ -7,9 +7,9 @@
 //!      │        ▼                                         │ has left
 //!      └───── Fenced ◄────────────────────────────────────┘
 //! ```
-//! The coordinator names the member's partitions in its answers to heartbeats. In the next `poll`
-//! the member stops reading those that it loses, commits, and acknowledges with a heartbeat. It
-//! reads the others all the time, also without a coordinator.
+//! The coordinator sends the member's assignment in heartbeat responses. In the next `poll`, the
+//! member stops consuming the revoked partitions, commits, and acknowledges the assignment with a
+//! heartbeat. It consumes its other partitions throughout, even without a coordinator.
 
 use kafka_wire::id::Uuid;
 use kafka_wire::messages as m;
@@ -24,19 +24,19 @@ use crate::event::KafkaClientEvent;
 use crate::metadata::Metadata;
 use crate::{Cx, GroupProtocol};
 
-/// After a fatal error a consumer is useless. The application creates another one this much later.
+/// How long the application waits before it replaces a consumer that had a fatal error.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 
-/// Partitions by the id of their topic. A topic that is created again has another one.
+/// Partitions keyed by topic id. A recreated topic has a new id.
 type Assignment = SortedMap<Uuid, SortedSet<i32>>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Joining,
     Member,
-    /// It has to leave, because the application does not poll.
+    /// The member must leave the group because the application stopped polling.
     Stale,
-    /// It has lost its partitions, and joins again when the application knows that.
+    /// The member lost its partitions, and rejoins once the application has been notified.
     Fenced,
     LastCommit,
     Leave,
@@ -48,7 +48,7 @@ enum Phase {
 struct Reconciliation {
     assignment: Assignment,
     positions: Positions,
-    /// Until when the commit is repeated.
+    /// The deadline for retrying the commit.
     deadline: Instant,
 }
 
@@ -58,21 +58,22 @@ pub struct MembershipManager {
     phase: Phase,
     /// The latest assignment from the coordinator; `None` before the first.
     target: Option<Assignment>,
-    /// Whether the coordinator waits for an acknowledgement of it.
+    /// Whether the coordinator is waiting for the member to acknowledge `target`.
     is_target_new: bool,
     current: Assignment,
     reconciliation: Option<Reconciliation>,
-    /// Whether the commit in flight is the one for which a reconciliation or the end waits.
+    /// Whether a reconciliation or shutdown is waiting for the in-flight commit.
     awaits_commit: bool,
-    /// Whether it has to give up partitions when the application has finished its work.
+    /// Whether the member must revoke partitions once the application finishes processing.
     awaits_application: bool,
-    /// Whether the next heartbeat has all fields, and whether it has the partitions.
+    /// Whether the next heartbeat includes all fields. `sends_partitions` does the same for the
+    /// owned partitions.
     sends_all_fields: bool,
     sends_partitions: bool,
     is_heartbeat_unanswered: bool,
     next_heartbeat: Instant,
     heartbeat_sent_at: Instant,
-    /// When the last heartbeat was sent after which it had nothing to give up.
+    /// The send time of the last heartbeat that left the member with nothing to revoke.
     reconciled_at: Instant,
 }
 
@@ -118,13 +119,14 @@ impl MembershipManager {
         self.repeat_heartbeat();
     }
 
-    /// The coordinator may have missed the last heartbeat, or this member its answer.
+    /// Prepares to resend the heartbeat, because the last request or its response may have been
+    /// lost.
     fn repeat_heartbeat(&mut self) {
         self.sends_all_fields = true;
         self.next_heartbeat = Instant::ZERO;
     }
 
-    /// Begins to apply the target, as far as its topics are known (`maybeReconcile`).
+    /// Starts applying the target assignment for the topics that have metadata (`maybeReconcile`).
     fn maybe_reconcile(
         &mut self,
         application: &Application<'_>,
@@ -161,7 +163,7 @@ impl MembershipManager {
     }
 
     fn acknowledge(&mut self, assignment: Assignment, now: Instant) {
-        // A member that waits for the metadata of its topic does not know its partitions yet.
+        // A member that is still waiting for topic metadata does not know its partitions yet.
         if !assignment.is_empty() || self.target.as_ref().is_some_and(Assignment::is_empty) {
             self.member.assign(&numbers(&assignment), now);
         }
@@ -202,8 +204,11 @@ impl MembershipManager {
         self.next_heartbeat = self.next_heartbeat.min(self.heartbeat_sent_at + interval);
         if let Some(assignment) = body.assignment {
             let topics = assignment.topic_partitions.into_iter();
-            let target =
-                Some(topics.map(|it| (it.topic_id, it.partitions.into_iter().collect())).collect());
+            let target = Some(
+                topics
+                    .map(|topic| (topic.topic_id, topic.partitions.into_iter().collect()))
+                    .collect(),
+            );
             self.is_target_new |= target != self.target;
             self.target = target;
         }
@@ -213,7 +218,8 @@ impl MembershipManager {
         {
             self.reconciled_at = self.heartbeat_sent_at;
         }
-        // It is also removed if it does not give up a partition within its poll interval.
+        // The member is also removed if it fails to revoke a partition within
+        // `max.poll.interval.ms`.
         let config = &self.member.config;
         let session_end = (self.heartbeat_sent_at + config.session_timeout)
             .min(self.reconciled_at + config.poll_interval_max);
@@ -244,11 +250,11 @@ impl MembershipManager {
         }
     }
 
-    fn commit_answered(&mut self, code: i16, now: Instant) {
+    fn handle_commit_response(&mut self, code: i16, now: Instant) {
         if !std::mem::take(&mut self.awaits_commit) {
             return;
         }
-        // After STALE_MEMBER_EPOCH, the answer to a heartbeat brings the new epoch.
+        // After STALE_MEMBER_EPOCH, the next heartbeat response supplies the new epoch.
         let is_retriable = matches!(
             code,
             error::STALE_MEMBER_EPOCH
@@ -260,14 +266,14 @@ impl MembershipManager {
         if self.phase == Phase::LastCommit {
             self.phase = Phase::Leave;
         } else if let Some(done) =
-            self.reconciliation.take_if(|it| !is_retriable || it.deadline <= now)
+            self.reconciliation.take_if(|pending| !is_retriable || pending.deadline <= now)
         {
             self.acknowledge(done.assignment, now);
         }
     }
 }
 
-/// A consumer chooses its own, and keeps it (KIP-1082).
+/// Generates a member id. The consumer chooses its own id and keeps it (KIP-1082).
 fn new_member_id(cx: &mut Cx<'_>) -> m::StrBytes {
     Uuid::random(cx.rng("member id")).to_string().into()
 }
@@ -344,15 +350,18 @@ impl GroupMember for MembershipManager {
                 if self.phase == Phase::Stale {
                     self.phase = Phase::Fenced;
                 }
-                // A static member keeps its partitions until its session ends.
+                // A static member keeps its partitions until its session expires.
                 self.heartbeat(if self.member.instance_id.is_some() { -2 } else { -1 }).into()
             }
             GroupRequest::OffsetFetch => self.member.offset_fetch(true),
             GroupRequest::OffsetCommit => {
                 self.awaits_commit =
                     self.reconciliation.is_some() || self.phase == Phase::LastCommit;
-                let mut positions =
-                    self.reconciliation.as_ref().map(|it| it.positions.clone()).unwrap_or_default();
+                let mut positions = self
+                    .reconciliation
+                    .as_ref()
+                    .map(|pending| pending.positions.clone())
+                    .unwrap_or_default();
                 if application.is_settled {
                     positions.extend(self.member.positions(application));
                 }
@@ -387,7 +396,7 @@ impl GroupMember for MembershipManager {
                     _ => self.heartbeat_rejected(code, cx),
                 };
             }
-            Response::OffsetCommit(_) => self.commit_answered(code, now),
+            Response::OffsetCommit(_) => self.handle_commit_response(code, now),
             Response::OffsetFetch(body) if code == error::NONE && self.phase == Phase::Member => {
                 self.member.offsets_fetched(&body);
             }
@@ -416,7 +425,7 @@ impl GroupMember for MembershipManager {
         }
     }
 
-    /// It does not know the session timeout, and waits for `request.timeout.ms`.
+    /// The member does not know the session timeout, so it relies on `request.timeout.ms`.
     fn is_coordinator_silent(&self, _: Instant) -> bool {
         false
     }

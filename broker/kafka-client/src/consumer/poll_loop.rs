@@ -1,5 +1,6 @@
-//! The application of a consumer: it calls `poll`, gets at most `max.poll.records`, and processes
-//! them before it polls again. What is fetched in the meantime waits in a buffer (`FetchBuffer`).
+//! The consumer application's poll loop: it calls `poll`, receives at most `max.poll.records`
+//! records, and processes them before polling again. Records fetched in the meantime are buffered
+//! (`FetchBuffer`).
 
 use std::collections::VecDeque;
 
@@ -10,11 +11,11 @@ use machine::{Duration, Instant};
 
 use super::aborted_transactions::AbortedTransactions;
 
-/// The records of one partition that the application has not got yet.
+/// Fetched records from one partition that have not been delivered to the application yet.
 #[derive(Debug)]
 pub struct CompletedFetch {
     pub partition: i32,
-    /// They are dropped if this is no longer the position.
+    /// The expected position. The records are discarded if the consumer's position differs.
     pub offset: Offset,
     pub records: Bytes,
     pub aborted: AbortedTransactions,
@@ -30,9 +31,9 @@ impl CompletedFetch {
 #[derive(Debug, Default)]
 pub struct PollLoop {
     pub buffer: VecDeque<CompletedFetch>,
-    /// When it is done with the records of the last `poll`.
+    /// When the application finishes processing the records from the last `poll`.
     pub busy_until: Instant,
-    /// When the last `poll` returned; `None` during a call.
+    /// When the last `poll` returned; `None` while the application is in `poll`.
     away_since: Option<Instant>,
 }
 
@@ -45,7 +46,7 @@ impl PollLoop {
         self.away_since = if is_polling { None } else { self.away_since.or(Some(now)) };
     }
 
-    /// When the application will not have polled for `interval`.
+    /// The time at which the application will have gone `interval` without polling.
     pub fn poll_deadline(&self, interval: Duration) -> Instant {
         self.away_since.map_or(Instant::NEVER, |since| since + interval)
     }

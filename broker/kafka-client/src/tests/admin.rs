@@ -1,4 +1,4 @@
-//! Admin tools: their exact output, and how long they retry.
+//! Tests of the admin tools' exact output and retry duration.
 
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kafka_wire::messages as m;
@@ -27,8 +27,8 @@ fn create(topic: &str, partitions: i32, replication_factor: i16) -> Command {
     }
 }
 
-/// Runs a command. After the metadata, each of these responses answers the oldest open request.
-/// Returns the output and the exit code.
+/// Runs a command. After the metadata exchange, each of `responses` is sent for the oldest pending
+/// request. Returns the output and the exit code.
 fn run(
     release: &'static KafkaRelease,
     command: Command,
@@ -36,19 +36,19 @@ fn run(
 ) -> (String, i32) {
     let mut test = KafkaClientHarness::new(release, tool(command));
     if !responses.is_empty() {
-        let mut conns = vec![test.introduce(metadata(&[]))];
+        let mut conns = vec![test.accept_with_metadata(metadata(&[]))];
         for response in responses {
             if conns.iter().all(|conn| test.open(*conn).is_empty()) {
-                conns.push(test.welcome());
+                conns.push(test.accept_connection());
             }
             let conn = conns.iter().find(|conn| !test.open(**conn).is_empty());
-            test.answer(*conn.expect("there is a request"), response);
+            test.respond(*conn.expect("a request is pending"), response);
         }
     }
     let text = test.harness.take_transcript();
     let exit = text.lines().rev().find_map(|line| line.trim().strip_prefix("exits "));
     let exit = exit.and_then(|line| line.split(':').next()?.parse().ok());
-    let exit = exit.unwrap_or_else(|| panic!("the tool has not ended:\n{text}"));
+    let exit = exit.unwrap_or_else(|| panic!("the tool has not exited:\n{text}"));
     (test.harness.machine().printed().to_owned(), exit)
 }
 
@@ -77,7 +77,7 @@ fn described(release: &'static KafkaRelease) -> String {
 }
 
 #[test]
-fn describe_prints_what_2_3_and_2_5_print() {
+fn describe_output_matches_2_3_and_2_5() {
     let rows = "\tTopic: first-test\tPartition: 0\tLeader: 2\tReplicas: 2,3,1\tIsr: 2,3,1\n\
                 \tTopic: first-test\tPartition: 1\tLeader: 3\tReplicas: 3,1,2\tIsr: 3,1,2\n\
                 \tTopic: first-test\tPartition: 2\tLeader: 1\tReplicas: 1,2,3\tIsr: 1,2,3\n";
@@ -88,7 +88,7 @@ fn describe_prints_what_2_3_and_2_5_print() {
 }
 
 #[test]
-fn describe_prints_settings_of_the_topic_and_missing_leaders() {
+fn describe_prints_topic_configs_and_missing_leaders() {
     let setting = |name: &str, value: &str, source: i8| {
         DescribeConfigsResourceResult::default()
             .with_name(text(name))
@@ -101,13 +101,13 @@ fn describe_prints_settings_of_the_topic_and_missing_leaders() {
             setting("retention.ms", "604800000", 5),
             setting("unclean.leader.election.enable", "true", 1),
         ]);
-    let answers = vec![
+    let scripted_responses = vec![
         metadata(&[(1, 0)]).into(),
         m::DescribeConfigsResponse::default().with_results(vec![configs]).into(),
         metadata(&[(-1, 0)]).into(),
     ];
     let command = Command::DescribeTopic { topic: Some("orders".into()) };
-    let (output, exit) = run(table::V2_3, command, answers);
+    let (output, exit) = run(table::V2_3, command, scripted_responses);
     let expected = "Topic:orders\tPartitionCount:1\tReplicationFactor:2\t\
                     Configs:min.insync.replicas=2,unclean.leader.election.enable=true\n\
                     \tTopic: orders\tPartition: 0\tLeader: none\tReplicas: 1,2\tIsr: 1,2\n";
@@ -115,7 +115,7 @@ fn describe_prints_settings_of_the_topic_and_missing_leaders() {
 }
 
 #[test]
-fn creating_a_topic_prints_what_the_tools_print() {
+fn create_topic_output_matches_the_real_tools() {
     let warning = "WARNING: Due to limitations in metric names, topics with a period ('.') or \
                    underscore ('_') could collide. To avoid issues it is best to use either, but \
                    not both.\nCreated topic my_topic.x.\n";
@@ -135,9 +135,9 @@ fn creating_a_topic_prints_what_the_tools_print() {
 }
 
 #[test]
-fn a_topic_that_exists_is_an_illegal_argument() {
-    let answers = vec![metadata(&[(1, 0)]).into()];
-    let (output, exit) = run(table::V2_3, create("orders", 3, 3), answers);
+fn creating_an_existing_topic_is_an_illegal_argument() {
+    let scripted_responses = vec![metadata(&[(1, 0)]).into()];
+    let (output, exit) = run(table::V2_3, create("orders", 3, 3), scripted_responses);
     let expected = "Error while executing topic command : Topic orders already exists\n\
                     [2020-09-13 12:26:40,000] ERROR \
                     java.lang.IllegalArgumentException: Topic orders already exists\n \
@@ -146,11 +146,11 @@ fn a_topic_that_exists_is_an_illegal_argument() {
 }
 
 #[test]
-fn an_error_of_the_controller_is_the_cause_of_an_execution_exception() {
+fn controller_errors_are_wrapped_in_an_execution_exception() {
     let message = "Replication factor: 4 larger than available brokers: 3.";
-    let refusal = created(error::INVALID_REPLICATION_FACTOR, Some(message));
-    let answers = vec![metadata(&[(1, 0)]).into(), refusal];
-    let (output, exit) = run(table::V2_3, create("first-test", 3, 4), answers);
+    let rejection = created(error::INVALID_REPLICATION_FACTOR, Some(message));
+    let scripted_responses = vec![metadata(&[(1, 0)]).into(), rejection];
+    let (output, exit) = run(table::V2_3, create("first-test", 3, 4), scripted_responses);
     let class = "org.apache.kafka.common.errors.InvalidReplicationFactorException";
     let expected = format!(
         "Error while executing topic command : {class}: {message}\n\
@@ -162,18 +162,19 @@ fn an_error_of_the_controller_is_the_cause_of_an_execution_exception() {
 }
 
 #[test]
-fn the_message_of_the_broker_is_printed() {
+fn the_broker_error_message_is_printed() {
     let message = "Topic currently has 6 partitions, which is higher than the requested 2.";
     let result = CreatePartitionsTopicResult::default()
         .with_name(name("orders"))
         .with_error_code(error::INVALID_PARTITIONS)
         .with_error_message(Some(text(message)));
-    let refusal = m::CreatePartitionsResponse::default().with_results(vec![result]);
+    let rejection = m::CreatePartitionsResponse::default().with_results(vec![result]);
     let command = Command::AddPartitions { topic: "orders".into(), partitions: 2 };
-    let answers = vec![metadata(&[(1, 0)]).into(), refusal.into()];
-    let (output, exit) = run(table::V2_3, command, answers);
+    let scripted_responses = vec![metadata(&[(1, 0)]).into(), rejection.into()];
+    let (output, exit) = run(table::V2_3, command, scripted_responses);
     let first = format!(
-        "Error while executing topic command : org.apache.kafka.common.errors.InvalidPartitionsException: {message}"
+        "Error while executing topic command : \
+         org.apache.kafka.common.errors.InvalidPartitionsException: {message}"
     );
     assert_eq!((output.lines().next(), exit), (Some(first.as_str()), 1));
 }
@@ -190,7 +191,7 @@ fn a_topic_that_does_not_exist_cannot_be_described_or_deleted() {
 }
 
 #[test]
-fn changed_settings_are_added_to_the_present_ones() {
+fn altered_configs_are_merged_with_existing_configs() {
     let has = DescribeConfigsResourceResult::default()
         .with_name(text("retention.ms"))
         .with_value(Some(text("1000")))
@@ -199,7 +200,7 @@ fn changed_settings_are_added_to_the_present_ones() {
         .with_resource_name(text("first-test"))
         .with_configs(vec![has]);
     let altered = m::alter_configs_response::AlterConfigsResourceResponse::default();
-    let answers = vec![
+    let scripted_responses = vec![
         m::DescribeConfigsResponse::default().with_results(vec![has]).into(),
         m::AlterConfigsResponse::default().with_responses(vec![altered]).into(),
     ];
@@ -207,7 +208,7 @@ fn changed_settings_are_added_to_the_present_ones() {
         topic: "first-test".into(),
         config: [("min.insync.replicas".to_owned(), "2".to_owned())].into(),
     };
-    let (output, exit) = run(table::V2_3, command, answers);
+    let (output, exit) = run(table::V2_3, command, scripted_responses);
     let expected = "Completed Updating config for entity: topic 'first-test'.\n";
     assert_eq!((output.as_str(), exit), (expected, 0));
 }
@@ -223,10 +224,10 @@ fn elections_report_each_result() {
             .with_error_message(Some(text("no live one"))),
     ];
     let topic = ReplicaElectionResult::default().with_topic(name("orders"));
-    let answer = m::ElectLeadersResponse::default()
+    let response = m::ElectLeadersResponse::default()
         .with_replica_election_results(vec![topic.with_partition_result(results)]);
     let command = Command::ElectLeaders { partitions: None, unclean: false };
-    let (output, exit) = run(table::V2_5, command, vec![answer.into()]);
+    let (output, exit) = run(table::V2_5, command, vec![response.into()]);
     assert_eq!(exit, 1);
     insta::assert_snapshot!(output);
 }
@@ -234,15 +235,15 @@ fn elections_report_each_result() {
 #[test]
 fn the_tool_retries_with_the_new_controller() {
     let mut test = KafkaClientHarness::new(table::V2_5, tool(create("first-test", 1, 1)));
-    test.introduce(metadata(&[]));
-    test.answer_metadata(metadata(&[(1, 0)]));
-    let controller = test.asked(Api::CreateTopics);
-    test.answer(controller, created(error::NOT_CONTROLLER, None));
+    test.accept_with_metadata(metadata(&[]));
+    test.respond_to_metadata(metadata(&[(1, 0)]));
+    let controller = test.connection_with_request(Api::CreateTopics);
+    test.respond(controller, created(error::NOT_CONTROLLER, None));
     test.harness.advance(Duration::from_millis(90));
-    test.answer_metadata(metadata(&[]).with_controller_id(m::BrokerId(2)));
+    test.respond_to_metadata(metadata(&[]).with_controller_id(m::BrokerId(2)));
     test.harness.advance(Duration::from_millis(100));
-    let controller = test.asked(Api::CreateTopics);
-    test.answer(controller, created(error::NONE, None));
+    let controller = test.connection_with_request(Api::CreateTopics);
+    test.respond(controller, created(error::NONE, None));
     assert_eq!(test.harness.machine().printed(), "Created topic first-test.\n");
     assert_eq!(test.harness.connects().last().map(|(_, to)| to.as_str()), Some("kafka-2:9092"));
 }
@@ -251,8 +252,8 @@ fn the_tool_retries_with_the_new_controller() {
 fn output_after_timeout(release: &'static KafkaRelease, command: Command, brokers: bool) -> String {
     let mut test = KafkaClientHarness::new(release, tool(command));
     if brokers {
-        test.introduce(metadata(&[]));
-        test.welcome();
+        test.accept_with_metadata(metadata(&[]));
+        test.accept_connection();
     }
     for _ in 0..125 {
         test.harness.advance(Duration::from_secs(1));
@@ -261,7 +262,7 @@ fn output_after_timeout(release: &'static KafkaRelease, command: Command, broker
 }
 
 #[test]
-fn timeouts_are_reported_as_by_each_release() {
+fn timeout_output_matches_each_release() {
     let elect = |partitions| Command::ElectLeaders { partitions, unclean: false };
     let named = Some(vec![TopicPartition::new("orders", 0), TopicPartition::new("orders", 1)]);
     let mut output = String::new();

@@ -1,4 +1,4 @@
-//! A consumer whose brokers change leaders and lose records.
+//! Consumer tests with leader changes and lost records.
 
 use bytes::{Bytes, BytesMut};
 use kafka_wire::fetch::{FetchResponse, PartitionData};
@@ -53,34 +53,34 @@ fn epoch_ends(epoch: i32, offset: i64) -> m::OffsetForLeaderEpochResponse {
     m::OffsetForLeaderEpochResponse::default().with_topics(vec![topic.with_partitions(vec![part])])
 }
 
-/// A consumer that has consumed offsets 0 to 3 of orders-0 from broker 1 in epoch 0, and its
-/// connection to that broker.
-fn underway() -> (KafkaClientHarness, Conn) {
+/// Returns a consumer that has consumed offsets 0 to 3 of orders-0 from broker 1 in epoch 0, and
+/// its connection to that broker.
+fn consumer_with_position() -> (KafkaClientHarness, Conn) {
     let mut test = client();
-    test.introduce(metadata(&[(1, 0)]));
-    let leader = test.welcome();
-    test.answer(leader, begins(0, 0, 0));
+    test.accept_with_metadata(metadata(&[(1, 0)]));
+    let leader = test.accept_connection();
+    test.respond(leader, begins(0, 0, 0));
     let both = [records(0, 0), records(2, 0)].concat();
-    test.answer(leader, fetched(77, vec![(0, error::NONE, both.into())]));
+    test.respond(leader, fetched(77, vec![(0, error::NONE, both.into())]));
     (test, leader)
 }
 
 #[test]
-fn it_fetches_from_the_beginning_in_a_session() {
-    let (mut test, leader) = underway();
+fn consumer_fetches_from_the_earliest_offset_in_a_fetch_session() {
+    let (mut test, leader) = consumer_with_position();
     let expected = ["starts at orders-0:0", "consumes orders-0:0..1", "consumes orders-0:2..3"];
     assert_eq!(test.events(), expected);
     assert_eq!(test.fetch(leader), (77, 1, vec![(0, 4)]));
-    test.answer(leader, fetched(77, Vec::new()));
-    assert_eq!(test.fetch(leader), (77, 2, vec![]), "only changed positions are named");
+    test.respond(leader, fetched(77, Vec::new()));
+    assert_eq!(test.fetch(leader), (77, 2, vec![]), "the request lists only changed positions");
 }
 
 #[test]
-fn a_position_that_does_not_exist_is_reset() {
-    let (mut test, leader) = underway();
+fn an_out_of_range_position_is_reset() {
+    let (mut test, leader) = consumer_with_position();
     test.events();
-    test.answer(leader, fetched(77, vec![(0, error::OFFSET_OUT_OF_RANGE, Bytes::new())]));
-    test.answer(leader, begins(0, 2, 0));
+    test.respond(leader, fetched(77, vec![(0, error::OFFSET_OUT_OF_RANGE, Bytes::new())]));
+    test.respond(leader, begins(0, 2, 0));
     let expected = [
         "cannot fetch orders-0: OFFSET_OUT_OF_RANGE",
         "resets its out-of-range position to orders-0:2",
@@ -91,12 +91,12 @@ fn a_position_that_does_not_exist_is_reset() {
 
 #[test]
 fn corrupt_batches_are_reported_and_fetched_again() {
-    let (mut test, leader) = underway();
+    let (mut test, leader) = consumer_with_position();
     let mut damaged = BytesMut::from(&records(4, 0)[..]);
     let last = damaged.len() - 2;
     damaged[last] ^= 1;
     test.harness.take_transcript();
-    test.answer(leader, fetched(77, vec![(0, error::NONE, damaged.freeze())]));
+    test.respond(leader, fetched(77, vec![(0, error::NONE, damaged.freeze())]));
     test.harness.advance(Duration::from_millis(100));
     assert_eq!(test.events(), ["receives a corrupt batch at orders-0:4"]);
     assert_eq!(test.fetch(leader), (77, 2, vec![(0, 4)]));
@@ -104,73 +104,73 @@ fn corrupt_batches_are_reported_and_fetched_again() {
 
 #[test]
 fn batches_below_the_position_are_not_consumed_again() {
-    let (mut test, leader) = underway();
+    let (mut test, leader) = consumer_with_position();
     let twice = [records(2, 0), records(4, 0)].concat();
     test.harness.take_transcript();
-    test.answer(leader, fetched(77, vec![(0, error::NONE, twice.into())]));
+    test.respond(leader, fetched(77, vec![(0, error::NONE, twice.into())]));
     let text = test.harness.take_transcript();
     assert!(!text.contains("orders-0:2..3") && text.contains("orders-0:4..5"), "{text}");
     let nothing = test.open(leader).len();
-    test.answer(leader, fetched(77, vec![(0, error::NONE, records(0, 0))]));
+    test.respond(leader, fetched(77, vec![(0, error::NONE, records(0, 0))]));
     test.harness.advance(Duration::from_millis(50));
     assert_eq!(
         test.open(leader).len(),
         nothing - 1,
-        "a broker that sends old records is given a rest"
+        "the consumer backs off after receiving only old records"
     );
 }
 
 #[test]
-fn a_batch_that_comes_twice_in_one_response_is_consumed_twice() {
-    let (mut test, leader) = underway();
+fn a_duplicate_batch_in_one_response_is_consumed_twice() {
+    let (mut test, leader) = consumer_with_position();
     let twice = [records(4, 0), records(4, 0)].concat();
     test.harness.take_transcript();
-    test.answer(leader, fetched(77, vec![(0, error::NONE, twice.into())]));
+    test.respond(leader, fetched(77, vec![(0, error::NONE, twice.into())]));
     let text = test.harness.take_transcript();
     assert_eq!(text.matches("consumes orders-0:4..5").count(), 2, "{text}");
     assert_eq!(test.fetch(leader), (77, 2, vec![(0, 6)]));
 }
 
 #[test]
-fn a_new_leader_must_validate_the_position_first() {
-    let (mut test, leader) = underway();
+fn the_position_is_validated_after_a_leader_change() {
+    let (mut test, leader) = consumer_with_position();
     test.harness.advance(Duration::from_secs(1));
     test.harness.take_transcript();
-    test.answer(leader, fetched(77, vec![(0, error::FENCED_LEADER_EPOCH, Bytes::new())]));
-    test.answer_metadata(metadata(&[(2, 3)]));
+    test.respond(leader, fetched(77, vec![(0, error::FENCED_LEADER_EPOCH, Bytes::new())]));
+    test.respond_to_metadata(metadata(&[(2, 3)]));
     test.harness.advance(Duration::from_millis(100));
-    let leader = test.asked(Api::OffsetForLeaderEpoch);
-    test.answer(leader, epoch_ends(0, 4));
+    let leader = test.connection_with_request(Api::OffsetForLeaderEpoch);
+    test.respond(leader, epoch_ends(0, 4));
     assert_eq!(test.events(), ["cannot fetch orders-0: FENCED_LEADER_EPOCH"]);
     assert_eq!(test.fetch(leader), (0, 0, vec![(0, 4)]));
 }
 
 #[test]
-fn after_a_truncation_the_consumer_continues_where_the_log_differs() {
-    let (mut test, leader) = underway();
+fn consumer_resumes_at_the_divergent_offset_after_truncation() {
+    let (mut test, leader) = consumer_with_position();
     test.harness.advance(Duration::from_secs(1));
-    test.answer(leader, fetched(77, vec![(0, error::NOT_LEADER_OR_FOLLOWER, Bytes::new())]));
-    test.answer_metadata(metadata(&[(2, 1)]));
+    test.respond(leader, fetched(77, vec![(0, error::NOT_LEADER_OR_FOLLOWER, Bytes::new())]));
+    test.respond_to_metadata(metadata(&[(2, 1)]));
     test.harness.advance(Duration::from_millis(100));
-    let leader = test.asked(Api::OffsetForLeaderEpoch);
+    let leader = test.connection_with_request(Api::OffsetForLeaderEpoch);
     test.harness.take_transcript();
-    test.answer(leader, epoch_ends(0, 2));
+    test.respond(leader, epoch_ends(0, 2));
     assert_eq!(test.events(), ["resets its out-of-range position to orders-0:2"]);
     assert_eq!(test.fetch(leader), (0, 0, vec![(0, 2)]));
 }
 
 #[test]
-fn after_an_unknown_session_a_new_one_starts() {
-    let (mut test, leader) = underway();
+fn an_unknown_fetch_session_is_replaced() {
+    let (mut test, leader) = consumer_with_position();
     let gone = error::FETCH_SESSION_ID_NOT_FOUND;
-    test.answer(leader, FetchResponse { error_code: gone, ..FetchResponse::default() });
+    test.respond(leader, FetchResponse { error_code: gone, ..FetchResponse::default() });
     assert_eq!(test.fetch(leader), (0, 0, vec![(0, 4)]));
 }
 
 #[test]
-fn partitions_of_several_leaders_are_fetched_from_each() {
+fn each_partition_is_fetched_from_its_leader() {
     let mut test = client();
-    test.introduce(metadata(&[(1, 0), (2, 0)]));
+    test.accept_with_metadata(metadata(&[(1, 0), (2, 0)]));
     let dialled: Vec<Conn> = test.harness.connects().iter().map(|(conn, _)| *conn).collect();
     assert_eq!(dialled.len(), 3, "bootstrap and both leaders");
 }

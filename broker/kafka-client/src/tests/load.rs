@@ -1,4 +1,4 @@
-//! The generated batches are valid, and no two are equal.
+//! Tests that generated batches are valid and unique.
 
 use kafka_wire::record_batch::{self, RecordBatchHeader};
 use machine::SortedSet;
@@ -13,7 +13,7 @@ fn group(number: u64) -> RecordGroup {
 }
 
 #[test]
-fn batches_are_valid_and_their_values_differ() {
+fn batches_are_valid_and_values_are_unique() {
     for (records, bytes) in [(1, 100), (10, 100), (3, 14), (200, 13), (2, 5), (70, 200)] {
         let generator = BatchGenerator::new(records, bytes, None, "1600000000000000 p1");
         let mut values = SortedSet::new();
@@ -22,13 +22,15 @@ fn batches_are_valid_and_their_values_differ() {
             let crc = record_batch::set_checksum(&mut batch, crc32c::crc32c);
             let batch = bytes::Bytes::from(batch);
             assert!(record_batch::is_valid(&batch), "{records} records of {bytes} bytes");
-            let header = RecordBatchHeader::read(&batch).expect("it is a batch");
+            let header = RecordBatchHeader::read(&batch).expect("the generated batch is valid");
             let count = records * groups.len() as u32;
             assert_eq!((header.crc, header.record_count), (crc, count as i32));
-            for (_, record) in record_batch::read_records(&batch).expect("it is not compressed") {
-                let value = record.value.expect("it has a value");
+            for (_, record) in
+                record_batch::read_records(&batch).expect("the batch is uncompressed")
+            {
+                let value = record.value.expect("the record has a value");
                 assert_eq!((value.len(), record.timestamp), (bytes as usize, WALL_MS));
-                assert!(bytes < 8 || values.insert(value), "a value came twice");
+                assert!(bytes < 8 || values.insert(value), "duplicate record value");
             }
         }
     }
@@ -37,7 +39,7 @@ fn batches_are_valid_and_their_values_differ() {
 #[test]
 fn values_begin_with_their_number_and_their_origin() {
     let batch = BatchGenerator::new(2, 40, None, "1600000000000000 p1").batch(&[group(21)]).into();
-    let records = record_batch::read_records(&batch).expect("it is not compressed");
+    let records = record_batch::read_records(&batch).expect("the batch is uncompressed");
     let values = records.iter().map(|(_, record)| record.value.as_deref().unwrap_or_default());
     let expected: [&[u8]; 2] =
         [b"000000000042.1600000000000000 p1........", b"000000000043.1600000000000000 p1........"];
@@ -45,7 +47,7 @@ fn values_begin_with_their_number_and_their_origin() {
 }
 
 #[test]
-fn groups_of_one_batch_fit_into_its_size() {
+fn record_groups_fit_in_the_batch_size() {
     let generator = BatchGenerator::new(10, 100, None, "1600000000000000 p1");
     let fit = generator.groups_per_batch(16_384);
     let groups = (0..fit as u64)

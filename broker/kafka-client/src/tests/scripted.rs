@@ -1,4 +1,4 @@
-//! A client whose brokers respond as scripted by the test.
+//! A test harness that runs a client against scripted broker responses.
 
 use bytes::{Buf, Bytes};
 use kafka_wire::api_versions::ApiVersionRanges;
@@ -21,13 +21,13 @@ use crate::{
 pub struct KafkaClientHarness {
     pub harness: MachineHarness<Client>,
     versions: ApiVersionRanges,
-    /// The number of answered requests, by connection.
-    answered: SortedMap<Conn, usize>,
+    /// The number of requests responded to, keyed by connection.
+    responded: SortedMap<Conn, usize>,
     opened: SortedSet<Conn>,
 }
 
 impl KafkaClientHarness {
-    /// Boots a client that knows `kafka-1:9092`.
+    /// Starts a client with `kafka-1:9092` as its bootstrap server.
     pub fn new(release: &'static KafkaRelease, kind: ClientKind) -> Self {
         let config = ClientConfig {
             id: "p1".into(),
@@ -35,32 +35,38 @@ impl KafkaClientHarness {
             release,
             start_delay: Duration::ZERO,
             kind,
-            injected_defects: Default::default(),
+            injected_bugs: Default::default(),
         };
         let harness = MachineHarness::new(Client::new(config));
         let versions = ApiVersionRanges::for_release(release);
         let mut test =
-            Self { harness, versions, answered: SortedMap::new(), opened: SortedSet::new() };
+            Self { harness, versions, responded: SortedMap::new(), opened: SortedSet::new() };
         test.harness.boot();
         test
     }
 
-    /// The events since the last call, except those of connections and metadata.
+    /// The events since the last call, excluding connection and metadata events.
     pub fn events(&mut self) -> Vec<String> {
         let transcript = self.harness.take_transcript();
         let events = transcript.lines().filter_map(|line| line.strip_prefix("  * "));
-        let of_network = ["connects to", "no longer connects", "will ask for", "has new metadata"];
-        let events = events.filter(|event| !of_network.iter().any(|it| event.starts_with(it)));
+        let of_network = [
+            "connects to",
+            "ends its connection attempt",
+            "waits for its connection",
+            "receives metadata",
+        ];
+        let events =
+            events.filter(|event| !of_network.iter().any(|prefix| event.starts_with(prefix)));
         events.map(str::to_owned).collect()
     }
 
-    /// The last connection that the client has opened.
+    /// The most recently opened connection.
     pub fn last_conn(&self) -> Conn {
-        self.harness.connects().last().expect("it connects").0
+        self.harness.connects().last().expect("the client opens a connection").0
     }
 
-    /// Accepts the last connection, and answers ApiVersions.
-    pub fn welcome(&mut self) -> Conn {
+    /// Accepts the latest connection and responds to its ApiVersions request.
+    pub fn accept_connection(&mut self) -> Conn {
         let conn = self.last_conn();
         self.opened.insert(conn);
         self.harness.connected(conn);
@@ -69,14 +75,14 @@ impl KafkaClientHarness {
             key.with_min_version(*low).with_max_version(*high)
         });
         let keys = m::ApiVersionsResponse::default().with_api_keys(keys.collect());
-        self.answer(conn, keys);
+        self.respond(conn, keys);
         conn
     }
 
-    /// The unanswered requests on a connection.
+    /// The pending requests on a connection.
     pub fn open(&self, conn: Conn) -> Vec<DecodedRequest> {
-        let answered = self.answered.get(&conn).copied().unwrap_or(0);
-        let sent = self.harness.sent(conn).into_iter().skip(answered).map(|mut frame| {
+        let responded = self.responded.get(&conn).copied().unwrap_or(0);
+        let sent = self.harness.sent(conn).into_iter().skip(responded).map(|mut frame| {
             frame.advance(4);
             kafka_wire::decode_request(frame, &self.versions)
                 .expect("clients send supported requests")
@@ -84,61 +90,74 @@ impl KafkaClientHarness {
         sent.collect()
     }
 
-    /// Answers the oldest open request on a connection.
-    pub fn answer(&mut self, conn: Conn, response: impl Into<Response>) {
-        let request = self.open(conn).into_iter().next().expect("there is a request");
-        *self.answered.entry(conn).or_default() += 1;
+    /// Responds to the oldest pending request on a connection.
+    pub fn respond(&mut self, conn: Conn, response: impl Into<Response>) {
+        let request = self.open(conn).into_iter().next().expect("a request is pending");
+        *self.responded.entry(conn).or_default() += 1;
         let frame =
             kafka_wire::encode_response(&response.into(), request.version, request.correlation_id);
         self.harness.receive(conn, frame);
     }
 
-    /// Accepts the last connection and answers its metadata request.
-    pub fn introduce(&mut self, metadata: m::MetadataResponse) -> Conn {
-        let conn = self.welcome();
-        self.answer(conn, metadata);
+    /// Accepts the latest connection and responds to its metadata request.
+    pub fn accept_with_metadata(&mut self, metadata: m::MetadataResponse) -> Conn {
+        let conn = self.accept_connection();
+        self.respond(conn, metadata);
         conn
     }
 
-    /// Answers the next metadata request on any connection; new connections are accepted.
-    pub fn answer_metadata(&mut self, metadata: m::MetadataResponse) {
+    /// Responds to the next metadata request on any connection, accepting new connections as
+    /// needed.
+    pub fn respond_to_metadata(&mut self, metadata: m::MetadataResponse) {
         for _ in 0..50 {
             let conns: Vec<Conn> = self.harness.connects().iter().map(|(conn, _)| *conn).collect();
-            let asked = |conn: &Conn| {
+            let connection_with_request = |conn: &Conn| {
                 let first = self.open(*conn).into_iter().next();
-                first.is_some_and(|asked| asked.body.api() == Api::Metadata)
+                first.is_some_and(|connection_with_request| {
+                    connection_with_request.body.api() == Api::Metadata
+                })
             };
-            if let Some(conn) = conns.iter().copied().find(asked) {
-                return self.answer(conn, metadata);
+            if let Some(conn) = conns.iter().copied().find(connection_with_request) {
+                return self.respond(conn, metadata);
             }
             if self.opened.contains(&self.last_conn()) {
                 self.harness.advance(Duration::from_millis(10));
             } else {
-                self.welcome();
+                self.accept_connection();
             }
         }
         panic!("metadata was not requested:\n{}", self.harness.take_transcript());
     }
 
-    /// The connection with an open request of this API. The last connection is accepted first.
-    pub fn asked(&mut self, api: Api) -> Conn {
+    /// Accepts the latest connection, then returns the connection with a pending request for this
+    /// API.
+    pub fn connection_with_request(&mut self, api: Api) -> Conn {
         if !self.opened.contains(&self.last_conn()) {
-            self.welcome();
+            self.accept_connection();
         }
         let conns: Vec<Conn> = self.harness.connects().iter().map(|(conn, _)| *conn).collect();
-        let asked = |conn: &Conn| self.open(*conn).iter().any(|asked| asked.body.api() == api);
-        conns.into_iter().rev().find(asked).expect("there is such a request")
+        let connection_with_request = |conn: &Conn| {
+            self.open(*conn)
+                .iter()
+                .any(|connection_with_request| connection_with_request.body.api() == api)
+        };
+        conns
+            .into_iter()
+            .rev()
+            .find(connection_with_request)
+            .expect("a request for this API is pending")
     }
 
-    /// The last open request on a connection.
+    /// The last pending request on a connection.
     pub fn last_request(&self, conn: Conn) -> Request {
-        self.open(conn).pop().expect("there is a request").body
+        self.open(conn).pop().expect("a request is pending").body
     }
 
     /// The session id and epoch of the last fetch request, and its partitions with their offsets.
     pub fn fetch(&self, conn: Conn) -> (i32, i32, Vec<(i32, i64)>) {
         let Request::Fetch(fetch) = self.last_request(conn) else { panic!("not a fetch request") };
-        let partitions = fetch.partitions.iter().map(|one| (one.partition, one.fetch_offset.0));
+        let partitions =
+            fetch.partitions.iter().map(|fetched| (fetched.partition, fetched.fetch_offset.0));
         (fetch.session_id, fetch.session_epoch, partitions.collect())
     }
 
@@ -228,7 +247,7 @@ pub fn consumer() -> ConsumerConfig {
     }
 }
 
-/// An admin tool with this command.
+/// An admin tool that runs this command.
 pub fn tool(command: Command) -> ClientKind {
     let step = "the-step".into();
     ClientKind::Admin(AdminConfig { step_id: step, command, timeout: Duration::from_secs(60) })

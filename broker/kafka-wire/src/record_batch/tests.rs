@@ -1,4 +1,4 @@
-//! The binary format of batches, and random bytes.
+//! Tests of the binary batch format and of decoding random bytes.
 
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
@@ -28,7 +28,7 @@ fn keyed(timestamp: i64, key: &'static str, value: &'static str) -> Record {
 }
 
 #[test]
-fn a_batch_has_the_bytes_of_the_java_producer() {
+fn batch_bytes_match_the_java_producer() {
     let start = 1_795_212_552_302;
     let three = [
         keyed(start, "k1", "hello"),
@@ -58,9 +58,9 @@ fn a_batch_of_one_small_record_has_70_bytes() {
 #[test]
 fn offset_and_epoch_can_be_set_without_changing_the_checksum() {
     let mut batch = BytesMut::from(&build_batch(&[keyed(1, "a", "b"), keyed(2, "c", "d")])[..]);
-    let before = RecordBatchHeader::read(&batch).expect("it was built");
+    let before = RecordBatchHeader::read(&batch).expect("the batch was built by this test");
     set_offset_and_epoch(&mut batch, Offset(41), LeaderEpoch(3));
-    let after = RecordBatchHeader::read(&batch).expect("it was built");
+    let after = RecordBatchHeader::read(&batch).expect("the batch was built by this test");
     assert_eq!(
         after,
         RecordBatchHeader {
@@ -75,7 +75,7 @@ fn offset_and_epoch_can_be_set_without_changing_the_checksum() {
 }
 
 #[test]
-fn an_incomplete_batch_is_left_out() {
+fn an_incomplete_batch_is_omitted() {
     let first = build_batch(&[keyed(1, "a", "b")]);
     let second = build_batch(&[keyed(2, "c", "d"), keyed(3, "e", "f")]);
     let both = Bytes::from([&first[..], &second[..]].concat());
@@ -102,11 +102,13 @@ fn inconsistent_batches_are_rejected() {
     assert!(!is_valid(&with(69, 1)), "a flipped bit");
     assert!(read_records(&with(22, 1)).is_err(), "gzip");
     let problem = |bytes: Bytes| {
-        RecordBatchHeader::read(&bytes).expect("its format is right").validation_error()
+        RecordBatchHeader::read(&bytes).expect("the batch is well-formed").validation_error()
     };
     assert_eq!(problem(with(23, 0xff)), Some("Batch has an invalid offset range"));
     assert_eq!(problem(with(60, 0)), Some("Invalid reported count for record batch"));
-    assert!(problem(with(60, 2)).expect("2 is not 1").starts_with("Inconsistent"));
+    assert!(
+        problem(with(60, 2)).expect("the record count is inconsistent").starts_with("Inconsistent")
+    );
     assert_eq!(problem(with(22, 0x20)), Some("Clients are not allowed to write control records"));
 }
 
@@ -125,17 +127,17 @@ proptest! {
     fn records_can_be_read_from_a_built_batch(some in some_records()) {
         let batch = build_batch(&some);
         prop_assert!(is_valid(&batch));
-        let header = RecordBatchHeader::read(&batch).expect("it was built");
+        let header = RecordBatchHeader::read(&batch).expect("the batch was built by this test");
         prop_assert_eq!(header.validation_error(), None);
         prop_assert_eq!(split_batches(&batch), Ok(vec![(header, batch.clone())]));
-        let read = read_records(&batch).expect("it was built");
+        let read = read_records(&batch).expect("the batch was built by this test");
         let offsets: Vec<i64> = read.iter().map(|(offset, _)| offset.0).collect();
         prop_assert_eq!(offsets, (0..some.len() as i64).collect::<Vec<_>>());
         prop_assert_eq!(read.into_iter().map(|(_, record)| record).collect::<Vec<_>>(), some);
     }
 
     #[test]
-    fn no_bytes_cause_a_panic(noise in prop::collection::vec(any::<u8>(), 0..300)) {
+    fn arbitrary_bytes_do_not_panic(noise in prop::collection::vec(any::<u8>(), 0..300)) {
         let noise = Bytes::from(noise);
         is_valid(&noise);
         drop(split_batches(&noise));
@@ -143,7 +145,7 @@ proptest! {
     }
 
     #[test]
-    fn no_changed_batch_causes_a_panic(
+    fn mutated_batches_do_not_panic(
         some in some_records(),
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6),
     ) {

@@ -1,5 +1,5 @@
-//! Differences between versions of brokers that a scenario can choose one by one: an enum for each
-//! mechanism, with the versions of each variant.
+//! Version-dependent broker behaviour that a scenario can override individually. Each mechanism is
+//! an enum, and each variant documents the versions that use it.
 
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +21,7 @@ pub struct BrokerMechanisms {
     pub heartbeat_retry: HeartbeatRetry,
 }
 
-/// To which offset a follower truncates its log.
+/// How a follower determines the offset to truncate its log to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Truncation {
@@ -31,16 +31,16 @@ pub enum Truncation {
     /// 0.11.0–1.1 (KIP-101): to the end offset of the follower's latest epoch, requested once from
     /// the leader. Logs can diverge after fast leader changes (KAFKA-6361).
     ByLeaderEpoch,
-    /// 2.0–2.7 (KIP-279): the response also contains an epoch, and the follower repeats the
-    /// request until both logs have that epoch.
+    /// 2.0–2.7 (KIP-279): the response also contains an epoch, and the follower repeats the request
+    /// until it finds an epoch that both logs contain.
     ByLeaderEpochRepeated,
     /// Since 2.8 (KIP-595): every fetch contains the follower's latest epoch, and the leader
-    /// answers with the end of their last common epoch if the logs diverge.
+    /// responds with the end of their last common epoch if the logs diverge.
     OnFetch,
 }
 
-/// Whether requests of followers and clients contain the leader epoch they know, and are rejected
-/// if it is not the current one.
+/// Whether follower and client requests include the leader epoch known to the sender, and are
+/// rejected if it is not the current epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FetchFencing {
@@ -63,8 +63,8 @@ pub enum IsrExpand {
     AtHighWatermark,
     /// Since 2.0.1: when it has also reached the start offset of the leader's epoch.
     AtEpochStart,
-    /// Since 3.3 (KIP-841): also only if its broker is alive and not shutting down. With KRaft
-    /// since 3.5 (KIP-903), it must have fetched in the current registration of its broker.
+    /// Since 3.3 (KIP-841): in addition, its broker must be alive and not shutting down. In KRaft
+    /// mode since 3.5 (KIP-903), it must also have fetched with its current broker epoch.
     IfEligible,
 }
 
@@ -75,26 +75,27 @@ pub enum IsrWrite {
     /// Up to 2.6: the partition, and all requests that need it, are blocked until ZooKeeper
     /// replies.
     Blocking,
-    /// As since 2.7 (KIP-497), but still written by the leader: the old ISR is used until ZooKeeper
-    /// replies.
+    /// Non-blocking as since 2.7 (KIP-497), but the leader still writes to ZooKeeper itself, and
+    /// uses the old ISR until ZooKeeper replies.
     NonBlocking,
-    /// Since 2.7 (KIP-497), and always with KRaft: the leader proposes the ISR to the controller.
-    /// Until the answer, records are committed only when the members of both ISRs have them.
+    /// Since 2.7 (KIP-497), and always in KRaft mode: the leader proposes the new ISR to the
+    /// controller. Until the controller responds, records are committed only when all members of
+    /// both the old and the new ISR have them.
     AlterPartition,
 }
 
-/// What the high watermark does while the ISR is smaller than `min.insync.replicas`.
+/// Whether the high watermark advances while the ISR is smaller than `min.insync.replicas`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HighWatermarkUnderMinIsr {
-    /// Up to 3.6: consumers read what was written with acks=1, though only the leader may have it.
+    /// Up to 3.6: consumers can read records written with acks=1, even if only the leader has them.
     Advances,
-    /// Since 3.7 (KAFKA-15583, for KIP-966): nothing is committed until the ISR has grown again.
-    /// The minimum is at most the number of replicas, also for producers.
+    /// Since 3.7 (KAFKA-15583, for KIP-966): nothing is committed until the ISR expands again. The
+    /// effective minimum is capped at the replica count, including for produce requests.
     Stays,
 }
 
-/// Whether control requests contain the epoch of the broker registration for which they are meant.
+/// Whether control requests include the broker epoch of their target broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum BrokerEpochCheck {
@@ -108,7 +109,7 @@ pub enum BrokerEpochCheck {
     On,
 }
 
-/// Whether the writes of a controller fail once there is a later one.
+/// Whether a controller's writes are fenced once a newer controller has been elected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ControllerFencing {
@@ -122,21 +123,22 @@ pub enum ControllerFencing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HighWatermarkPropagation {
-    /// 2.4.0–2.5.0 (KIP-392): at once, even if no consumer reads from followers.
+    /// 2.4.0–2.5.0 (KIP-392): immediately, even if no consumer reads from followers.
     Immediate,
     /// Up to 2.3, and since 2.5.1 without a replica selector (KAFKA-9731): with the next records,
     /// or when the maximum wait time of the fetch has passed.
     WithNextData,
 }
 
-/// What a truncation that removes no records does to an epoch that begins at the log end.
+/// Whether a truncation that removes no records also removes an epoch that starts at the log end
+/// offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EmptyEpoch {
-    /// Up to 2.6.0: it stays. A former leader that never appended in its epoch can then ask for the
-    /// end of that epoch for ever, and fetches nothing (KAFKA-10706).
+    /// Up to 2.6.0: the epoch is kept. A former leader that never appended in its epoch can then
+    /// request that epoch's end offset indefinitely, and never fetches (KAFKA-10706).
     Kept,
-    /// It is removed.
+    /// The epoch is removed.
     Removed,
 }
 
@@ -144,23 +146,24 @@ pub enum EmptyEpoch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PartitionIncrease {
-    /// All versions with ZooKeeper: whatever has happened since it was read. Of two requests at the
-    /// same time, the later one can remove the partitions that the other one has added
-    /// (`KafkaZkClient.setTopicAssignment`).
+    /// All ZooKeeper-mode versions: the assignment is overwritten even if it changed after it was
+    /// read. With two concurrent requests, the later one can remove the partitions that the earlier
+    /// one added (`KafkaZkClient.setTopicAssignment`).
     Unconditional,
-    /// Only if it has not changed since it was read. Otherwise it is read again.
+    /// The assignment is written only if it has not changed since it was read. Otherwise it is read
+    /// again.
     Conditional,
 }
 
-/// How long a broker remembers an idempotent producer.
+/// How long a broker retains the state of an idempotent producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProducerRetention {
-    /// Up to 2.3: until its last record is deleted. If it continues after that, it gets
-    /// UNKNOWN_PRODUCER_ID.
+    /// Up to 2.3: until the producer's last record is deleted. If it produces again after that, it
+    /// gets UNKNOWN_PRODUCER_ID.
     UntilDeletion,
-    /// Since 2.4 (KAFKA-7190): until it expires. Since 2.5 (KIP-360), an unknown producer may also
-    /// continue.
+    /// Since 2.4 (KAFKA-7190): until the producer id expires. Since 2.5 (KIP-360), an unknown
+    /// producer may also continue to write.
     UntilExpiration,
 }
 
@@ -168,20 +171,24 @@ pub enum ProducerRetention {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProducerIdAllocation {
-    /// Up to 2.8: one at startup, and the next when it is used up. Requests wait for it.
+    /// Up to 2.8: from ZooKeeper, one block at startup and the next when the current block is
+    /// exhausted. Requests wait for the new block.
     FromZookeeper,
-    /// Since 3.0 (KIP-730), and always with KRaft: the first one when a producer asks, the others
-    /// in advance. Since 3.6 (KAFKA-14694), producers are told to try again in the meantime.
+    /// Since 3.0 (KIP-730), and always in KRaft mode: from the controller. The first block is
+    /// requested on demand and later blocks are prefetched. Since 3.6 (KAFKA-14694), producers get
+    /// a retriable error while no block is available.
     FromController,
 }
 
-/// When a KRaft broker repeats a registration or a heartbeat that has failed.
+/// When a KRaft broker retries a failed registration or heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HeartbeatRetry {
     /// Up to 4.0: after 0.1, 0.2, 0.4 s and so on, up to `broker.session.timeout.ms`. A request
-    /// fails after half of that. So a living broker can miss the session of a new controller.
+    /// times out after half the session timeout. A live broker's session can therefore expire on a
+    /// new controller.
     ExponentialBackoff,
-    /// Since 4.1 (KAFKA-19294): both the pause and the timeout are `broker.heartbeat.interval.ms`.
+    /// Since 4.1 (KAFKA-19294): both the back-off and the request timeout are
+    /// `broker.heartbeat.interval.ms`.
     AtInterval,
 }

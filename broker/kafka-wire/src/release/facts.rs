@@ -1,4 +1,5 @@
-//! What can differ between releases of Kafka. `table.rs` says in which release it has changed.
+//! The properties that can differ between Kafka releases. `table.rs` records the release in which
+//! each one changed.
 
 use machine::Duration;
 
@@ -12,7 +13,7 @@ pub struct BrokerBehaviour {
     pub mechanisms: BrokerMechanisms,
     /// `meta.properties` contains the cluster id, and the broker refuses to join another cluster.
     pub checks_cluster_id: bool,
-    /// The offsets of topics that a stable group no longer reads expire.
+    /// Committed offsets expire for topics that a stable group no longer subscribes to.
     pub expires_unsubscribed_offsets: bool,
     /// Metadata contains the leader epoch of a partition whose leader is not available.
     pub reports_epoch_without_leader: bool,
@@ -23,30 +24,33 @@ pub struct BrokerBehaviour {
     pub has_static_quotas: bool,
     /// The file that marks a clean shutdown contains the broker epoch.
     pub stores_epoch_at_shutdown: bool,
-    /// The last message of SCRAM must have the server's nonce and nothing before it. librdkafka
-    /// before 2.6.1 puts its own there.
+    /// The final SCRAM message must contain the server's nonce with no prefix. librdkafka versions
+    /// before 2.6.1 prepend the client's nonce.
     pub requires_exact_scram_nonce: bool,
-    /// Metadata tells that the name of a topic is invalid even if it may not create the topic.
+    /// A Metadata response reports an invalid topic name even if the request does not allow topic
+    /// creation.
     pub validates_unknown_topics: bool,
-    /// The error code for a change of a config that does not fit its type.
+    /// The error code for a config change whose value does not match the config's type.
     pub invalid_config_error: i16,
-    /// A follower answers the fetches of consumers.
+    /// Followers serve consumer fetch requests.
     pub serves_consumers_as_follower: bool,
 }
 
-/// The behaviour of the coordinators of groups and transactions.
+/// The behaviour of the group and transaction coordinators.
 #[derive(Clone, Copy, Debug)]
 pub struct CoordinatorBehaviour {
-    /// Groups have configs, and a commit to an unknown one is answered with GROUP_ID_NOT_FOUND.
+    /// Groups have configs, and an offset commit for an unknown group returns GROUP_ID_NOT_FOUND.
     pub is_new_group_coordinator: bool,
     /// The epoch of a consumer group (KIP-848) before its first member has joined.
     pub initial_group_epoch: i32,
-    /// A member that is still in its consumer group may join again with epoch 0. Otherwise it is
-    /// fenced until its session has ended.
+    /// A member that is still in its consumer group may rejoin with epoch 0. Otherwise it is fenced
+    /// until its session expires.
     pub accepts_rejoin: bool,
-    /// A member may commit with an old epoch for the partitions that it has had since then.
+    /// A member may commit with an old member epoch for partitions that it has owned since that
+    /// epoch.
     pub fences_commits_by_partition: bool,
-    /// In a transaction of version 2, the first batch in a partition must have sequence number 0.
+    /// With transaction version 2, the first batch written to a partition must have sequence number
+    /// 0.
     pub checks_first_sequence: bool,
 }
 
@@ -56,59 +60,64 @@ pub struct KRaftBehaviour {
     pub mechanisms: KRaftMechanisms,
     /// The oldest and the latest level of `metadata.version`.
     pub metadata_versions: (i16, i16),
-    /// Whether nodes know `eligible.leader.replicas.version`, even if new clusters leave it off.
+    /// Whether nodes support `eligible.leader.replicas.version`, even if it is disabled in new
+    /// clusters.
     pub has_elr_feature: bool,
-    /// The features of the coordinators, each with its latest level, which new clusters use.
+    /// The coordinator features, each with its latest level, which new clusters use.
     pub coordinator_features: &'static [(&'static str, i16)],
 }
 
-/// The settings of clients whose defaults have changed.
+/// The client settings whose defaults changed between releases.
 #[derive(Clone, Copy, Debug)]
 pub struct ClientDefaults {
     /// `linger.ms`
     pub linger: Duration,
     /// `enable.idempotence`, unless another setting prevents it.
     pub is_idempotent: bool,
-    /// More than five requests in flight do not switch that default off: they are an error.
+    /// Allowing more than five in-flight requests is an error, instead of disabling the default
+    /// idempotence.
     pub limits_in_flight: bool,
     /// `session.timeout.ms`
     pub session_timeout: Duration,
-    /// How long a call of the admin client may take; see [`AdminTimeout`].
+    /// The timeout for admin client calls; see [`AdminTimeout`].
     pub admin_timeout: Duration,
 }
 
 /// The behaviour of the Java clients.
 #[derive(Clone, Copy, Debug)]
 pub struct ClientBehaviour {
-    /// Attempts to connect time out, and go to the broker that was not tried for the longest time.
+    /// Connection attempts time out, and go to the least recently tried broker.
     pub has_connection_setup_timeout: bool,
-    /// The pause before a retry doubles with every failure.
+    /// The retry back-off doubles with every failure.
     pub has_exponential_backoff: bool,
-    /// A client returns to its bootstrap servers if none of the brokers that it knows is available.
+    /// A produce request that times out fails with `TimeoutException`, not `NetworkException`.
+    pub reports_request_timeouts: bool,
+    /// A client reverts to its bootstrap servers if no known broker is available.
     pub rebootstraps: bool,
-    /// An idempotent producer begins a new epoch if the leader has lost some of its batches.
+    /// An idempotent producer bumps its epoch if the leader has lost some of its batches.
     pub bumps_epoch_after_lost_batches: bool,
-    /// A producer retries without a pause when the partition has a new leader.
-    pub retries_new_leader_at_once: bool,
+    /// A producer retries without a back-off when the partition has a new leader.
+    pub retries_new_leader_immediately: bool,
     /// A producer sends fewer records without keys to a slow broker. This is not simulated.
     pub has_adaptive_partitioning: bool,
     pub admin_timeout: AdminTimeout,
-    /// The admin client asks the controller, not any broker, to describe topics.
+    /// The admin client sends requests to describe topics to the controller instead of any broker.
     pub describes_topics_at_controller: bool,
-    /// A client follows the leader that a broker names in an error.
+    /// A client follows the leader hint in an error response.
     pub follows_leader_hints: bool,
-    /// A member of a group goes on fetching while it looks for its coordinator.
+    /// A group member continues to fetch during coordinator discovery.
     pub reads_without_coordinator: bool,
 }
 
-/// What ends a call of the admin client that does not succeed, and with which error.
+/// When an unsuccessful admin client call fails, and with which error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdminTimeout {
     /// `request.timeout.ms`, or five retries. The call fails with its last error.
     OfRequest,
     /// `default.api.timeout.ms`. The call fails with a timeout whose cause is its last error.
     OfCall,
-    /// The same, but a call that was not sent fails with the reason and its own name.
+    /// Like `OfCall`, but the error for a call that was never sent includes the reason and the call
+    /// name.
     OfCallWithName,
 }
 
@@ -117,9 +126,9 @@ pub enum AdminTimeout {
 pub struct ToolBehaviour {
     pub wording: ToolWording,
     pub election_tool: ElectionTool,
-    /// `kafka-topics` itself rejects numbers of partitions and replicas below 1.
+    /// `kafka-topics` itself rejects a partition count or replication factor below 1.
     pub checks_topic_arguments: bool,
-    /// `kafka-topics` looks whether a topic exists before it creates it.
+    /// `kafka-topics` checks whether a topic exists before it creates it.
     pub lists_topics_before_creating: bool,
     /// `kafka-topics` prints the exception of a failed call without the `ExecutionException`.
     pub unwraps_exceptions: bool,
@@ -136,9 +145,10 @@ pub struct ToolBehaviour {
 /// The messages of `kafka-topics` and `kafka-configs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ToolWording {
-    /// `PartitionCount:3`, nothing for a created topic, and no name for a missing one.
+    /// Prints `PartitionCount:3`, prints nothing when a topic is created, and does not name a
+    /// missing topic.
     Terse,
-    /// `PartitionCount: 3`, and messages that name the topic.
+    /// Prints `PartitionCount: 3`, and names the topic in its messages.
     Full,
 }
 
@@ -147,12 +157,12 @@ pub enum ToolWording {
 pub enum ElectionTool {
     /// `kafka-preferred-replica-election`
     PreferredReplicaElection,
-    /// `kafka-leader-election`, which also holds unclean elections.
+    /// `kafka-leader-election`, which also supports unclean elections.
     LeaderElection,
 }
 
-/// A change of the keys of `server.properties` or of topics. The types of the keys, and their first
-/// defaults, are in the broker's `config/keys.rs`.
+/// A change to the broker (`server.properties`) or topic config keys. The types and original
+/// defaults of the keys are in the broker's `config/keys.rs`.
 #[derive(Clone, Copy, Debug)]
 pub enum ConfigChange {
     Added(&'static [&'static str]),
@@ -161,11 +171,11 @@ pub enum ConfigChange {
     NewDefault(&'static str, &'static str),
     /// The prefixes of new keys that are accepted, but have no effect here.
     AddedUnmodelled(&'static [&'static str]),
-    /// New configs of topics that are checked and described, but have no effect here.
+    /// New topic configs that are validated and described, but have no effect here.
     AddedUnmodelledForTopics(&'static [&'static str]),
 }
 
-/// A list to which each release can add.
+/// A list that each release can extend.
 #[derive(Clone, Copy, Debug)]
 pub struct Cumulative<T: 'static> {
     earlier: Option<&'static Self>,
@@ -196,7 +206,7 @@ const API_KEYS: usize = Api::ALL[Api::ALL.len() - 1] as usize + 1;
 impl ApiVersions {
     pub(super) const NONE: Self = Self([None; API_KEYS]);
 
-    /// With these highest versions.
+    /// Sets the highest supported version of these APIs.
     pub(super) const fn with(mut self, mut versions: &[(Api, i16)]) -> Self {
         while let [(api, highest), rest @ ..] = versions {
             let lowest = if let Some((lowest, _)) = self.range(*api) { lowest } else { 0 };
@@ -206,7 +216,7 @@ impl ApiVersions {
         self
     }
 
-    /// With these lowest versions.
+    /// Sets the lowest supported version of these APIs.
     pub(super) const fn starting_at(mut self, mut versions: &[(Api, i16)]) -> Self {
         while let [(api, lowest), rest @ ..] = versions {
             let highest = self.of(*api).expect("the release has this API");
@@ -216,7 +226,7 @@ impl ApiVersions {
         self
     }
 
-    /// `None` if the release does not have the API.
+    /// The supported version range; `None` if the release does not have the API.
     pub const fn range(&self, api: Api) -> Option<(i16, i16)> {
         self.0[api as usize]
     }

@@ -1,5 +1,5 @@
-//! Differences between versions of KRaft that a scenario can choose one by one: an enum for each
-//! mechanism, with the versions of each variant.
+//! Version-dependent KRaft behaviour that a scenario can override individually. Each mechanism is
+//! an enum, and each variant documents the versions that use it.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,15 +15,15 @@ pub struct KRaftMechanisms {
     pub reassignment_completion: ReassignmentCompletion,
 }
 
-/// Whether a voter asks the others before it begins an election.
+/// Whether a voter runs a pre-vote round before it starts an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PreVote {
-    /// Up to 3.9: a voter without a leader raises its epoch again and again. When it returns from a
+    /// Up to 3.9: a voter without a leader bumps its epoch repeatedly. When it rejoins after a
     /// network partition, it forces an election.
     Off,
-    /// Since 4.0 (KIP-996): it raises its epoch only if a majority would vote for it. While it
-    /// knows no leader, it also looks for one with fetches (KAFKA-17030).
+    /// Since 4.0 (KIP-996): a voter bumps its epoch only if a majority would vote for it. While it
+    /// has no known leader, it also sends fetch requests to discover one (KAFKA-17030).
     On,
 }
 
@@ -33,8 +33,8 @@ pub enum PreVote {
 pub enum CommitPropagation {
     /// Up to 4.0: with the response to a fetch that has records or has waited for 500 ms.
     WithNextData,
-    /// Since 4.1 (KIP-1166): at once. A fetch contains the high watermark that the replica knows,
-    /// and waits only if that is the leader's.
+    /// Since 4.1 (KIP-1166): immediately. A fetch request includes the replica's high watermark,
+    /// and is delayed only if that matches the leader's.
     Immediate,
 }
 
@@ -45,24 +45,25 @@ pub enum CommitPropagation {
 pub enum EligibleLeaderReplicas {
     /// Up to 4.0, and in upgraded clusters: only that replica, even if it has lost records.
     Off,
-    /// In new clusters since 4.1 (KIP-966): all that left an ISR which became smaller than
-    /// `min.insync.replicas`, except those that have had an unclean shutdown since.
+    /// In new clusters since 4.1 (KIP-966): any replica that left the ISR when it shrank below
+    /// `min.insync.replicas`, unless that replica has since had an unclean shutdown.
     On,
 }
 
-/// When the controller fences silent brokers, and holds preferred and unclean elections.
+/// When the controller fences unresponsive brokers and runs preferred and unclean leader elections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ControllerTasks {
-    /// Up to 3.9: it fences a broker at the end of its session. It holds elections one interval
-    /// after the first partition has come to need one.
+    /// Up to 3.9: the controller fences a broker when its session expires. It runs elections one
+    /// interval after the first partition needs one.
     OnDemand,
-    /// Since 4.0 (`PeriodicTaskControlManager`): at fixed intervals from its activation. It looks
-    /// at sessions eight times per `broker.session.timeout.ms`.
+    /// Since 4.0 (`PeriodicTaskControlManager`): at fixed intervals after the controller becomes
+    /// active. It checks sessions eight times per `broker.session.timeout.ms`.
     Periodic,
 }
 
-/// What ends the session of a broker that has shut down. Its next process cannot register before.
+/// What ends the session of a broker that has shut down. The restarted broker cannot register until
+/// then.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum BrokerSessionEnd {
@@ -72,17 +73,17 @@ pub enum BrokerSessionEnd {
     Timeout,
 }
 
-/// Whether the controller knows on which disk a replica is. A broker with a new disk cannot lead a
-/// partition before it has assigned its replica to that disk (`AssignReplicasToDirs`).
+/// Whether the controller tracks the log directory of each replica. A broker with a new disk cannot
+/// lead a partition until it has assigned its replica to that disk (`AssignReplicasToDirs`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DirectoryAssignment {
-    /// Up to 3.6: it does not know.
+    /// Up to 3.6: the controller does not track log directories.
     Off,
     /// From 3.7 (KIP-858) to 4.2: the assignment is written as if there were no eligible leader
     /// replicas, which erases them.
     ErasesElr,
-    /// Since 4.3 (pull request 20716): it leaves them alone.
+    /// Since 4.3 (pull request 20716): the assignment preserves the eligible leader replicas.
     KeepsElr,
 }
 
@@ -90,8 +91,8 @@ pub enum DirectoryAssignment {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ReassignmentCompletion {
-    /// Up to 4.2 (KAFKA-15665): all that it leaves.
+    /// Up to 4.2 (KAFKA-15665): all replicas in the target assignment.
     AllReplicas,
-    /// Since 4.3 (KAFKA-19975): only those that it adds, unless the partition gets fewer replicas.
+    /// Since 4.3 (KAFKA-19975): only the added replicas, unless the replication factor decreases.
     AddedReplicas,
 }

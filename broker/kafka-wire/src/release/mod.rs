@@ -1,5 +1,6 @@
-//! The simulated releases of Kafka, as data. Code asks its [`KafkaRelease`] for a fact, such as a
-//! default or a mechanism, and never which release it is: releases have no order.
+//! The simulated Kafka releases, described as data. Code looks up a property of its
+//! [`KafkaRelease`], such as a default or a mechanism, and never tests which release it is.
+//! Releases are therefore not ordered.
 
 pub mod broker_mechanisms;
 mod facts;
@@ -19,15 +20,15 @@ use table::ROWS;
 #[derive(Clone, Copy)]
 pub struct KafkaRelease {
     name: &'static str,
-    /// The row stands for the versions from this one up to the first of the next row.
+    /// The row covers this version up to, but not including, the first version of the next row.
     first_version: [u32; 3],
-    /// The real release that `rehearsal confirm` runs, unless another one is asked for.
+    /// The real release that `rehearsal confirm` runs by default.
     pub real_version: [u32; 3],
     pub has_zookeeper: bool,
-    /// `None` if it is not simulated on KRaft.
+    /// `None` if KRaft mode is not simulated for this release.
     pub kraft: Option<KRaftBehaviour>,
     pub api_versions: ApiVersions,
-    /// The errors that have been renamed since, each with the name that it had.
+    /// Errors that were renamed in a later release, with their names in this release.
     former_error_names: &'static [(i16, &'static str)],
     pub config_changes: Cumulative<ConfigChange>,
     pub broker: BrokerBehaviour,
@@ -39,46 +40,49 @@ pub struct KafkaRelease {
 }
 
 impl KafkaRelease {
-    /// The default with ZooKeeper.
+    /// The default release in ZooKeeper mode.
     pub const LAST_WITH_ZOOKEEPER: &Self = table::V3_9;
-    /// The default with KRaft.
+    /// The default release in KRaft mode.
     pub const LATEST: &Self = ROWS[ROWS.len() - 1];
 
-    /// All that users can name.
+    /// All releases that users can select by name.
     pub fn all() -> impl Iterator<Item = &'static Self> {
-        ROWS.chunk_by(|one, next| one == next).filter_map(|namesakes| namesakes.last().copied())
+        ROWS.chunk_by(|row, next| row == next).filter_map(|same_name| same_name.last().copied())
     }
 
     pub fn named(name: &str) -> Option<&'static Self> {
         Self::all().find(|release| release.name == name)
     }
 
-    /// The release that is simulated for a real version, such as that of an image.
+    /// The simulated release for a real version, such as the version of a container image.
     pub fn for_version(version: [u32; 3]) -> &'static Self {
-        let has_begun = |row: &&Self| row.first_version <= version;
-        ROWS.iter().copied().rfind(has_begun).expect("the first row begins with version 0")
+        let covers_version = |row: &&Self| row.first_version <= version;
+        ROWS.iter().copied().rfind(covers_version).expect("the first row starts at version 0")
     }
 
-    /// The same for a node that uses KRaft, which may be older than the first that is simulated.
+    /// Like [`Self::for_version`], for a KRaft node, whose version may predate the first simulated
+    /// KRaft release.
     pub fn for_kraft_version(version: [u32; 3]) -> &'static Self {
         let mut candidates =
             std::iter::once(Self::for_version(version)).chain(ROWS.iter().copied());
-        candidates.find(|row| row.has_kraft()).expect("the latest has KRaft")
+        candidates.find(|row| row.has_kraft()).expect("the latest release supports KRaft")
     }
 
-    /// The names of those that are simulated on KRaft, for messages: `3.9, 4.0, … or 4.4`.
+    /// The names of the releases simulated in KRaft mode, formatted for messages: `3.9, 4.0, … or
+    /// 4.4`.
     pub fn kraft_choices() -> String {
-        let names: Vec<_> = Self::all().filter(|one| one.has_kraft()).map(Self::name).collect();
-        let (last, others) = names.split_last().expect("the latest has KRaft");
+        let names: Vec<_> =
+            Self::all().filter(|release| release.has_kraft()).map(Self::name).collect();
+        let (last, others) = names.split_last().expect("the latest release supports KRaft");
         format!("{} or {last}", others.join(", "))
     }
 
-    /// Its name in scenario files and on the command line.
+    /// The release name used in scenario files and on the command line.
     pub const fn name(&self) -> &'static str {
         self.name
     }
 
-    /// The first real version that it stands for.
+    /// The first real version that this release covers.
     pub const fn first_version(&self) -> [u32; 3] {
         self.first_version
     }
@@ -88,17 +92,18 @@ impl KafkaRelease {
     }
 
     /// # Panics
-    /// If it is not simulated on KRaft. No KRaft node can be configured with such a release.
+    /// If KRaft mode is not simulated for this release. No KRaft node can be configured with such a
+    /// release.
     pub const fn kraft(&self) -> KRaftBehaviour {
-        self.kraft.expect("only releases with KRaft are used on KRaft")
+        self.kraft.expect("only releases that support KRaft run in KRaft mode")
     }
 
-    /// Whether it has the API in this version or a later one.
+    /// Whether the release supports this version of the API or a later one.
     pub fn has_api(&self, api: Api, version: i16) -> bool {
         self.api_versions.of(api).is_some_and(|highest| highest >= version)
     }
 
-    /// The name that its logs and clients have for an error code.
+    /// The name that this release's logs and clients use for an error code.
     pub fn error_name(&self, code: i16) -> Cow<'static, str> {
         match self.former_error_names.iter().find(|(renamed, _)| *renamed == code) {
             Some((_, name)) => Cow::Borrowed(name),
@@ -111,7 +116,8 @@ impl KafkaRelease {
         self.has_api(Api::AlterPartitionReassignments, 0)
     }
 
-    /// Whether the `min.insync.replicas` of the first controller holds for a new cluster (KIP-966).
+    /// Whether the first controller's `min.insync.replicas` becomes the cluster-wide value in a new
+    /// cluster (KIP-966).
     pub fn has_cluster_wide_min_isr(&self) -> bool {
         let elr = self.kraft.map(|kraft| kraft.mechanisms.eligible_leader_replicas);
         elr == Some(EligibleLeaderReplicas::On)
@@ -125,7 +131,7 @@ impl KafkaRelease {
     }
 }
 
-/// Rows with the same name are one version to users, in reports and in the names of platforms.
+/// Rows with the same name appear to users as one version, in reports and in Kafka variant names.
 impl PartialEq for KafkaRelease {
     fn eq(&self, other: &Self) -> bool {
         self.name == other.name

@@ -1,7 +1,8 @@
-//! The table of releases. Each row is the one before it, with what has changed since.
+//! The release table. Each row lists the changes from the previous row.
 //!
-//! To add a release, write its row, list it in `ROWS`, and base the next row on it. A change is
-//! noted with the version that brought it, so that it can move to a row that is added in between.
+//! To add a release, write its row, list it in `ROWS`, and base the next row on it. Each change is
+//! annotated with the version that introduced it, so that it can be moved if an intermediate row is
+//! added.
 
 use machine::Duration;
 
@@ -25,7 +26,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
     real_version: [2, 3, 0],
     has_zookeeper: true,
     kraft: None,
-    // `clients/src/main/resources/common/message`, here and in the other rows.
+    // The API versions in all rows come from `clients/src/main/resources/common/message`.
     api_versions: ApiVersions::NONE
         .with(&[
             (Api::Produce, 7),
@@ -88,7 +89,7 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
             empty_epoch: EmptyEpoch::Kept,
             producer_retention: ProducerRetention::UntilDeletion,
             producer_id_allocation: ProducerIdAllocation::FromZookeeper,
-            // Without effect before KRaft.
+            // Has no effect in ZooKeeper mode.
             heartbeat_retry: HeartbeatRetry::AtInterval,
         },
         checks_cluster_id: false,
@@ -120,9 +121,10 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
     clients: ClientBehaviour {
         has_connection_setup_timeout: false,
         has_exponential_backoff: false,
+        reports_request_timeouts: false,
         rebootstraps: false,
         bumps_epoch_after_lost_batches: false,
-        retries_new_leader_at_once: false,
+        retries_new_leader_immediately: false,
         has_adaptive_partitioning: false,
         admin_timeout: AdminTimeout::OfRequest,
         describes_topics_at_controller: true,
@@ -220,13 +222,13 @@ pub const V2_5: &KafkaRelease = &KafkaRelease {
     ..*V2_3
 };
 
-/// 2.8.2. Its early access to KRaft is not simulated.
+/// 2.8.2. Its early-access KRaft mode is not simulated.
 pub const V2_8: &KafkaRelease = &KafkaRelease {
     name: "2.8",
     first_version: [2, 7, 0],
     real_version: [2, 8, 2],
-    // From here on, the requests of a controller with ZooKeeper have only the versions that change
-    // behaviour.
+    // From this release on, a new version of a ZooKeeper-mode controller request is listed only if
+    // it changes behaviour.
     api_versions: V2_5.api_versions.with(&[
         (Api::Produce, 9),
         (Api::Fetch, 12),
@@ -256,7 +258,7 @@ pub const V2_8: &KafkaRelease = &KafkaRelease {
     config_changes: V2_5.config_changes.with(&[
         Added(&["process.roles"]),
         NewDefault("log.message.format.version", "2.8-IV1"),
-        // Those of all releases from here to 4.1.
+        // The keys added by all releases from this one to 4.1.
         AddedUnmodelled(&[
             "compression.gzip.",
             "compression.lz4.",
@@ -318,8 +320,8 @@ pub const V2_8: &KafkaRelease = &KafkaRelease {
     ..*V2_5
 };
 
-/// The images of 3.0 to 3.6. They are simulated as 3.9.0 and have its name, but lack the one change
-/// in the next row, which clients can tell.
+/// Covers 3.0 to 3.6 images. They are simulated as 3.9.0 and share its name, but lack the one
+/// client-visible change in the next row.
 const V3_0: &KafkaRelease = &KafkaRelease {
     name: "3.9",
     first_version: [3, 0, 0],
@@ -458,10 +460,11 @@ const V3_0: &KafkaRelease = &KafkaRelease {
         ..V2_8.client_defaults
     },
     clients: ClientBehaviour {
-        has_exponential_backoff: true,    // 3.7, KIP-580
-        retries_new_leader_at_once: true, // 3.7, KAFKA-15415
-        follows_leader_hints: true,       // 3.7, KIP-951
-        has_adaptive_partitioning: true,  // 3.3, KIP-794
+        has_exponential_backoff: true,        // 3.7, KIP-580
+        reports_request_timeouts: true,       // 3.5, KAFKA-14317
+        retries_new_leader_immediately: true, // 3.7, KAFKA-15415
+        follows_leader_hints: true,           // 3.7, KIP-951
+        has_adaptive_partitioning: true,      // 3.3, KIP-794
         admin_timeout: AdminTimeout::OfCallWithName,
         ..V2_8.clients
     },
