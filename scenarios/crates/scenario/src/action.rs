@@ -1,30 +1,30 @@
-//! The actions of steps: faults, repairs and admin commands. Defines how each is written and
-//! undone.
+//! Step actions: faults, actions that end faults, and admin commands. Defines how each action is
+//! parsed and undone.
 //!
 //! | verb | keys |
 //! |---|---|
-//! | `kill` `stop` `restart` `power-on` `pause` `resume` `power-loss` `wipe` | `nodes` or `hosts` |
-//! | `isolate` `rejoin` `force-standalone` | `nodes` or `hosts` |
-//! | `restart` `power-on` | also `kafka-version`, `kafka-config`, `remove-config`, `new-address` |
-//! | `roll` | the same, and see [`crate::roll`] |
+//! | `kill` `stop` `start` `power-on` `pause` `resume` `power-loss` `wipe` | `nodes` or `hosts` |
+//! | `restart` `isolate` `reconnect` `force-standalone` | `nodes` or `hosts` |
+//! | `start` `restart` | also `kafka-version`, `kafka-config`, `remove-config`, `new-address` |
+//! | `roll` | the keys of `restart`, and see [`crate::roll`] |
 //! | `delete-znode` `set-znode` `raise-controller-epoch` | `path`; `data` |
 //! | `nothing` | |
-//! | `cut` | `from`, `to`, `one-way` |
+//! | `partition` | `from`, `to`, `one-way` |
 //! | `heal` | `from` and `to`, or neither for all |
 //! | `latency` | `from`, `to`, `min`, `max` |
-//! | `loss` | `from`, `to`, `percent` or `per-million` |
+//! | `packet-loss` | `from`, `to`, `percent` or `per-million` |
 //! | `corrupt-packet` | `from`, `to` |
 //! | `slow-fsync` | `nodes`, `latency` or `min` and `max` |
 //! | `slow-disk` | `nodes`, `latency`, `operations` (`reads`, `writes` or `all`) |
 //! | `full-disk` | `nodes`, `free-bytes` |
 //! | `fail-disk` | `nodes`, `operations` (`writes` or `syncs`) |
-//! | `bit-rot` | `nodes`, `path` (a part of it) |
+//! | `bit-rot` | `nodes`, `path` (a substring) |
 //! | `stall-disk` `resume-disk` `free-disk-space` `repair-disk` | `nodes` |
 //! | `lying-fsync` `lose-renames` `torn-tail` | `nodes` |
 //! | `clock-jump` `clock-drift` | `nodes`, `by` (`"+40s"`), `ppm` |
 //! | `service-time` | `nodes`, `per-input`, `per-byte-nanos` |
 //! | `add-members` | `group`, `members` |
-//! | `drop-request` `drop-response` `delay-response` `answer-error` | `request`; `by`; `error` |
+//! | `drop-request` `drop-response` `delay-response` `return-error` | `request`; `by`; `error` |
 //! | `create-topic` and other commands | see [`crate::admin`] |
 
 use std::fmt;
@@ -54,12 +54,12 @@ pub struct Action {
     pub targets: Selector,
     /// The other side (`to`), if the action has two sides.
     pub peers: Option<Selector>,
-    /// Only of a restart.
+    /// The version, configuration or address change applied by `start`, `restart` or `roll`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<Box<NodeChange>>,
 }
 
-/// Faults, repairs and admin commands.
+/// The kinds of action: faults, actions that end faults, and admin commands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ActionKind {
@@ -67,43 +67,47 @@ pub enum ActionKind {
     Kill,
     /// Stops the processes (SIGTERM).
     Stop,
-    /// Restarts dead processes with their disks unchanged, and powers their hosts on if necessary.
+    /// Starts dead processes with their disks unchanged, and powers their hosts on if necessary.
     /// Running processes are not affected.
+    Start,
+    /// Stops the processes (SIGTERM), all at once, and starts each as soon as it has exited. A
+    /// process that is down is only started.
     Restart,
-    /// Stops and starts one node after the other.
+    /// A rolling restart: stops and starts one node at a time.
     Roll(Box<Roll>),
     ZooKeeperShell(ShellCommand),
-    /// Gives a name to the moment at which a condition holds.
+    /// Has no effect. Only names a point in time, such as the moment at which a condition becomes
+    /// true.
     Nothing,
     /// Suspends the processes (SIGSTOP), like a long garbage collection. Their hosts stay up.
     Pause,
     Resume,
-    /// Powers the hosts off, with all nodes on them. Unsynced data is lost or torn.
+    /// Powers the hosts off, with all nodes on them. Unsynced data is lost or only partly written.
     PowerLoss,
     /// Wipes the disks. Running nodes are killed first.
     Wipe,
     /// Kills a KRaft controller, makes it the only voter, and starts it: the last resort when a
-    /// majority is lost for good.
+    /// majority is permanently lost.
     ForceStandalone,
     /// Drops all packets from one side to the other.
-    Cut {
+    Partition {
         /// Keeps the other direction connected.
         one_way: bool,
     },
     /// Reconnects two sides in both directions.
     Heal,
-    /// Ends all cuts and isolations.
+    /// Ends all network partitions and isolations.
     HealAll,
     /// Disconnects these nodes from all others. They stay connected to each other.
     Isolate,
     /// Ends the isolation of these nodes.
-    Rejoin,
+    Reconnect,
     /// The minimum and maximum latency of packets in both directions; `None` restores the default.
     Latency {
         bounds: Option<(Duration, Duration)>,
     },
-    /// How many packets per million are lost and retransmitted, in both directions.
-    Loss {
+    /// Drops this many packets per million, in both directions. Dropped packets are retransmitted.
+    PacketLoss {
         per_million: u32,
     },
     /// Flips one bit in the next bytes sent from one side to the other.
@@ -114,7 +118,7 @@ pub enum ActionKind {
         /// In µs; negative values set the clock back.
         by: i64,
     },
-    /// Makes the clock run fast, or slow if negative.
+    /// Makes the clock run fast, or slow if `ppm` is negative.
     ClockDrift {
         /// In µs per second.
         ppm: i64,
@@ -124,15 +128,16 @@ pub enum ActionKind {
         group: String,
         count: usize,
     },
-    /// Hits the request that triggers the step. The target is the client that has sent it.
+    /// Injects a fault into the request that triggers the step. The target is the client that sent
+    /// the request.
     Request {
         fault: RequestFault,
-        /// For how long it also hits those that follow.
+        /// How long the fault keeps affecting subsequent matching requests.
         lasts: Duration,
     },
-    /// Runs an admin tool. Few of them have a target node.
+    /// Runs an admin tool. Only a few admin commands have a target node.
     Admin(Box<AdminAction>),
-    /// Adds processing time for every input, and for every byte of it.
+    /// Adds processing time for every input that a node handles, and for every byte of the input.
     ServiceTime {
         per_input: Duration,
         per_byte_nanos: u64,
@@ -146,7 +151,7 @@ pub enum DiskAction {
     SyncLatency {
         bounds: Option<(Duration, Duration)>,
     },
-    /// Reads, or writes and fsyncs, wait this long.
+    /// Delays reads, or writes and fsyncs, by `latency`.
     Slow {
         reads: bool,
         writes: bool,
@@ -162,7 +167,7 @@ pub enum DiskAction {
     Freed,
     FailWrites,
     FailSyncs,
-    /// Makes writes and fsyncs succeed again, and a slow disk fast.
+    /// Makes writes and fsyncs succeed again, and restores the speed of a slow disk.
     Repair,
     /// Flips a bit in a file whose path contains this string.
     BitRot {
@@ -176,20 +181,20 @@ pub enum DiskAction {
     LoseRenames {
         on: bool,
     },
-    /// A power loss tears the last unsynced write.
+    /// A power loss leaves the last unsynced write torn (partly written).
     TornTail {
         on: bool,
     },
 }
 
 impl Action {
-    /// An action with one side.
+    /// Creates an action that has targets but no other side.
     pub fn new(kind: ActionKind, targets: Selector) -> Self {
         Self { kind, targets, peers: None, change: None }
     }
 
-    /// The action that undoes this one, if it was executed by `step`; `None` if it cannot be
-    /// undone.
+    /// The action that undoes this one, which was executed by the step named `step`; `None` if it
+    /// cannot be undone.
     pub fn undo(&self, step: &str) -> Option<Self> {
         let step = || step.to_string();
         let peers = self.peers.as_ref().map(|_| Selector::Peers { step: step() });
@@ -203,18 +208,19 @@ impl Action {
 }
 
 /// The verbs that need no key besides `nodes`.
-const SIMPLE_VERBS: [(&str, ActionKind); 19] = [
+const SIMPLE_VERBS: [(&str, ActionKind); 20] = [
     ("kill", ActionKind::Kill),
     ("stop", ActionKind::Stop),
+    ("start", ActionKind::Start),
     ("restart", ActionKind::Restart),
-    ("power-on", ActionKind::Restart),
+    ("power-on", ActionKind::Start),
     ("pause", ActionKind::Pause),
     ("resume", ActionKind::Resume),
     ("power-loss", ActionKind::PowerLoss),
     ("wipe", ActionKind::Wipe),
     ("force-standalone", ActionKind::ForceStandalone),
     ("isolate", ActionKind::Isolate),
-    ("rejoin", ActionKind::Rejoin),
+    ("reconnect", ActionKind::Reconnect),
     ("stall-disk", ActionKind::Disk(DiskAction::Stall)),
     ("resume-disk", ActionKind::Disk(DiskAction::Resume)),
     ("full-disk", ActionKind::Disk(DiskAction::Full { free: 0 })),
@@ -249,10 +255,10 @@ impl ActionKind {
             Self::ZooKeeperShell(ShellCommand::Delete { .. }) => "delete-znode",
             Self::ZooKeeperShell(ShellCommand::Set { .. }) => "set-znode",
             Self::ZooKeeperShell(ShellCommand::RaiseControllerEpoch) => "raise-controller-epoch",
-            Self::Cut { .. } => "cut",
+            Self::Partition { .. } => "partition",
             Self::Heal | Self::HealAll => "heal",
             Self::Latency { bounds: Some(_) } => "latency",
-            Self::Loss { .. } => "loss",
+            Self::PacketLoss { .. } => "packet-loss",
             Self::CorruptPacket => "corrupt-packet",
             Self::ClockJump { .. } => "clock-jump",
             Self::ClockDrift { .. } => "clock-drift",
@@ -262,7 +268,7 @@ impl ActionKind {
             Self::Request { fault: RequestFault::DropRequest, .. } => "drop-request",
             Self::Request { fault: RequestFault::DropResponse, .. } => "drop-response",
             Self::Request { fault: RequestFault::DelayResponse(_), .. } => "delay-response",
-            Self::Request { fault: RequestFault::AnswerError(_), .. } => "answer-error",
+            Self::Request { fault: RequestFault::ReturnError(_), .. } => "return-error",
             Self::Disk(DiskAction::SyncLatency { bounds: Some(_) }) => "slow-fsync",
             Self::Disk(DiskAction::Slow { .. }) => "slow-disk",
             Self::Disk(DiskAction::Full { .. }) => "full-disk",
@@ -272,23 +278,28 @@ impl ActionKind {
         }
     }
 
-    /// Whether only a KRaft cluster has it.
+    /// Whether the action requires a KRaft cluster.
     pub(crate) fn needs_kraft(&self) -> bool {
         matches!(self, Self::Admin(_) | Self::ForceStandalone) && is_kraft_verb(self.verb())
     }
 
-    /// Whether it ends a fault.
+    /// Whether the action is `start` or `restart`.
+    pub fn starts_processes(&self) -> bool {
+        matches!(self, Self::Start | Self::Restart)
+    }
+
+    /// Whether the action ends a fault.
     pub fn is_repair(&self) -> bool {
         matches!(
             self,
-            Self::Restart
+            Self::Start
                 | Self::AddMembers { .. }
                 | Self::Resume
                 | Self::Heal
                 | Self::HealAll
-                | Self::Rejoin
+                | Self::Reconnect
                 | Self::Latency { bounds: None }
-                | Self::Loss { per_million: 0 }
+                | Self::PacketLoss { per_million: 0 }
                 | Self::Disk(
                     DiskAction::SyncLatency { bounds: None }
                         | DiskAction::Resume
@@ -304,13 +315,13 @@ impl ActionKind {
     /// The action that undoes this one on the same nodes; `None` if it cannot be undone.
     pub fn undo(&self) -> Option<Self> {
         Some(match self {
-            Self::Kill | Self::Stop | Self::PowerLoss => Self::Restart,
+            Self::Kill | Self::Stop | Self::PowerLoss => Self::Start,
             Self::AddMembers { .. } => Self::Stop,
             Self::Pause => Self::Resume,
-            Self::Cut { .. } => Self::Heal,
-            Self::Isolate => Self::Rejoin,
+            Self::Partition { .. } => Self::Heal,
+            Self::Isolate => Self::Reconnect,
             Self::Latency { .. } => Self::Latency { bounds: None },
-            Self::Loss { .. } => Self::Loss { per_million: 0 },
+            Self::PacketLoss { .. } => Self::PacketLoss { per_million: 0 },
             Self::ClockJump { by } => Self::ClockJump { by: by.saturating_neg() },
             Self::ClockDrift { .. } => Self::ClockDrift { ppm: 0 },
             Self::ServiceTime { .. } => {
@@ -333,13 +344,14 @@ impl ActionKind {
                     return None;
                 }
             }),
-            Self::Restart
+            Self::Start
+            | Self::Restart
             | Self::Resume
             | Self::ForceStandalone
             | Self::Wipe
             | Self::Heal
             | Self::HealAll
-            | Self::Rejoin
+            | Self::Reconnect
             | Self::CorruptPacket
             | Self::Request { .. }
             | Self::Roll(_)
@@ -349,7 +361,7 @@ impl ActionKind {
         })
     }
 
-    /// Whether the action is applied to one KRaft controller, and changes who votes.
+    /// Whether the action changes the set of KRaft voters. Such an action targets one controller.
     pub fn changes_voters(&self) -> bool {
         match self {
             Self::Admin(admin) => admin.command.changes_voters(),
@@ -377,7 +389,7 @@ impl ActionKind {
         match self {
             Self::Kill => message!("kill", "kill {@nodes}"),
             Self::Roll(roll) => {
-                message!("roll", "rolling restart by {tool}: {@nodes}", tool = roll.tool)
+                message!("roll", "rolling restart ({tool}) of {@nodes}", tool = roll.tool)
             }
             Self::Nothing => message!("step-reached", "is reached"),
             Self::ZooKeeperShell(ShellCommand::Delete { path }) => {
@@ -395,34 +407,35 @@ impl ActionKind {
             }
             Self::Admin(admin) => admin.command.message(nodes),
             Self::AddMembers { group, .. } => {
-                message!("add-members", "add to group {group}: {@nodes}")
+                message!("add-members", "add {@nodes} to group {group}")
             }
             Self::Stop => message!("stop", "stop {@nodes}"),
             Self::ForceStandalone => {
                 message!("force-standalone", "force a standalone quorum on {@nodes}")
             }
+            Self::Start => message!("start", "start {@nodes}"),
             Self::Restart => message!("restart", "restart {@nodes}"),
             Self::Pause => message!("pause", "pause {@nodes}"),
             Self::Resume => message!("resume", "resume {@nodes}"),
             Self::PowerLoss => message!("power-loss", "power loss on {@nodes}"),
             Self::Wipe => message!("wipe", "wipe the disk of {@nodes}"),
-            Self::Cut { one_way: true } => {
+            Self::Partition { one_way: true } => {
                 message!("partition-one-way", "one-way network partition from {@nodes}")
             }
-            Self::Cut { one_way: false } => {
+            Self::Partition { one_way: false } => {
                 message!("partition", "network partition between {@nodes}")
             }
-            Self::Heal => message!("heal", "heal between {@nodes}"),
-            Self::HealAll => message!("heal-all", "heal all"),
+            Self::Heal => message!("heal", "heal the network partition between {@nodes}"),
+            Self::HealAll => message!("heal-all", "heal all network partitions"),
             Self::Isolate => message!("isolate", "isolate {@nodes}"),
-            Self::Rejoin => message!("reconnect", "reconnect {@nodes}"),
+            Self::Reconnect => message!("reconnect", "reconnect {@nodes}"),
             Self::Latency { bounds: Some((min, max)) } => {
-                message!("latency", "latency {min}..{max} between {@nodes}")
+                message!("latency", "latency between {@nodes} (min {min}, max {max})")
             }
             Self::Latency { bounds: None } => {
                 message!("restore-latency", "restore the latency between {@nodes}")
             }
-            Self::Loss { per_million } => {
+            Self::PacketLoss { per_million } => {
                 message!("packet-loss", "packet loss of {per_million} ppm between {@nodes}")
             }
             Self::CorruptPacket => message!("corrupt-packet", "corrupt a packet from {@nodes}"),
@@ -450,7 +463,7 @@ impl fmt::Display for ActionKind {
     }
 }
 
-/// Describes a fault that hits `request`.
+/// Describes a fault that is injected into `request`.
 pub fn request_fault_message(fault: RequestFault, request: &Message) -> Message {
     match fault {
         RequestFault::DropRequest => message!("drop-request", "drop {@request}"),
@@ -458,7 +471,7 @@ pub fn request_fault_message(fault: RequestFault, request: &Message) -> Message 
         RequestFault::DelayResponse(delay) => {
             message!("delay-response", "delay the response to {@request} by {delay}")
         }
-        RequestFault::AnswerError(code) => message!(
+        RequestFault::ReturnError(code) => message!(
             "inject-error",
             "return {error} for {@request}",
             error = kafka_wire::error::name(code)
@@ -470,7 +483,7 @@ impl DiskAction {
     fn message(&self, nodes: &Message) -> Message {
         match self {
             Self::SyncLatency { bounds: Some((min, max)) } => {
-                message!("slow-fsync", "fsync takes {min}..{max} on {@nodes}")
+                message!("slow-fsync", "slow fsync on {@nodes} (min {min}, max {max})")
             }
             Self::SyncLatency { bounds: None } => {
                 message!("restore-fsync", "restore the fsync latency of {@nodes}")
@@ -499,25 +512,26 @@ impl DiskAction {
                 message!("stop-ignoring-fsync", "stop ignoring fsync on {@nodes}")
             }
             Self::LoseRenames { on: true } => {
-                message!("lose-renames", "lose unsynced renames on {@nodes}")
+                message!("lose-renames", "enable the loss of unsynced renames on {@nodes}")
             }
             Self::LoseRenames { on: false } => {
-                message!("stop-losing-renames", "stop losing renames on {@nodes}")
+                message!("stop-losing-renames", "disable the loss of unsynced renames on {@nodes}")
             }
             Self::TornTail { on: true } => {
-                message!("tear-writes", "tear unsynced writes on {@nodes}")
+                message!("tear-writes", "enable torn writes on {@nodes}")
             }
             Self::TornTail { on: false } => {
-                message!("stop-tearing-writes", "stop tearing writes on {@nodes}")
+                message!("stop-tearing-writes", "disable torn writes on {@nodes}")
             }
         }
     }
 }
 
 /// All verbs.
-pub const VERBS: [&str; 56] = [
+pub const VERBS: [&str; 57] = [
     "kill",
     "stop",
+    "start",
     "restart",
     "power-on",
     "pause",
@@ -525,11 +539,11 @@ pub const VERBS: [&str; 56] = [
     "power-loss",
     "wipe",
     "isolate",
-    "rejoin",
-    "cut",
+    "reconnect",
+    "partition",
     "heal",
     "latency",
-    "loss",
+    "packet-loss",
     "corrupt-packet",
     "slow-fsync",
     "slow-disk",
@@ -566,7 +580,7 @@ pub const VERBS: [&str; 56] = [
     "drop-request",
     "drop-response",
     "delay-response",
-    "answer-error",
+    "return-error",
     "roll",
     "delete-znode",
     "set-znode",
@@ -574,15 +588,21 @@ pub const VERBS: [&str; 56] = [
     "nothing",
 ];
 
-/// Reads the action of a step from its keys. `api` is that of the request that it waits for.
+/// Reads the action of a step from its keys. `api` is the API of the request that triggers the
+/// step, if any.
 pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
-    fields.require("do", "");
+    fields.require("do", "add an action, such as `do = \"kill\"`");
     let words = VERBS.map(|verb| (verb, verb));
-    let Some(verb) = fields.one_of("do", "What is done", "E0402", &words) else {
+    let Some(verb) = fields.one_of(
+        "do",
+        "The action: a fault, the end of a fault, or an admin command",
+        "E0402",
+        &words,
+    ) else {
         fields.ignore_others();
         return None;
     };
-    fields.name = format!("a step that does `{verb}`");
+    fields.name = format!("this `{verb}` step");
     if is_kraft_verb(verb) {
         fields.cx.mention(verb, &fields.value_span("do"));
     }
@@ -590,11 +610,13 @@ pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
         let admin = admin::read(verb, fields)?;
         let mut targets = Selector::NOBODY;
         if admin.command.changes_voters() {
-            fields.require("nodes", "as in `nodes = \"controller-4\"`");
-            targets = selector::read(fields, "nodes", "One controller")?;
+            fields.require("nodes", "add the controller, such as `nodes = \"controller-4\"`");
+            targets =
+                selector::read(fields, "nodes", "A selector that matches exactly one controller")?;
         } else if admin.command.has_target() {
-            fields.require("nodes", "as in `nodes = \"kafka-4\"`");
-            targets = selector::read(fields, "nodes", "One broker")?;
+            fields.require("nodes", "add the broker, such as `nodes = \"kafka-4\"`");
+            targets =
+                selector::read(fields, "nodes", "A selector that matches exactly one broker")?;
         }
         return Some(Action::new(ActionKind::Admin(Box::new(admin)), targets));
     }
@@ -604,7 +626,8 @@ pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
         return Some(Action::new(kind, Selector::NOBODY));
     }
     if verb == "add-members" {
-        let count = fields.number("members", "How many: 1 by default", limits::MEMBERS);
+        let count =
+            fields.number("members", "The number of members to add (default: 1)", limits::MEMBERS);
         let group = fields.required_text("group", "The consumer group")?;
         fields.cx.mention(&group, &group.span);
         let kind = ActionKind::AddMembers { group: group.value, count: count.unwrap_or(1) };
@@ -620,7 +643,7 @@ pub fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
     }
     let (targets, peers) = read_targets(verb, fields);
     let kind = read_kind(verb, fields)?;
-    let change = if matches!(kind, ActionKind::Restart | ActionKind::Roll(_)) {
+    let change = if kind.starts_processes() || matches!(kind, ActionKind::Roll(_)) {
         node_change::read(fields)
     } else {
         None
@@ -645,7 +668,7 @@ pub(crate) fn check(action: &Action, fields: &TableReader<'_>) {
     let cx = fields.cx;
     let span = &fields.span;
     if [Some(&action.targets), action.peers.as_ref()].contains(&Some(&Selector::union([]))) {
-        cx.error(selector::CODE, span, "its list of nodes is empty");
+        cx.error(selector::CODE, span, "the list of nodes is empty").help("name at least one node");
     }
     if let Some(change) = &action.change {
         node_change::check(change, fields);
@@ -660,7 +683,7 @@ pub(crate) fn check(action: &Action, fields: &TableReader<'_>) {
         | ActionKind::Disk(DiskAction::SyncLatency { bounds: Some((min, max)) }) => {
             check_bounds(&fields.locate("min", *min), &fields.locate("max", *max), cx);
         }
-        ActionKind::Loss { per_million } => {
+        ActionKind::PacketLoss { per_million } => {
             fields.check_range("per-million", Some(*per_million), limits::PER_MILLION);
         }
         ActionKind::Disk(DiskAction::Slow { latency, .. }) => {
@@ -677,7 +700,9 @@ pub(crate) fn check(action: &Action, fields: &TableReader<'_>) {
 fn check_bounds(min: &Located<Duration>, max: &Located<Duration>, cx: &FileContext) -> Option<()> {
     if min.value > max.value {
         let message = format!("`max` ({}) is less than `min` ({})", max.value, min.value);
-        cx.error("E0113", &max.span, message).also(&min.span, "more than that");
+        cx.error("E0113", &max.span, message)
+            .also(&min.span, "`min` is set here")
+            .help("swap the two values");
         return None;
     }
     Some(())
@@ -685,13 +710,13 @@ fn check_bounds(min: &Located<Duration>, max: &Located<Duration>, cx: &FileConte
 
 fn check_disk_latency(latency: &Located<Duration>, cx: &FileContext) {
     if latency.value == Duration::ZERO {
-        cx.error("E0105", &latency.span, "a slow disk has a latency above zero");
+        cx.error("E0105", &latency.span, "`latency` must be greater than zero");
     }
 }
 
 fn check_drift(ppm: i128, span: &Span, cx: &FileContext) {
     if ppm.abs() > DRIFT_MAX {
-        cx.error("E0105", span, "a clock drifts by less than 1000000 ppm in either direction");
+        cx.error("E0105", span, "`ppm` must be between -999999 and 999999");
     }
 }
 
@@ -700,36 +725,43 @@ fn read_shell_command(verb: &str, fields: &mut TableReader<'_>) -> Option<ShellC
     if verb == "raise-controller-epoch" {
         return Some(ShellCommand::RaiseControllerEpoch);
     }
-    fields.require("path", "");
+    fields.require("path", "add the znode, such as `path = \"/controller\"`");
     let paths = ZNODES.map(|(path, ())| (path, path.to_owned()));
-    let path = fields.word("path", "Below the chroot of the brokers", &paths);
+    let path = fields.word("path", "The znode path, relative to the brokers' chroot", &paths);
     if verb == "delete-znode" {
         return Some(ShellCommand::Delete { path: path? });
     }
-    let data = fields.required_text("data", "Its new content")?.value;
+    let data = fields.required_text("data", "The new data of the znode")?.value;
     Some(ShellCommand::Set { path: path?, data })
 }
 
 fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
     Some(match verb {
         "roll" => ActionKind::Roll(roll::read(fields).into()),
-        "cut" => {
-            ActionKind::Cut { one_way: fields.flag("one-way", "The other direction stays open") }
-        }
+        "partition" => ActionKind::Partition {
+            one_way: fields.flag("one-way", "Only drop packets that travel from `from` to `to`"),
+        },
         "heal" if fields.has("from") => ActionKind::Heal,
         "heal" => ActionKind::HealAll,
         "latency" => ActionKind::Latency { bounds: Some(read_latency_bounds(fields)?) },
-        "loss" => ActionKind::Loss { per_million: read_loss(fields)? },
+        "packet-loss" => ActionKind::PacketLoss { per_million: read_loss(fields)? },
         "corrupt-packet" => ActionKind::CorruptPacket,
         "clock-jump" => {
-            let by = fields.required_text("by", "A duration with a sign: +40s, -40s")?;
+            let by = fields.required_text(
+                "by",
+                "The size of the jump, as a signed duration such as `+40s` or `-40s`",
+            )?;
             ActionKind::ClockJump { by: time::parse_signed_duration(&by, fields.cx)? }
         }
         "clock-drift" => ActionKind::ClockDrift { ppm: read_clock_drift(fields)? },
         "service-time" => {
-            let per_input = fields.duration("per-input", "For every input");
-            let about = "For every byte of it, in ns";
-            let per_byte_nanos = fields.number("per-byte-nanos", about, 0..=u64::MAX).unwrap_or(0);
+            let per_input = fields.duration(
+                "per-input",
+                "The processing time added for every input that the node handles",
+            );
+            let description = "The processing time added for every input byte, in nanoseconds";
+            let per_byte_nanos =
+                fields.number("per-byte-nanos", description, 0..=u64::MAX).unwrap_or(0);
             let per_input = per_input.map_or(Duration::ZERO, |span| span.value);
             ActionKind::ServiceTime { per_input, per_byte_nanos }
         }
@@ -737,15 +769,22 @@ fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
             "slow-fsync" => DiskAction::SyncLatency { bounds: Some(read_latency_bounds(fields)?) },
             "slow-disk" => read_slow_disk(fields)?,
             "full-disk" => {
-                let free = fields.number("free-bytes", "Bytes that are left", 0..=u64::MAX);
+                let free = fields.number(
+                    "free-bytes",
+                    "The number of bytes left free (default: 0)",
+                    0..=u64::MAX,
+                );
                 DiskAction::Full { free: free.unwrap_or(0) }
             }
             "fail-disk" => {
                 let words = [("writes", DiskAction::FailWrites), ("syncs", DiskAction::FailSyncs)];
-                fields.word("operations", "What fails", &words).unwrap_or(DiskAction::FailWrites)
+                fields
+                    .word("operations", "The disk operations that fail (default: `writes`)", &words)
+                    .unwrap_or(DiskAction::FailWrites)
             }
             "bit-rot" => {
-                let path = fields.required_text("path", "A part of the file's path");
+                let path =
+                    fields.required_text("path", "A substring of the path of the file to corrupt");
                 DiskAction::BitRot { path: path.unwrap_or_default().value }
             }
             simple => return ActionKind::of_simple_verb(simple),
@@ -755,18 +794,20 @@ fn read_kind(verb: &str, fields: &mut TableReader<'_>) -> Option<ActionKind> {
 
 fn read_slow_disk(fields: &mut TableReader<'_>) -> Option<DiskAction> {
     let words = [("reads", (true, false)), ("writes", (false, true)), ("all", (true, true))];
-    let (reads, writes) = fields.word("operations", "What is slow", &words).unwrap_or((true, true));
-    fields.require("latency", "as in `latency = \"2s\"`");
-    let latency = fields.duration("latency", "How long they wait")?;
+    let (reads, writes) = fields
+        .word("operations", "The disk operations that are delayed (default: `all`)", &words)
+        .unwrap_or((true, true));
+    fields.require("latency", "add the delay, such as `latency = \"2s\"`");
+    let latency = fields.duration("latency", "The delay for each disk operation")?;
     check_disk_latency(&latency, fields.cx);
     Some(DiskAction::Slow { reads, writes, latency: latency.value })
 }
 
 /// Reads `latency`, or `min` and `max`.
 fn read_latency_bounds(fields: &mut TableReader<'_>) -> Option<(Duration, Duration)> {
-    let latency = fields.duration("latency", "Always this long");
-    let min = fields.duration("min", "At least");
-    let max = fields.duration("max", "At most");
+    let latency = fields.duration("latency", "A fixed latency, instead of `min` and `max`");
+    let min = fields.duration("min", "The minimum latency");
+    let max = fields.duration("max", "The maximum latency");
     if let Some(latency) = latency {
         return Some((latency.value, latency.value));
     }
@@ -778,7 +819,9 @@ fn read_latency_bounds(fields: &mut TableReader<'_>) -> Option<(Duration, Durati
         (min, None) => {
             let key = if min.is_some() { "max" } else { "latency" };
             if !fields.has(key) {
-                fields.report_missing(key).help("give `latency`, or `min` and `max`");
+                fields
+                    .report_missing(key)
+                    .help("set a fixed `latency = \"100ms\"`, or a range with `min` and `max`");
             }
             None
         }
@@ -786,20 +829,31 @@ fn read_latency_bounds(fields: &mut TableReader<'_>) -> Option<(Duration, Durati
 }
 
 fn read_loss(fields: &mut TableReader<'_>) -> Option<u32> {
-    let percent: Option<u32> = fields.number("percent", "Of a hundred packets", 0..=100);
-    let per_million = fields.number("per-million", "Of a million packets", limits::PER_MILLION);
+    let percent: Option<u32> =
+        fields.number("percent", "The percentage of packets to drop", 0..=100);
+    let per_million = fields.number(
+        "per-million",
+        "The number of packets to drop per million",
+        limits::PER_MILLION,
+    );
     fields.not_both("percent", "per-million");
     if !fields.has("percent") && !fields.has("per-million") {
-        fields.report_missing("percent").help("or give `per-million`");
+        fields
+            .report_missing("percent")
+            .help("add the loss rate, such as `percent = 10` or `per-million = 500`");
     }
     percent.map(|percent| percent * 10_000).or(per_million)
 }
 
 fn read_clock_drift(fields: &mut TableReader<'_>) -> Option<i64> {
-    fields.require("ppm", "");
+    fields.require("ppm", "add the drift in µs per second, such as `ppm = 500`");
     let schema =
         || json!({ "type": "integer", "minimum": -DRIFT_MAX as i64, "maximum": DRIFT_MAX as i64 });
-    let value = fields.value("ppm", "Fast, or slow if negative, in µs per second", schema)?;
+    let value = fields.value(
+        "ppm",
+        "The clock drift in µs per second: positive is fast, negative is slow",
+        schema,
+    )?;
     let Some(ppm) = integer(value) else {
         number(value, "`ppm`", fields.cx);
         return None;
@@ -810,23 +864,26 @@ fn read_clock_drift(fields: &mut TableReader<'_>) -> Option<i64> {
 
 /// Reads the nodes of a step (`nodes` or `hosts`), or both sides (`from` and `to`).
 fn read_targets(verb: &str, fields: &mut TableReader<'_>) -> (Selector, Option<Selector>) {
-    if matches!(verb, "cut" | "heal" | "latency" | "loss" | "corrupt-packet") {
+    if matches!(verb, "partition" | "heal" | "latency" | "packet-loss" | "corrupt-packet") {
         let has_sides = verb != "heal" || fields.has("from") || fields.has("to");
         if has_sides {
-            fields.require("from", "");
-            fields.require("to", "");
+            fields.require("from", "add the nodes on one side, such as `from = \"kafka-1\"`");
+            fields.require("to", "add the nodes on the other side, such as `to = \"kafka-2\"`");
         }
-        let from = selector::read(fields, "from", "One side");
-        let to = selector::read(fields, "to", "The other side");
+        let from =
+            selector::read(fields, "from", "A selector for the nodes on one side of the link");
+        let to =
+            selector::read(fields, "to", "A selector for the nodes on the other side of the link");
         let peers = has_sides.then(|| to.unwrap_or(Selector::NOBODY));
         return (from.unwrap_or(Selector::NOBODY), peers);
     }
-    let about = "Which nodes: names, patterns, roles, `any 2 of zk-*`";
-    let nodes = selector::read(fields, "nodes", about);
+    let description =
+        "The target nodes: names, patterns, roles, or a choice such as `any 2 of zk-*`";
+    let nodes = selector::read(fields, "nodes", description);
     let hosts = read_hosts(fields);
     fields.not_both("nodes", "hosts");
     if !fields.has("nodes") && !fields.has("hosts") {
-        fields.report_missing("nodes");
+        fields.report_missing("nodes").help("add the target nodes, such as `nodes = \"kafka-1\"`");
     }
     (nodes.or(hosts).unwrap_or(Selector::NOBODY), None)
 }
@@ -834,7 +891,11 @@ fn read_targets(verb: &str, fields: &mut TableReader<'_>) -> (Selector, Option<S
 /// Reads a selector of `[hosts]` entries (`h1`, `h1, h2`, `any 2 of h*`). It selects all nodes on
 /// them.
 fn read_hosts(fields: &mut TableReader<'_>) -> Option<Selector> {
-    let selector = selector::read(fields, "hosts", "Which of [hosts], with all nodes on them")?;
+    let selector = selector::read(
+        fields,
+        "hosts",
+        "The target machines from [hosts]. Selects all nodes on them",
+    )?;
     Some(selector.map(&mut |part| match part {
         Selector::Named(_, name) => Some(Selector::Named(NameKind::Host, name.clone())),
         Selector::Any { count, selector, .. } => match &**selector {

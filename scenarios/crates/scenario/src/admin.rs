@@ -6,17 +6,17 @@
 //! |---|---|
 //! | `create-topic` | `topic`, and the keys of a topic in `[cluster]` |
 //! | `delete-topic` | `topic` |
-//! | `describe-topic` | `topic`; without it all |
+//! | `describe-topic` | `topic` (default: all topics) |
 //! | `add-partitions` | `topic`, `partitions` (the new number) |
 //! | `reassign-partitions` | `topic`, `replicas` (broker ids by partition) or `cancel`; `partition` (the first); `admin-client` or `throttle`; or only `verify` |
 //! | `alter-config` | `topic`, `config` |
-//! | `elect-leaders` | `topic` or `partitions` (`["orders-0"]`); without either all; `unclean` |
+//! | `elect-leaders` | `topic` or `partitions` (`["orders-0"]`); all partitions by default; `unclean` |
 //! | `delete-group` | `group` |
 //! | `list-topics`, `describe-quorum`, `read-back` | |
 //! | `add-voter`, `remove-voter` | `nodes` (one controller) |
 //! | `unregister-broker` | `nodes` (one broker) |
 //! | `upgrade-features` | `release`, `all` |
-//! | each of them | `bootstrap` (addresses), `timeout`, `expect-exit`, `expect-output` (a text or several) |
+//! | all of the above | `bootstrap` (addresses), `timeout`, `expect-exit`, `expect-output` (a string or an array) |
 
 use kafka_client::Command;
 use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
@@ -41,7 +41,8 @@ use crate::{limits, topic};
 #[serde(rename_all = "kebab-case")]
 pub struct AdminAction {
     pub command: AdminToolCommand,
-    /// `bootstrap.servers`. Empty until the plan is made if all brokers are meant.
+    /// `bootstrap.servers`. Empty means all brokers, whose addresses are filled in when the plan is
+    /// made.
     pub bootstrap: Vec<String>,
     /// The timeout of the command; `None` for the tool's default.
     pub timeout: Option<Duration>,
@@ -73,10 +74,11 @@ pub enum AdminToolCommand {
     /// `kafka-reassign-partitions --execute` or `--cancel`
     ReassignPartitions {
         topic: String,
-        /// Broker ids by partition; `None` cancels. Empty until the plan is made if all
-        /// reassignments of the topic are cancelled.
+        /// The target replicas of each partition; `None` cancels its reassignment. An empty map
+        /// cancels all reassignments of the topic, and is filled in when the plan is made.
         replicas: SortedMap<i32, Option<Vec<i32>>>,
-        /// The request alone, as other tools send it. It may name brokers that are down.
+        /// Whether to send the admin client request directly, as other tools do. Such a request may
+        /// name brokers that are down, which the command-line tool rejects.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_admin_client: bool,
         /// `--throttle`, in bytes per second.
@@ -87,7 +89,7 @@ pub enum AdminToolCommand {
     VerifyReassignment { topic: String },
     /// `kafka-configs --alter --add-config`
     AlterConfig { topic: String, config: SortedMap<String, String> },
-    /// `kafka-leader-election`, before 2.4 `kafka-preferred-replica-election`
+    /// `kafka-leader-election` (`kafka-preferred-replica-election` before Kafka 2.4)
     ElectLeaders {
         /// All partitions of this topic. Replaced by `partitions` when the plan is made.
         topic: Option<String>,
@@ -100,7 +102,7 @@ pub enum AdminToolCommand {
     ListTopics,
     /// `kafka-consumer-groups --delete`
     DeleteGroup { group: String },
-    /// Reads all topics, configs, logs and committed offsets, for the checks from outside.
+    /// Reads all topics, configs, logs and committed offsets, for the black-box checks.
     ReadBack,
     /// `kafka-metadata-quorum describe --status`
     DescribeQuorum,
@@ -108,14 +110,15 @@ pub enum AdminToolCommand {
     AddVoter,
     /// `kafka-metadata-quorum remove-controller`, for the target of the step.
     RemoveVoter,
-    /// `kafka-features upgrade --metadata`, or with `all` `--release-version`.
+    /// `kafka-features upgrade`, with `--release-version` if `all` is set and `--metadata`
+    /// otherwise.
     UpgradeFeatures { release: String, all: bool },
     /// `kafka-cluster unregister`, for the target of the step.
     UnregisterBroker,
 }
 
 impl AdminAction {
-    /// This command with the defaults of its tool, and no expectations.
+    /// Wraps `command`, using the tool's default options and no expectations.
     pub fn new(command: AdminToolCommand) -> Self {
         Self {
             command,
@@ -168,7 +171,7 @@ impl AdminToolCommand {
         }
     }
 
-    /// Whether it is about one node.
+    /// Whether the command targets one node.
     pub fn has_target(&self) -> bool {
         self.changes_voters() || *self == Self::UnregisterBroker
     }
@@ -185,7 +188,7 @@ impl From<&AdminToolCommand> for Command {
             AdminToolCommand::DeleteGroup { group } => Self::DeleteGroup { group },
             AdminToolCommand::ReadBack => Self::ReadBack,
             AdminToolCommand::DescribeQuorum => Self::DescribeQuorum,
-            // The controller is only known when the step is executed.
+            // The target controller is only known when the step is executed.
             AdminToolCommand::AddVoter => Self::AddVoter {
                 id: BrokerId::NONE,
                 directory_id: Uuid::ZERO,
@@ -194,7 +197,8 @@ impl From<&AdminToolCommand> for Command {
             AdminToolCommand::RemoveVoter => Self::RemoveVoter { id: BrokerId::NONE },
             AdminToolCommand::UnregisterBroker => Self::UnregisterBroker { id: BrokerId::NONE },
             AdminToolCommand::UpgradeFeatures { release, all } => {
-                let release = KafkaRelease::named(&release).expect("it was read from their names");
+                let release =
+                    KafkaRelease::named(&release).expect("the release name was validated");
                 let mut levels = default_features(release, release.has_cluster_wide_min_isr());
                 levels.retain(|(name, _)| all || *name == METADATA_VERSION);
                 let levels = levels.into_iter().map(|(name, level)| (name.to_owned(), level));
@@ -231,7 +235,7 @@ impl AdminToolCommand {
         match self {
             Self::CreateTopic(topic) => message!(
                 "create-topic-sized",
-                "create topic {topic} ({partitions} × {replicas})",
+                "create topic {topic} (partitions: {partitions}, replication factor: {replicas})",
                 partitions = topic.partitions,
                 replicas = topic.replication_factor,
                 topic = topic.name
@@ -240,8 +244,8 @@ impl AdminToolCommand {
             Self::DeleteGroup { group } => message!("delete-group", "delete group {group}"),
             Self::ReadBack => message!("read-back", "read back all topics and offsets"),
             Self::DescribeQuorum => message!("describe-quorum", "describe the quorum"),
-            Self::AddVoter => message!("add-voter", "add the voter {@nodes}"),
-            Self::RemoveVoter => message!("remove-voter", "remove the voter {@nodes}"),
+            Self::AddVoter => message!("add-voter", "add {@nodes} to the voters"),
+            Self::RemoveVoter => message!("remove-voter", "remove {@nodes} from the voters"),
             Self::UnregisterBroker => message!("unregister", "unregister {@nodes}"),
             Self::UpgradeFeatures { release, all: true } => {
                 message!("upgrade-all-features", "upgrade all features to {release}")
@@ -269,12 +273,18 @@ impl AdminToolCommand {
                         "{topic}-{number} to {ids}",
                         ids = format!("{ids:?}")
                     ),
-                    None => message!("reassign-cancel", "{topic}-{number} back"),
+                    None => message!(
+                        "reassign-cancel",
+                        "{topic}-{number} back to its original replicas"
+                    ),
                 });
                 let moves = Message::join(moves, ", ");
                 match throttle {
                     Some(rate) => {
-                        message!("reassign-throttled", "reassign {@moves} at {rate} bytes/s")
+                        message!(
+                            "reassign-throttled",
+                            "reassign {@moves} (throttle: {rate} bytes/s)"
+                        )
                     }
                     None => message!("reassign", "reassign {@moves}"),
                 }
@@ -322,8 +332,10 @@ pub const VERBS: [&str; 15] = [
 /// Reads the admin command of a step with one of these verbs.
 pub fn read(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminAction> {
     let bootstrap = read_bootstrap(fields).unwrap_or_default();
-    let timeout = fields.duration("timeout", "Gives up after this").map(|timeout| timeout.value);
-    let expect_exit = fields.number("expect-exit", "The exit code it must end with", 0..=255);
+    let timeout =
+        fields.duration("timeout", "The timeout of the command").map(|timeout| timeout.value);
+    let expect_exit =
+        fields.number("expect-exit", "The exit code that the command must return", 0..=255);
     let expect_exit = expect_exit.map(|code: u8| i32::from(code));
     let expected_output = read_expected_output(fields);
     let command = if expect_exit.is_some_and(|code| code != 0) {
@@ -372,8 +384,8 @@ pub(crate) fn check(admin: &AdminAction, fields: &TableReader<'_>) {
 
 fn read_expected_output(fields: &mut TableReader<'_>) -> Vec<String> {
     let schema = || json!({ "type": ["string", "array"], "items": { "type": "string" } });
-    let about = "What its output must contain: a text or several";
-    let Some(value) = fields.value("expect-output", about, schema) else { return Vec::new() };
+    let description = "A string, or an array of strings, that the command's output must contain";
+    let Some(value) = fields.value("expect-output", description, schema) else { return Vec::new() };
     let values = match value.get_ref() {
         DeValue::Array(_) => list(value, "`expect-output`", fields.cx),
         _ => vec![value],
@@ -387,7 +399,7 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
         "list-topics" => return Some(AdminToolCommand::ListTopics),
         "read-back" => return Some(AdminToolCommand::ReadBack),
         "delete-group" => {
-            fields.require("group", "");
+            fields.require("group", "add the consumer group, such as `group = \"billing\"`");
             let group = fields.text("group", "The consumer group")?;
             fields.cx.mention(&group, &group.span);
             return Some(AdminToolCommand::DeleteGroup { group: group.value });
@@ -397,12 +409,13 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
         "remove-voter" => return Some(AdminToolCommand::RemoveVoter),
         "unregister-broker" => return Some(AdminToolCommand::UnregisterBroker),
         "upgrade-features" => {
-            fields.require("release", "as in `release = \"4.0\"`");
-            let all = fields.flag("all", "All its features, not only metadata.version");
+            fields.require("release", "add the target release, such as `release = \"4.0\"`");
+            let all = fields
+                .flag("all", "Upgrade all features of the release, not only metadata.version");
             let release = read_release(
                 fields,
                 "release",
-                "The release whose levels are set",
+                "The Kafka release whose feature levels to upgrade to",
                 KafkaRelease::has_kraft,
             )?;
             return Some(AdminToolCommand::UpgradeFeatures { release, all });
@@ -411,9 +424,9 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
     }
     let is_needed = !matches!(verb, "describe-topic" | "elect-leaders");
     if is_needed {
-        fields.require("topic", "");
+        fields.require("topic", "add the topic name, such as `topic = \"orders\"`");
     }
-    let topic = fields.text("topic", "The topic");
+    let topic = fields.text("topic", "The topic name");
     if let Some(topic) = &topic {
         topic::check_name(topic, fields.cx);
         if verb != "create-topic" {
@@ -421,26 +434,35 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
         }
     }
     let topic = topic.map(|topic| topic.value);
-    // The missing key has already been reported. Any value will do.
+    // A missing `topic` has already been reported, so any placeholder value works.
     let name = || topic.clone().unwrap_or_default();
     Some(match verb {
         "create-topic" => AdminToolCommand::CreateTopic(topic::read_options(name(), fields)?),
         "delete-topic" => AdminToolCommand::DeleteTopic { topic: name() },
         "describe-topic" => AdminToolCommand::DescribeTopic { topic },
         "add-partitions" => {
-            let about = "The new number of partitions";
-            fields.require("partitions", about);
-            let partitions = fields.number("partitions", about, limits::PARTITIONS)?;
+            let description = "The new number of partitions";
+            fields.require("partitions", "add the new partition count, such as `partitions = 6`");
+            let partitions = fields.number("partitions", description, limits::PARTITIONS)?;
             AdminToolCommand::AddPartitions { topic: name(), partitions }
         }
         "reassign-partitions" => read_reassignment(name(), fields)?,
         "alter-config" => {
-            fields.require("config", "");
+            fields.require(
+                "config",
+                "add the topic configs, such as `config = { \"retention.ms\" = 60000 }`",
+            );
             AdminToolCommand::AlterConfig { topic: name(), config: topic::read_config(fields) }
         }
         _ => {
-            let unclean = fields.flag("unclean", "Also from outside the ISR");
-            let partitions = fields.texts("partitions", "Of these partitions: [\"orders-0\"]");
+            let unclean = fields.flag(
+                "unclean",
+                "Run an unclean election, which may elect a replica outside the ISR",
+            );
+            let partitions = fields.texts(
+                "partitions",
+                "The partitions to elect leaders for, such as `[\"orders-0\"]`",
+            );
             fields.not_both("topic", "partitions");
             let partition = |name: &Located<String>| {
                 fields.cx.mention(name, &name.span);
@@ -454,14 +476,21 @@ fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCom
 }
 
 fn read_reassignment(topic: String, fields: &mut TableReader<'_>) -> Option<AdminToolCommand> {
-    let about = "The partition with which `replicas` begins, or the only one to cancel";
-    let first: Option<i32> = fields.number("partition", about, limits::PARTITION_NUMBER);
-    let cancels = fields.flag("cancel", "Returns to the replicas before the reassignment");
-    let about = "Sends the request of Kafka's admin client, which may name brokers that are down";
-    let is_admin_client = fields.flag("admin-client", about);
+    let description =
+        "The first partition that `replicas` applies to, or the only partition to cancel";
+    let first: Option<i32> = fields.number("partition", description, limits::PARTITION_NUMBER);
+    let cancels =
+        fields.flag("cancel", "Cancel the reassignment and restore the original replicas");
+    let description = "Send the admin client request directly, so that the assignment can \
+         include brokers that are down";
+    let is_admin_client = fields.flag("admin-client", description);
     let targets = topic::read_replicas(false, fields)?;
-    let throttle = fields.number("throttle", "Bytes per second for each broker", limits::THROTTLE);
-    if fields.flag("verify", "Removes the throttles, if all reassignments are complete") {
+    let throttle = fields.number(
+        "throttle",
+        "The replication throttle, in bytes per second per broker",
+        limits::THROTTLE,
+    );
+    if fields.flag("verify", "Remove the throttles if all reassignments are complete") {
         for key in ["replicas", "partition", "cancel", "admin-client", "throttle"] {
             fields.not_both("verify", key);
         }
@@ -471,9 +500,9 @@ fn read_reassignment(topic: String, fields: &mut TableReader<'_>) -> Option<Admi
     fields.not_both("throttle", "admin-client");
     fields.not_both("replicas", "cancel");
     if !cancels && targets.is_empty() {
-        fields
-            .report_missing("replicas")
-            .help("as in `replicas = [[2, 3, 4]]`, or give `cancel = true`");
+        fields.report_missing("replicas").help(
+            "add the new assignment, such as `replicas = [[2, 3, 4]]`, or set `cancel = true`",
+        );
     }
     let replicas: SortedMap<_, _> = if cancels {
         first.map(|number| (number, None)).into_iter().collect()

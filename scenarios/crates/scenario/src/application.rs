@@ -1,4 +1,5 @@
-//! `[application]`: a program of the user that runs as nodes of the world, and what it promises.
+//! The `[application]` table: a user's program that runs as nodes of the simulation, and the
+//! guarantees that it claims.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,21 +12,21 @@ use crate::file_context::{FileContext, Located, NOWHERE};
 use crate::limits;
 use crate::table_reader::TableReader;
 
-/// The keys are described where they are read.
+/// The `[application]` table. The `read` function in this module describes each key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Application {
     pub name: String,
     pub command: Vec<String>,
     pub reset: Option<String>,
     pub bootstrap_variable: Option<String>,
-    pub copies: u32,
+    pub instances: u32,
     pub has_real_clock: bool,
     pub restart: RestartPolicy,
     pub session_timeout: Option<Duration>,
     pub first_effect_takes: Option<Duration>,
 
     pub input: Option<String>,
-    /// Values with `{id}` in the place of the record's number.
+    /// Templates for the input values, in which `{id}` is replaced by the record number.
     pub samples: Vec<String>,
     pub records: Option<u64>,
     pub records_per_second: u64,
@@ -42,7 +43,7 @@ pub struct Application {
     pub recovers_within: Duration,
 }
 
-/// `match`: where an output names its input.
+/// `match`: the part of an output record that holds the id of its input record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IdLocation {
     /// In the key.
@@ -55,7 +56,7 @@ pub enum IdLocation {
     JsonField(String),
 }
 
-/// A text that is not an [`IdLocation`].
+/// The error for a string that is not a valid [`IdLocation`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InvalidIdLocation;
 
@@ -109,7 +110,7 @@ impl Application {
             command: Vec::new(),
             reset: None,
             bootstrap_variable: None,
-            copies: 1,
+            instances: 1,
             has_real_clock: false,
             restart: RESTART_POLICIES[0].1,
             session_timeout: None,
@@ -130,12 +131,12 @@ impl Application {
             recovers_within: Duration::from_secs(120),
         }
     }
-    /// The names of its copies.
+    /// The node names of the application's instances.
     pub fn nodes(&self) -> Vec<String> {
-        (1..=self.copies).map(|copy| format!("{}-{copy}", self.name)).collect()
+        (1..=self.instances).map(|copy| format!("{}-{copy}", self.name)).collect()
     }
 
-    /// The topics by which it is judged.
+    /// The topics that are used to verify the application: input, output and dead-letter topic.
     pub fn topics(&self) -> impl Iterator<Item = &str> {
         [&self.input, &self.output, &self.dead_letters].into_iter().flatten().map(String::as_str)
     }
@@ -149,17 +150,18 @@ impl Application {
     }
 }
 
-/// Changes to the `[application]` of a file, such as those of command-line options. The table may
-/// be incomplete or missing without them.
+/// Overrides for a file's `[application]` table, such as those from command-line options. The table
+/// itself may then be incomplete or missing.
 #[derive(Clone, Copy)]
 pub struct ApplicationOverrides<'a> {
-    /// The name, unless the file has one.
+    /// The application name to use if the file does not set one.
     pub default_name: &'a str,
     pub apply: &'a dyn Fn(&mut Application),
 }
 
 impl ApplicationOverrides<'_> {
-    /// The application of a file without that table.
+    /// Builds the application from the overrides alone, for a file without an `[application]`
+    /// table.
     pub(crate) fn alone(self, cx: &FileContext) -> Located<Application> {
         let mut application = Application::new(self.default_name);
         (self.apply)(&mut application);
@@ -175,53 +177,99 @@ pub(crate) fn read(
 ) -> Option<Located<Application>> {
     let name = match overrides {
         Some(overrides) if !fields.has("name") => Some(overrides.default_name.to_owned().into()),
-        _ => fields.required_text("name", "Its copies are the nodes NAME-1, NAME-2, …"),
+        _ => fields.required_text(
+            "name",
+            "The application name. Its instances are the nodes NAME-1, NAME-2, …",
+        ),
     };
     let default = Application::new("");
     let clocks = [("simulated", false), ("real", true)];
     let promises = [("at-least-once", false), ("exactly-once", true)];
-    let other_topics = texts(fields, "other-topics", "Creates no other topics of the cluster");
+    let other_topics = texts(
+        fields,
+        "other-topics",
+        "The cluster's topics to create in addition to the application's topics. Its other \
+         topics are not created",
+    );
     let mut application = Application {
         command: texts(fields, "command", "The program and its arguments"),
-        reset: text(fields, "reset", "A shell command that is run before each run"),
-        bootstrap_variable: text(fields, "bootstrap-variable", "Also gets the brokers' addresses"),
-        copies: fields
-            .number("copies", "How many processes: 1 by default", limits::INSTANCES)
-            .unwrap_or(default.copies),
-        has_real_clock: fields.word("clock", "Simulated by default", &clocks).unwrap_or(false),
+        reset: text(fields, "reset", "A shell command to execute before each run"),
+        bootstrap_variable: text(
+            fields,
+            "bootstrap-variable",
+            "An additional environment variable that is set to the broker addresses",
+        ),
+        instances: fields
+            .number("instances", "The number of instances (default: 1)", limits::INSTANCES)
+            .unwrap_or(default.instances),
+        has_real_clock: fields
+            .word("clock", "The clock that the application runs on (default: `simulated`)", &clocks)
+            .unwrap_or(false),
         restart: fields
-            .word("restart", "When it is started again after it has exited", &RESTART_POLICIES)
+            .word("restart", "The restart policy (default: `on-failure`)", &RESTART_POLICIES)
             .unwrap_or(default.restart),
         session_timeout: fields
-            .duration("session-timeout", "Replaces its session.timeout.ms on the wire")
-            .map(|it| it.value),
+            .duration(
+                "session-timeout",
+                "Override the application's session.timeout.ms by rewriting its requests",
+            )
+            .map(|timeout| timeout.value),
         first_effect_takes: fields
-            .duration("first-effect-takes", "Holds up its first `done`")
-            .map(|it| it.value),
-        input: topic(fields, "input", "The topic that is fed with numbered records"),
+            .duration(
+                "first-effect-takes",
+                "Delay the application's first `done` report, to simulate a slow side effect",
+            )
+            .map(|delay| delay.value),
+        input: topic(
+            fields,
+            "input",
+            "The input topic, to which the simulator produces numbered records",
+        ),
         samples: read_samples(fields).unwrap_or(default.samples),
         records: fields.number(
             "records",
-            "Ends the run after these and all steps",
+            "The number of input records. The run ends when all records and steps are complete",
             limits::INPUT_RECORDS,
         ),
         records_per_second: fields
-            .number("rate", "Records a second: 20", limits::INPUT_RATE)
+            .number("rate", "Input records per second (default: 20)", limits::INPUT_RATE)
             .unwrap_or(default.records_per_second),
-        has_transactional_input: fields.flag("transactional-input", "Some of the input is aborted"),
-        output: topic(fields, "output", "The topic of its results"),
-        dead_letters: topic(fields, "dead-letters", "A result may be in this topic instead"),
+        has_transactional_input: fields.flag(
+            "transactional-input",
+            "Write the input in transactions, some of which are aborted",
+        ),
+        output: topic(fields, "output", "The topic to which the application writes its results"),
+        dead_letters: topic(
+            fields,
+            "dead-letters",
+            "A dead-letter topic. A record in this topic also counts as a result",
+        ),
         other_topics: fields.has("other-topics").then_some(other_topics),
         id_location: read_id_location(fields).unwrap_or(default.id_location),
         is_exactly_once: fields
-            .word("promise", "At least once by default", &promises)
+            .word(
+                "guarantee",
+                "The processing guarantee to verify (default: `at-least-once`)",
+                &promises,
+            )
             .unwrap_or(false),
-        is_in_order: fields.flag("in-order", "Results keep the order of their input partition"),
-        allows_at_risk: fields.flag("allow-at-risk", "It may commit before it has the results"),
-        sends: fields.number("sends", "Without input: it must not finish with fewer", 0..=u64::MAX),
+        is_in_order: fields
+            .flag("in-order", "Require results to preserve the order of their input partition"),
+        allows_at_risk: fields.flag(
+            "allow-at-risk",
+            "Allow offsets to be committed before their results are acknowledged",
+        ),
+        sends: fields.number(
+            "sends",
+            "For an application without `input`: the minimum number of records that it must send",
+            0..=u64::MAX,
+        ),
         recovers_within: fields
-            .duration("recovers-within", "How long it may make no progress: 120s")
-            .map_or(default.recovers_within, |it| it.value),
+            .duration(
+                "recovers-within",
+                "How long the application may go without progress after the faults (default: 120s)",
+            )
+            .map_or(default.recovers_within, |limit| limit.value),
         name: name.as_ref()?.value.clone(),
     };
     if let Some(overrides) = overrides {
@@ -232,24 +280,28 @@ pub(crate) fn read(
 }
 
 pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
-    fields.check_range("copies", Some(application.copies), limits::INSTANCES);
+    fields.check_range("instances", Some(application.instances), limits::INSTANCES);
     fields.check_range("records", application.records, limits::INPUT_RECORDS);
     fields.check_range("rate", Some(application.records_per_second), limits::INPUT_RATE);
     if application.samples.is_empty() {
-        fields.report_missing("samples");
+        fields.report_missing("samples").help("add at least one sample value");
     }
     if application.command.is_empty() {
-        fields.report_missing("command").help("as in `command = [\"python\", \"shop.py\"]`");
+        fields
+            .report_missing("command")
+            .help("add the program to run, such as `command = [\"python\", \"shop.py\"]`");
     }
     if application.input.is_none() && application.output.is_none() {
-        fields.report_missing("input").help("it is judged by its `input`, its `output`, or both");
+        fields.report_missing("input").help(
+            "add an `input` topic, an `output` topic or both, so that results can be verified",
+        );
     }
     let topics: Vec<_> = application.topics().collect();
     if (1..topics.len()).any(|index| topics[..index].contains(&topics[index])) {
         fields.cx.error(
             "E0105",
             &fields.span,
-            "input, output and dead letters need different topics",
+            "`input`, `output` and `dead-letters` must be different topics",
         );
     }
     let has_samples = fields.has("samples") || application.samples != Application::new("").samples;
@@ -257,7 +309,10 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
         [("samples", has_samples), ("transactional-input", application.has_transactional_input)]
     {
         if is_set && application.input.is_none() {
-            fields.cx.error("E0101", &fields.key_span(key), format!("`{key}` needs an `input`"));
+            fields
+                .cx
+                .error("E0101", &fields.key_span(key), format!("`{key}` requires `input`"))
+                .help(format!("add an `input` topic, or remove `{key}`"));
         }
     }
     fields.not_both_set(
@@ -270,30 +325,35 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
     );
 }
 
-fn text(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Option<String> {
-    fields.text(key, about).map(|text| text.value)
+fn text(fields: &mut TableReader<'_>, key: &'static str, description: &str) -> Option<String> {
+    fields.text(key, description).map(|text| text.value)
 }
 
-fn texts(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Vec<String> {
-    fields.texts(key, about).into_iter().map(|text| text.value).collect()
+fn texts(fields: &mut TableReader<'_>, key: &'static str, description: &str) -> Vec<String> {
+    fields.texts(key, description).into_iter().map(|text| text.value).collect()
 }
 
-fn topic(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Option<String> {
-    let name = fields.text(key, about)?;
+fn topic(fields: &mut TableReader<'_>, key: &'static str, description: &str) -> Option<String> {
+    let name = fields.text(key, description)?;
     fields.cx.mention(&name, &name.span);
     Some(name.value)
 }
 
 fn read_samples(fields: &mut TableReader<'_>) -> Option<Vec<String>> {
-    let samples = texts(fields, "samples", "The values of the input in turn; `{id}` is its number");
+    let samples = texts(
+        fields,
+        "samples",
+        "Templates for the input values, used in rotation. `{id}` is replaced by the record number",
+    );
     (!samples.is_empty()).then_some(samples)
 }
 
 fn read_id_location(fields: &mut TableReader<'_>) -> Option<IdLocation> {
-    let about = "Where an output names its input: key, value, header:NAME or json:FIELD";
-    let text = fields.text("match", about)?;
+    let description = "Where an output record holds the id of its input record: key, value, \
+         header:NAME or json:FIELD";
+    let text = fields.text("match", description)?;
     let report = |error: InvalidIdLocation| {
-        let message = format!("`match` cannot be `{}`", text.value);
+        let message = format!("invalid value `{}` for `match`", text.value);
         fields.cx.error("E0106", &text.span, message).help(error.to_string());
     };
     text.parse().map_err(report).ok()

@@ -8,7 +8,8 @@ use cluster::secrets::{MASK, find_secrets, find_secrets_in_script, is_secret};
 use crate::application::Application;
 
 const REFERENCE_START: &str = "{env:";
-/// A shorter secret is masked only where it is declared, since it would match unrelated text.
+/// The minimum length of a secret that is searched for in all text. A shorter secret is masked only
+/// where it is declared, because it would match unrelated text.
 const SEARCHED_BYTES_MIN: usize = 5;
 
 /// Replaces each `{env:NAME}` with the value of that environment variable.
@@ -30,15 +31,15 @@ pub fn expand_variables(word: &str) -> Result<String, String> {
     Ok(expanded)
 }
 
-/// The secret values that an application can know.
+/// The secret values that an application has access to.
 pub struct Secrets {
-    /// The longest first.
+    /// The secret values, longest first.
     values: Vec<String>,
     /// The names and values of the environment variables that are or contain a secret.
     variables: Vec<(String, String)>,
 }
 
-/// An application's `command` and `reset`, with references in the place of their secrets.
+/// An application's `command` and `reset`, with secrets replaced by references.
 #[derive(Debug, PartialEq, Eq)]
 pub struct RedactedCommands {
     pub command: Vec<String>,
@@ -66,7 +67,7 @@ impl Secrets {
             let inner = find_secrets(&value);
             if is_secret(&name) || !inner.is_empty() {
                 values.extend(inner.into_iter().map(|range| value[range].to_owned()));
-                // Output is masked line by line, and a private key has several.
+                // Output is masked line by line, and a private key spans several lines.
                 values.extend(value.lines().chain([value.as_str()]).map(str::to_owned));
                 variables.push((name, value));
             }
@@ -81,7 +82,7 @@ impl Secrets {
         Self { values, variables }
     }
 
-    /// Masks the secrets in a text, such as a line that the program has printed.
+    /// Masks the secrets in a text, such as a line of the program's output.
     pub fn mask(&self, mut text: String) -> String {
         for value in &self.values {
             if text.contains(value) {
@@ -96,7 +97,8 @@ impl Secrets {
         self.replace(words, &mut |_| MASK.to_owned())
     }
 
-    /// Refers to the variable that has a secret now, or else to a new `REHEARSAL_SECRET_n`.
+    /// Replaces each secret with a reference to the environment variable that currently holds it,
+    /// or else to a new `REHEARSAL_SECRET_n`.
     pub fn redact(&self, command: &[String], reset: Option<&String>) -> RedactedCommands {
         let words = || command.iter().chain(reset);
         let mut known = self.variables.clone();
@@ -107,7 +109,10 @@ impl Secrets {
         let mut variables = Vec::new();
         let mut refer = |secret: &str| {
             let index = known.iter().position(|(_, value)| value == secret).unwrap_or_else(|| {
-                known.push((new_names.next().expect("names are endless"), secret.to_owned()));
+                known.push((
+                    new_names.next().expect("the sequence of names is infinite"),
+                    secret.to_owned(),
+                ));
                 known.len() - 1
             });
             let name = &known[index].0;
@@ -147,11 +152,12 @@ impl Secrets {
 }
 
 /// The arguments with which a shell runs a script.
-fn shell_words(script: &str) -> [String; 2] {
-    ["-c".to_owned(), script.to_owned()]
+fn shell_words(scenario: &str) -> [String; 2] {
+    ["-c".to_owned(), scenario.to_owned()]
 }
 
-/// The parts of a word that its own text or the option before it marks as secrets.
+/// The parts of a word that are recognisable as secrets, from the word itself or from the preceding
+/// option.
 fn declared_secrets(words_before: &[String], word: &str) -> Vec<Range<usize>> {
     let option = words_before.last().filter(|last| last.starts_with('-') && !last.contains('='));
     let option = option.map_or("", String::as_str);
@@ -222,13 +228,13 @@ mod tests {
     }
 
     #[test]
-    fn the_value_of_an_option_may_have_spaces() {
+    fn option_values_with_spaces_are_masked() {
         let command = ["shop", "--password=a b"].map(str::to_owned);
         assert_eq!(Secrets::new(&command, []).mask_words(&command)[1], "--password=******");
     }
 
     #[test]
-    fn a_script_keeps_the_command_after_a_password() {
+    fn redacting_a_script_preserves_the_command_after_a_password() {
         let command = ["sh", "-c", "DB_PASSWORD=a,b ./shop --verbose"].map(str::to_owned);
         let reset = "export PGPASSWORD=hunter2; psql -f empty.sql".to_owned();
         let redacted = Secrets::new(&command, []).redact(&command, Some(&reset));

@@ -1,10 +1,10 @@
 //! The `[chaos]` table: which random faults `--chaos` may inject.
 //!
-//! | key | what it says |
+//! | key | meaning |
 //! |---|---|
-//! | `faults` | the kinds of faults, named like the verbs of steps; by default all that a cluster must survive |
-//! | `nodes` | a selector of the nodes that are hit: by default all servers and brokers |
-//! | `at-once` | how many nodes are broken at the same time, at most |
+//! | `faults` | the kinds of faults, named like step actions; by default all that a cluster must survive |
+//! | `nodes` | a selector for the target nodes: by default all servers and brokers |
+//! | `at-once` | the maximum number of nodes that are faulty at the same time |
 //! | `lasts` | how long faults are injected: 30 s by default |
 //!
 //! The seed decides which of these kinds are used at all, how often, and when.
@@ -32,7 +32,7 @@ impl Default for ChaosSection {
     }
 }
 
-/// A kind of random fault. Most are verbs of steps.
+/// A kind of random fault. Most correspond to a step action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ChaosFault {
     Kill,
@@ -40,10 +40,10 @@ pub enum ChaosFault {
     PowerLoss,
     Pause,
     Isolate,
-    Cut,
-    /// A cut of one direction only.
-    OneWayCut,
-    Loss,
+    Partition,
+    /// A network partition in one direction only.
+    OneWayPartition,
+    PacketLoss,
     Latency,
     SlowFsync,
     StallDisk,
@@ -58,9 +58,9 @@ pub enum ChaosFault {
     /// Creates a topic, and deletes it later.
     CreateTopic,
     AddPartitions,
-    /// Moves a partition to other brokers, and may cancel that.
+    /// Reassigns a partition to other brokers, and may cancel the reassignment.
     ReassignPartitions,
-    /// Kills or pauses a member of a group or a transactional producer.
+    /// Kills or pauses a consumer group member or a transactional producer.
     ClientFailure,
     Wipe,
     LyingFsync,
@@ -69,15 +69,15 @@ pub enum ChaosFault {
     /// Adds and removes voters, if the KRaft quorum is dynamic.
     ChangeVoters,
     ServiceTime,
-    /// Stops a member of a group for a while, or adds one.
+    /// Temporarily stops a consumer group member, or adds a member.
     ChangeMembers,
     /// Lists and describes topics and the quorum.
     Describe,
-    /// Holds up the requests of a node until after it has been restarted, or has given them up.
+    /// Delays a node's requests until the node has restarted or the requests have timed out.
     DelayRequests,
     /// Gives one broker an empty disk. Kafka tolerates that while other replicas are in sync.
     ReplaceDisk,
-    /// Stops the members of a group, deletes it, and starts them again.
+    /// Stops a consumer group's members, deletes the group, and starts the members again.
     DeleteGroup,
     /// Deletes the last topic of the scenario while it has clients, and creates it again.
     DeleteTopic,
@@ -85,7 +85,8 @@ pub enum ChaosFault {
     LoseRenames,
     ForceStandalone,
     SlowDisk,
-    /// Drops, delays or rejects requests of a client, or kills it at a request or response.
+    /// Drops, delays or rejects a client's requests, or kills the client when it sends a request or
+    /// is about to receive a response.
     FailRequests,
     /// A rolling restart while the other faults happen, perhaps with new addresses or settings.
     Roll,
@@ -101,9 +102,9 @@ impl ChaosFault {
         ("power-loss", Self::PowerLoss),
         ("pause", Self::Pause),
         ("isolate", Self::Isolate),
-        ("cut", Self::Cut),
-        ("one-way-cut", Self::OneWayCut),
-        ("loss", Self::Loss),
+        ("partition", Self::Partition),
+        ("one-way-partition", Self::OneWayPartition),
+        ("packet-loss", Self::PacketLoss),
         ("latency", Self::Latency),
         ("slow-fsync", Self::SlowFsync),
         ("stall-disk", Self::StallDisk),
@@ -140,11 +141,15 @@ impl ChaosFault {
     ];
 
     pub fn keyword(self) -> &'static str {
-        Self::ALL.into_iter().find(|(_, fault)| *fault == self).expect("all are listed").0
+        Self::ALL
+            .into_iter()
+            .find(|(_, fault)| *fault == self)
+            .expect("every fault kind is in `ALL`")
+            .0
     }
 
-    /// Whether acknowledged data may be lost by it. Such faults are only injected into a scenario
-    /// that names them.
+    /// Whether this fault can lose acknowledged data. Such faults are only injected if the scenario
+    /// lists them explicitly.
     pub fn destroys_data(self) -> bool {
         self.damages_disks()
             || matches!(
@@ -156,7 +161,7 @@ impl ChaosFault {
             )
     }
 
-    /// Whether any number of nodes may lose or corrupt what they have synced.
+    /// Whether this fault can lose or corrupt synced data on any number of nodes.
     pub fn damages_disks(self) -> bool {
         matches!(
             self,
@@ -172,21 +177,23 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<ChaosSection> {
     let keywords = || ChaosFault::ALL.into_iter().map(|(keyword, _)| keyword);
     let schema = || serde_json::json!({ "enum": keywords().collect::<Vec<_>>() });
     let read_fault = |value| {
-        let word = text(value, "each of `faults`", cx)?;
+        let word = text(value, "each entry of `faults`", cx)?;
         let found = ChaosFault::ALL.into_iter().find(|(keyword, _)| *keyword == word.value);
         if found.is_none() {
-            let message = format!("`{}` is not a kind of random fault", word.value);
+            let message = format!("unknown fault kind `{}`", word.value);
             cx.error("E0106", &word.span, message).suggest(&word, keywords());
         }
         found.map(|(_, fault)| fault)
     };
-    let about = "The kinds of random faults; by default all that a cluster must survive";
-    let faults = fields.list("faults", about, schema, read_fault);
+    let description =
+        "The kinds of faults to inject (default: all kinds that a cluster is expected to survive)";
+    let faults = fields.list("faults", description, schema, read_fault);
     let faults = faults.into_iter().collect::<Option<Vec<_>>>()?;
-    let nodes = selector::read(fields, "nodes", "Who is hit: all servers and brokers by default");
-    let about = "How many nodes are broken at the same time, at most";
-    let at_once = fields.number("at-once", about, 1..=99);
-    let lasts = fields.duration("lasts", "How long faults are injected: 30s by default");
+    let nodes =
+        selector::read(fields, "nodes", "The target nodes (default: all servers and brokers)");
+    let description = "The maximum number of nodes that are faulty at the same time";
+    let at_once = fields.number("at-once", description, 1..=99);
+    let lasts = fields.duration("lasts", "How long faults are injected (default: 30s)");
     Some(ChaosSection {
         faults: if faults.is_empty() { default.faults } else { faults },
         nodes,

@@ -21,14 +21,15 @@ pub struct ClientEntry {
     pub work: ClientWorkload,
     pub session_timeout: Duration,
     pub servers: KnownServers,
-    /// `None` for a member that a step adds.
+    /// The start time; `None` for a group member that a step adds.
     pub start: Option<Duration>,
-    /// The `id` as written, if this is one of its `members`.
+    /// The `id` of the `[[clients]]` entry, if this client is one of that entry's `members`.
     pub member_of: Option<String>,
 }
 
 impl ClientEntry {
-    /// Whether `name` stands for this client among others: as their `id`, or as their group.
+    /// Whether `name` is this client's consumer group, or the `id` of the entry that it was
+    /// expanded from.
     pub fn belongs_to(&self, name: &str) -> bool {
         self.member_of.as_deref() == Some(name) || self.work.group() == Some(name)
     }
@@ -47,7 +48,8 @@ pub enum KnownServers {
     BootstrapServers(Vec<String>),
 }
 
-/// The workload of a client, which it repeats. Paths are relative to its chroot.
+/// The operation that a client performs repeatedly. Znode paths are relative to the client's
+/// chroot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientWorkload {
@@ -82,7 +84,8 @@ pub enum ClientWorkload {
         path: String,
         every: Duration,
     },
-    /// Changes two znodes below the path in one multi. Some multis are made to fail.
+    /// Changes two znodes below the path in one `multi` request. Some of these requests fail on
+    /// purpose.
     Multi {
         path: String,
         every: Duration,
@@ -91,7 +94,7 @@ pub enum ClientWorkload {
     Consume(ConsumerWorkload),
 }
 
-/// The load and settings of a producer. `None` stands for the default of Kafka's producer.
+/// The load and settings of a producer. `None` means the Kafka producer's default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct ProducerWorkload {
@@ -102,10 +105,10 @@ pub struct ProducerWorkload {
     pub records: u32,
     /// The size of a record value in bytes.
     pub bytes: u32,
-    /// The number of different keys.
+    /// The number of distinct keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<u32>,
-    /// One in this many records has a key and no value.
+    /// Every nth record is a tombstone: it has a key and no value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tombstone_every: Option<u32>,
     pub acks: Acks,
@@ -167,16 +170,16 @@ pub struct ConsumerWorkload {
     pub partitions: Option<Vec<i32>>,
     /// Shares the partitions with the other members of this group.
     pub group: Option<String>,
-    /// The number of such consumers, as written. Each is a client of its own.
+    /// The number of identical consumers, as declared. Each runs as a separate client.
     pub members: Option<usize>,
-    /// Whether it has a `group.instance.id`.
+    /// Whether the consumer is a static member, with a `group.instance.id`.
     #[serde(default)]
     pub is_static: bool,
     /// `auto.commit.interval.ms`
     pub commit_interval: Option<Duration>,
     pub session_timeout: Option<Duration>,
     pub request_timeout: Option<Duration>,
-    /// Its `group.instance.id`, if that is not its name.
+    /// `group.instance.id`, if it differs from the client's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance_id: Option<String>,
     /// `None` for the classic protocol with eager rebalances.
@@ -185,7 +188,7 @@ pub struct ConsumerWorkload {
     /// `heartbeat.interval.ms`
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heartbeat_interval: Option<Duration>,
-    /// How long the application needs for one record.
+    /// The time that the application takes to process one record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub processing_time: Option<Duration>,
     /// `max.poll.records`
@@ -213,13 +216,13 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 /// `metadata.max.age.ms`
 const METADATA_AGE_MAX: Duration = Duration::from_secs(300);
 
-/// The session timeout that a ZooKeeper client asks for by default.
+/// The session timeout that a ZooKeeper client requests by default.
 pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(6);
 /// The default time between two operations or batches.
 pub const INTERVAL: Duration = Duration::from_millis(100);
 /// The shortest time between two operations of a ZooKeeper client.
 pub(crate) const ZNODE_INTERVAL_MIN: Duration = Duration::from_millis(1);
-/// The default size of the data of a znode.
+/// The default size of a znode's data, in bytes.
 pub const ZNODE_BYTES: u64 = 32;
 /// The default size of a record value.
 pub const RECORD_BYTES: u32 = 100;
@@ -238,7 +241,7 @@ impl ProducerWorkload {
         let topic = topic.to_owned();
         Self { topic, every: INTERVAL, records: 1, bytes: RECORD_BYTES, ..Self::default() }
     }
-    /// The settings of a producer of this release.
+    /// The producer configuration, with the defaults of this Kafka release.
     pub fn config(&self, release: &'static KafkaRelease) -> ProducerConfig {
         let defaults = &release.client_defaults;
         ProducerConfig {
@@ -258,7 +261,7 @@ impl ProducerWorkload {
             },
             idempotent: self
                 .idempotent
-                .unwrap_or(defaults.is_idempotent && idempotence_obstacle(self).is_none()),
+                .unwrap_or(defaults.is_idempotent && idempotence_blocker(self).is_none()),
             transactions: self.transactions.clone(),
             retries: self.retries.unwrap_or(2_147_483_647),
             retry_backoff: self.retry_backoff.unwrap_or(RETRY_BACKOFF),
@@ -279,7 +282,7 @@ impl ConsumerWorkload {
     pub fn new(topic: &str) -> Self {
         Self { topic: topic.to_owned(), from_beginning: true, ..Self::default() }
     }
-    /// The settings of a consumer of this release that has this name.
+    /// The configuration of the consumer called `name`, with the defaults of this Kafka release.
     pub fn config(&self, name: &str, release: &'static KafkaRelease) -> ConsumerConfig {
         let commits = self.output.as_ref().is_none_or(|output| output.transactions.is_none());
         let session_timeout = release.client_defaults.session_timeout;
@@ -335,7 +338,7 @@ impl ClientWorkload {
         }
     }
 
-    /// The producer itself, or the output of a consumer.
+    /// The producer itself, or the `output` producer of a consumer.
     pub fn producer(&self) -> Option<&ProducerWorkload> {
         match self {
             Self::Produce(produce) => Some(produce),
@@ -344,13 +347,14 @@ impl ClientWorkload {
         }
     }
 
-    /// The topic of its producer, and the one that stores its transactions.
+    /// The topics that the client writes to: the producer's topic and, if it is transactional, the
+    /// transaction state topic.
     pub fn written_topics(&self) -> impl Iterator<Item = &str> {
         let state = self.has_setting("transactional").then_some(TRANSACTION_STATE);
         self.producer().map(|producer| producer.topic.as_str()).into_iter().chain(state)
     }
 
-    /// `key` is `output` or `transactional`.
+    /// Whether the workload has the setting `key`, which is `output` or `transactional`.
     pub(crate) fn has_setting(&self, key: &str) -> bool {
         self.producer().is_some_and(|producer| match key {
             "output" => matches!(self, Self::Consume(_)),
@@ -372,10 +376,10 @@ impl ClientWorkload {
 pub(crate) const WORKLOADS: [(&str, &str); 8] = [
     ("write", "Sets the data of a znode repeatedly"),
     ("read", "Reads a znode repeatedly"),
-    ("lock", "Holds a lock"),
+    ("lock", "Holds a ZooKeeper lock"),
     ("watch", "Watches a znode"),
     ("sequence", "Creates sequential znodes"),
-    ("multi", "Changes two znodes in one multi"),
+    ("multi", "Changes two znodes in one multi transaction"),
     ("produce", "Produces to a topic"),
     ("consume", "Consumes a topic"),
 ];
@@ -389,17 +393,20 @@ pub fn workload_names() -> impl Iterator<Item = &'static str> {
     WORKLOADS.into_iter().map(|(work, _)| work)
 }
 
-/// Like Kafka's producer, requires acks=all, retries and at most five requests in flight
-/// (`ProducerConfig.configureAcks` and others). Returns the key in the way, and a hint.
-pub(crate) fn idempotence_obstacle(
+/// Finds a setting that prevents idempotence, and returns its key and a hint. As in Kafka's
+/// producer, idempotence requires acks=all, retries and at most five requests in flight
+/// (`ProducerConfig.configureAcks` and others).
+pub(crate) fn idempotence_blocker(
     produce: &ProducerWorkload,
 ) -> Option<(&'static str, &'static str)> {
     Some(match produce {
         ProducerWorkload { acks: Acks::None | Acks::Leader, .. } => {
             ("acks", "set `acks = \"all\"`")
         }
-        ProducerWorkload { retries: Some(0), .. } => ("retries", "allow at least one"),
-        ProducerWorkload { in_flight: Some(6..), .. } => ("in-flight", "allow at most 5"),
+        ProducerWorkload { retries: Some(0), .. } => ("retries", "set `retries` to at least 1"),
+        ProducerWorkload { in_flight: Some(6..), .. } => {
+            ("in-flight", "set `in-flight` to at most 5")
+        }
         _ => return None,
     })
 }

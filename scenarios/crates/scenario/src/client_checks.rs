@@ -1,5 +1,5 @@
-//! Reports clients that would not start or are not simulated. The parser calls the checks of
-//! settings with the table that it reads; [`check`] calls all of them on a value.
+//! Reports clients that would fail to start or are not simulated. The parser calls the individual
+//! checks as it reads each table; [`check`] runs all of them on a client that was built in code.
 
 use kafka_client::GroupProtocol;
 use kafka_wire::release::KafkaRelease;
@@ -7,7 +7,7 @@ use machine::Duration;
 
 use crate::client::{
     ClientEntry, ClientWorkload, ConsumerWorkload, HEARTBEAT_INTERVAL, KnownServers,
-    ProducerWorkload, SESSION_TIMEOUT, idempotence_obstacle,
+    ProducerWorkload, SESSION_TIMEOUT, idempotence_blocker,
 };
 use crate::file_context::{FileContext, Located};
 use crate::table_reader::TableReader;
@@ -45,9 +45,10 @@ pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
                     || output.batches.is_some()
                     || output.block_max.is_some();
                 if has_load {
-                    let message = "an `output` writes one record for each that is read";
+                    let message = "an `output` cannot set its own load, because it writes one \
+                         record per record consumed";
                     let report = fields.cx.error("E0101", &fields.span, message);
-                    report.help("it has no `rate`, `every`, `records`, `batches` or `max-block`");
+                    report.help("remove `rate`, `every`, `records`, `batches` and `max-block`");
                 }
                 check_producer(output, fields);
             }
@@ -64,18 +65,18 @@ pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
     }
 }
 
-/// Checks the keys that the `output` of a consumer does not have.
+/// Checks a producer's load settings, which a consumer's `output` does not have.
 pub fn check_load(produce: &ProducerWorkload, fields: &TableReader<'_>) {
     fields.check_range("records", Some(produce.records), limits::BATCH_RECORDS);
     fields.check_range("batches", produce.batches, limits::POSITIVE);
     if produce.every == Duration::ZERO {
-        let message = "there must be time between two batches";
+        let message = "`every` must be greater than zero";
         fields.cx.error("E0105", &fields.text_span("every"), message);
     }
     if produce.block_max.is_some() && produce.transactions.is_some() {
         let message = "max.block.ms is not simulated for transactions";
         let report = fields.cx.error("E0408", &fields.key_span("max-block"), message);
-        report.help("leave it out: the application repeats a call that times out");
+        report.help("remove `max-block`; the simulated application retries a call that times out");
     }
 }
 
@@ -91,16 +92,18 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
     fields.check_range("retries", produce.retries, limits::RETRIES);
     check_interval("metadata-max-age", produce.metadata_age_max, fields);
     if produce.tombstone_every.is_some() && produce.keys.is_none() && !fields.has("keys") {
-        fields.report_missing("keys").help("a tombstone deletes a key, as in `keys = 10`");
+        fields
+            .report_missing("keys")
+            .help("tombstones need keyed records; add a key count, such as `keys = 10`");
     }
     if let Some(transactions) = &produce.transactions {
         if produce.idempotent != Some(true) {
             let message = "a transactional producer must be idempotent";
-            cx.error("E0114", &fields.key_span("idempotent"), message).help("leave it out");
+            cx.error("E0114", &fields.key_span("idempotent"), message).help("remove `idempotent`");
         }
         if transactions.id.as_ref().is_some_and(|id| !(1..=255).contains(&id.len())) {
             let span = fields.text_span("transactional-id");
-            cx.error("E0305", &span, "a transactional id has 1 to 255 bytes");
+            cx.error("E0305", &span, "a transactional id must be 1 to 255 bytes long");
         }
         check_interval("transaction-timeout", Some(transactions.timeout), fields);
         check_interval("commit-after", Some(transactions.duration), fields);
@@ -113,17 +116,17 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
     }
     check_delivery(produce, fields);
     let needs_idempotence = produce.idempotent == Some(true) || produce.transactions.is_some();
-    if needs_idempotence && let Some((key, help)) = idempotence_obstacle(produce) {
-        let message = "an idempotent producer cannot work like this";
+    if needs_idempotence && let Some((key, help)) = idempotence_blocker(produce) {
+        let message = format!("this value of `{key}` is not valid for an idempotent producer");
         let report = cx.error("E0114", &fields.key_span(key), message);
         report.label("the producer would not start").help(help);
     }
     let batch = u64::from(produce.bytes.max(produce.batch_bytes.unwrap_or(16_384)));
     if produce.buffer_bytes.is_some_and(|buffer| buffer < batch) {
         let span = fields.value_span("buffer-memory");
-        cx.error("E0114", &span, "the buffer has no room for one batch")
+        cx.error("E0114", &span, "`buffer-memory` is too small for one batch")
             .label("every `send` would fail")
-            .help("make it larger than `batch-size` and `bytes`");
+            .help("set `buffer-memory` to at least the larger of `batch-size` and `bytes`");
     }
 }
 
@@ -133,14 +136,16 @@ fn check_delivery(produce: &ProducerWorkload, fields: &TableReader<'_>) {
     let least = config.linger.as_micros().saturating_add(config.request_timeout.as_micros());
     if config.delivery_timeout.as_micros() < least {
         let message = format!(
-            "`delivery-timeout` ({}) is less than `linger` and `request-timeout` together ({})",
+            "`delivery-timeout` ({}) is less than `linger` + `request-timeout` ({})",
             config.delivery_timeout,
             Duration::from_micros(least)
         );
         let keys = ["delivery-timeout", "request-timeout", "linger"];
         let key = keys.into_iter().find(|key| fields.has(key)).unwrap_or_default();
         let report = fields.cx.error("E0114", &fields.value_span(key), message);
-        report.label("the producer would not start");
+        report
+            .label("the producer would not start")
+            .help("raise `delivery-timeout`, or lower `request-timeout` or `linger`");
     }
 }
 
@@ -151,11 +156,12 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
     check_interval("heartbeat-interval", consume.heartbeat_interval, fields);
     check_interval("max-poll-interval", consume.poll_interval_max, fields);
     check_interval("metadata-max-age", consume.metadata_age_max, fields);
-    let has_transactions = consume.output.as_ref().is_some_and(|it| it.transactions.is_some());
+    let has_transactions =
+        consume.output.as_ref().is_some_and(|output| output.transactions.is_some());
     let commit_interval = ("commit-interval", consume.commit_interval.is_some());
     fields.not_both_set(("output", has_transactions), commit_interval);
-    let has_group = consume.group.is_some() || fields.has("group");
-    fields.not_both_set(("group", has_group), ("partitions", consume.partitions.is_some()));
+    let has_group = consume.group.is_some() || fields.has("group-id");
+    fields.not_both_set(("group-id", has_group), ("partitions", consume.partitions.is_some()));
     let of_groups = [
         ("members", consume.members.is_some()),
         ("static", consume.is_static && consume.instance_id.is_none()),
@@ -170,25 +176,29 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
     if !has_group
         && let Some((key, _)) = of_groups.iter().find(|(key, is_set)| *is_set || fields.has(key))
     {
-        fields.report_missing("group").help(format!("`{key}` is for the members of a group"));
+        fields.report_missing("group-id").help(format!(
+            "`{key}` only applies to a consumer group; add one, such as `group-id = \"billing\"`"
+        ));
     }
     if consume.group.as_ref().is_some_and(|group| !(1..=255).contains(&group.len())) {
-        cx.error("E0305", &fields.text_span("group"), "the name of a group has 1 to 255 bytes");
+        cx.error("E0305", &fields.text_span("group-id"), "a group id must be 1 to 255 bytes long");
     }
     let between = consume.heartbeat_interval.unwrap_or(HEARTBEAT_INTERVAL);
     if consume.session_timeout.is_some_and(|timeout| timeout <= between) {
-        let message = format!("a session must be longer than the {between} between heartbeats");
+        let message =
+            format!("`session-timeout` must be greater than the heartbeat interval ({between})");
         cx.error("E0105", &fields.text_span("session-timeout"), message);
     }
     if consume.commit_interval == Some(Duration::ZERO) {
         let span = fields.text_span("commit-interval");
-        cx.error("E0105", &span, "there must be time between two commits");
+        cx.error("E0105", &span, "`commit-interval` must be greater than zero");
     }
     if let Some(partitions) = &consume.partitions {
         fields.check_range("partitions", partitions.iter().min().copied(), 0..=u64::MAX);
         if partitions.is_empty() {
             let span = fields.value_span("partitions");
-            cx.error("E0116", &span, "a consumer needs a partition").help("leave it out for all");
+            cx.error("E0116", &span, "`partitions` cannot be empty")
+                .help("remove `partitions` to consume all partitions");
         }
     }
     if let Some(GroupProtocol::Consumer { assignor }) = &consume.protocol {
@@ -196,7 +206,8 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
     }
 }
 
-/// Like Kafka's consumer, rejects the settings of the classic protocol (`ConsumerConfig`).
+/// Like Kafka's consumer, rejects classic protocol settings if the `consumer` group protocol is
+/// used (`ConsumerConfig`).
 fn check_consumer_protocol(
     consume: &ConsumerWorkload,
     assignor: Option<&str>,
@@ -210,12 +221,15 @@ fn check_consumer_protocol(
         ("heartbeat-interval", "heartbeat.interval.ms", consume.heartbeat_interval),
     ] {
         if value.is_some() {
-            let message = format!("with the consumer protocol, the brokers decide on {setting}");
+            let message =
+                format!("with the consumer protocol, {setting} is controlled by the brokers");
             fields
                 .cx
                 .error("E0114", &fields.key_span(key), message)
                 .label("the consumer would not start")
-                .help(format!("set `group.consumer.{setting}` in `kafka-config`"));
+                .help(format!(
+                    "remove `{key}`, and set `group.consumer.{setting}` in `kafka-config`"
+                ));
         }
     }
 }
@@ -223,7 +237,10 @@ fn check_consumer_protocol(
 pub fn report_assignor(protocol: &str, assignor: &str, fields: &TableReader<'_>) {
     let message = format!("the {protocol} protocol has no assignor `{assignor}`");
     let report = fields.cx.error("E0114", &fields.value_span("assignor"), message);
-    report.label("the consumer would not start");
+    report.label("the consumer would not start").help(
+        "use `range` or `cooperative-sticky` with the classic protocol, and `uniform` or `range` \
+         with the consumer protocol",
+    );
 }
 
 /// Reports a duration of less than a millisecond.
@@ -233,14 +250,17 @@ fn check_interval(key: &str, interval: Option<Duration>, fields: &TableReader<'_
     }
 }
 
-/// `None` if an error was reported.
+/// Checks a znode path. Returns `None` if an error was reported.
 pub fn check_path(path: &Located<String>, cx: &FileContext) -> Option<()> {
     let parts = path.strip_prefix('/').map(|rest| rest.split('/'));
     let is_good = parts.is_some_and(|mut parts| parts.all(|part| !matches!(part, "" | "." | "..")));
     if !is_good || path.chars().any(char::is_control) {
-        let message = format!("`{}` is not the path of a znode", path.value);
+        let message = format!("invalid znode path `{}`", path.value);
         let report = cx.error("E0110", &path.span, message);
-        report.help("a path begins with `/`, does not end with it, and has no empty part");
+        report.help(
+            "a path must start with `/`, must not end with `/`, and must not contain an empty, \
+             `.` or `..` segment",
+        );
         return None;
     }
     Some(())
@@ -255,7 +275,9 @@ pub fn check_bootstrap(addresses: &[String], fields: &TableReader<'_>) {
 pub fn check_addresses(addresses: &[Located<String>], fields: &TableReader<'_>) {
     if addresses.is_empty() {
         let span = fields.value_span("bootstrap");
-        fields.cx.error("E0116", &span, "`bootstrap` needs an address");
+        fields.cx.error("E0116", &span, "`bootstrap` cannot be empty").help(
+            "add an address such as `kafka-1:9092`, or remove `bootstrap` to use all brokers",
+        );
     }
     for address in addresses {
         let parts = address.rsplit_once(':');
@@ -265,7 +287,7 @@ pub fn check_addresses(addresses: &[Located<String>], fields: &TableReader<'_>) 
         if !parts.is_some_and(is_good) {
             let message = format!("`{}` is not an address", address.value);
             let report = fields.cx.error("E0112", &address.span, message);
-            report.help("write the host, `:` and the port, as in `kafka-1:9092`");
+            report.help("write `host:port`, as in `kafka-1:9092`");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Reads clients from the `[[clients]]` table, or from settings under Kafka's own names.
+//! Reads clients from the `[[clients]]` table, or from Kafka client properties.
 
 use cluster::diagnostic::Diagnostic;
 use kafka_client::{GroupProtocol, TransactionConfig};
@@ -22,40 +22,42 @@ use crate::client_checks::{check_addresses, check_path};
 
 /// The schema of a client: one alternative per workload.
 pub fn schema() -> Json {
-    let one = |work: &str| describe(&format!("{work} = {{}}"), read);
-    json!({ "anyOf": workload_names().map(one).collect::<Vec<_>>() })
+    let alternative = |work: &str| describe(&format!("{work} = {{}}"), read);
+    json!({ "anyOf": workload_names().map(alternative).collect::<Vec<_>>() })
 }
 
 pub fn read(fields: &mut TableReader<'_>) -> Option<ClientEntry> {
-    let id = fields.required_text("id", "Its name; also the name of its node");
-    let start = fields.duration("start", "When it starts: at once by default");
+    let id = fields.required_text("id", "The name of the client and of its node");
+    let start = fields.duration("start", "The time at which the client starts (default: 0s)");
     let written: Vec<_> = WORKLOADS.into_iter().filter(|(work, _)| fields.has(work)).collect();
-    let [(work, about)] = written[..] else {
+    let [(work, description)] = written[..] else {
         if let [(first, _), (second, _), ..] = written[..] {
-            let message = "a client does one thing";
+            let message = "a client can only have one workload";
             let report = fields.cx.error("E0407", &fields.key_span(second), message);
-            let report = report.label("a second one").also(&fields.key_span(first), "the first");
-            report.help("declare a client for each");
+            let report =
+                report.label("second workload").also(&fields.key_span(first), "first workload");
+            report.help("declare a separate `[[clients]]` entry for each workload");
         } else {
             let works = workload_names().map(|work| format!("`{work}`")).collect::<Vec<_>>();
-            let report = fields.cx.error("E0406", &fields.span, "a client needs something to do");
-            report.label("no work here").help(format!("give it one of {}", works.join(", ")));
+            let report = fields.cx.error("E0406", &fields.span, "this client has no workload");
+            report.label("missing workload").help(format!("add one of {}", works.join(", ")));
         }
         fields.ignore_others();
         return None;
     };
     fields.require(work, "");
     let read_work = |fields: &mut TableReader<'_>| read_workload(work, fields);
-    let workload = fields.table(work, about, read_work);
-    fields.name = format!("a client that does `{work}`");
+    let workload = fields.table(work, description, read_work);
+    fields.name = format!("this `{work}` client");
     let (servers, timeout) = if matches!(work, "produce" | "consume") {
         let addresses = read_bootstrap(fields);
         (addresses.map_or(KnownServers::All, KnownServers::BootstrapServers), None)
     } else {
-        let timeout =
-            fields.duration("session-timeout", "The session timeout it asks for: 6s by default");
-        let connect = fields.text("connect", "A connect string, chroot included");
-        let servers = selector::read(fields, "servers", "The servers it knows, as a selector");
+        let timeout = fields
+            .duration("session-timeout", "The requested ZooKeeper session timeout (default: 6s)");
+        let connect = fields.text("connect", "The ZooKeeper connect string, including any chroot");
+        let servers =
+            selector::read(fields, "servers", "A selector for the ZooKeeper servers to connect to");
         fields.not_both("connect", "servers");
         let connect = connect.map(|connect| KnownServers::ConnectString(connect.value));
         (connect.or(servers.map(KnownServers::Selected)).unwrap_or(KnownServers::All), timeout)
@@ -80,27 +82,32 @@ fn read_workload(work: &str, fields: &mut TableReader<'_>) -> Option<ClientWorkl
     let every = if matches!(work, "lock" | "watch") {
         None
     } else {
-        fields.duration("every", "The pause between two operations: 100ms by default")
+        fields.duration("every", "The interval between operations (default: 100ms)")
     };
     let every = every.map_or(INTERVAL, |every| every.value).max(ZNODE_INTERVAL_MIN);
     Some(match work {
         "write" => {
-            let about = "The size of the data: 32 by default. A znode holds less than 1 MiB";
-            let bytes = fields.number("bytes", about, limits::BYTES).unwrap_or(ZNODE_BYTES);
-            let checked = fields.flag("checked", "Only if the znode has the version it knows");
+            let description =
+                "The size of the data in bytes (default: 32). A znode holds less than 1 MiB";
+            let bytes = fields.number("bytes", description, limits::BYTES).unwrap_or(ZNODE_BYTES);
+            let checked = fields.flag(
+                "checked",
+                "Make each write conditional on the last known version (compare and set)",
+            );
             ClientWorkload::Write { path: path?, every, bytes, checked }
         }
         "read" => {
-            let sync = fields.flag("sync", "With a sync before every read");
+            let sync = fields.flag("sync", "Call sync before every read");
             ClientWorkload::Read { path: path?, every, sync }
         }
         "lock" => {
-            let about = "Queues with sequential znodes instead of racing for one";
-            let queued = fields.flag("queued", about);
+            let description =
+                "Queue for the lock with sequential znodes instead of racing to create one znode";
+            let queued = fields.flag("queued", description);
             ClientWorkload::Lock { path: path?, queued }
         }
         "watch" => {
-            let children = fields.flag("children", "Its children, too");
+            let children = fields.flag("children", "Also watch the znode's children");
             ClientWorkload::Watch { path: path?, children }
         }
         "sequence" => ClientWorkload::Sequence { path: path?, every },
@@ -109,14 +116,15 @@ fn read_workload(work: &str, fields: &mut TableReader<'_>) -> Option<ClientWorkl
 }
 
 fn read_path(fields: &mut TableReader<'_>) -> Option<String> {
-    let path = fields.required_text("path", "The path of a znode, within the client's chroot")?;
+    let path = fields.required_text("path", "The znode path, relative to the client's chroot")?;
     check_path(&path, fields.cx)?;
     Some(path.value)
 }
 
 /// Reads `bootstrap`: at least one `host:port`.
 pub fn read_bootstrap(fields: &mut TableReader<'_>) -> Option<Vec<String>> {
-    let addresses = fields.texts("bootstrap", "Addresses of brokers (host:port): all by default");
+    let addresses =
+        fields.texts("bootstrap", "The bootstrap servers, as host:port (default: all brokers)");
     if !fields.has("bootstrap") {
         return None;
     }
@@ -125,7 +133,14 @@ pub fn read_bootstrap(fields: &mut TableReader<'_>) -> Option<Vec<String>> {
 }
 
 fn read_topic(fields: &mut TableReader<'_>) -> Option<String> {
-    let topic = fields.required_text("topic", "The topic")?;
+    if fields.entries().get("topic").is_some_and(|topic| topic.get_ref().is_array()) {
+        fields.ignore("topic");
+        let message = "a client can use only one topic";
+        let report = fields.cx.error("E0103", &fields.value_span("topic"), message);
+        report.help("declare one client for each topic, each with its own consumer group");
+        return None;
+    }
+    let topic = fields.required_text("topic", "The topic name")?;
     topic::check_name(&topic, fields.cx);
     fields.cx.mention(&topic, &topic.span);
     Some(topic.value)
@@ -146,11 +161,15 @@ fn mention_partition(
 fn read_produce(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
     let producer = read_producer(fields);
     let every = read_rate(fields);
-    let records =
-        fields.number("records", "Records in a batch: 1 by default", limits::BATCH_RECORDS);
-    let batches = fields.number("batches", "Ends after this many batches", limits::POSITIVE);
-    let about = "max.block.ms: a record is given up when `send` has blocked for so long";
-    let block_max = fields.duration("max-block", about).map(|span| span.value);
+    let records = fields.number(
+        "records",
+        "The number of records per batch (default: 1)",
+        limits::BATCH_RECORDS,
+    );
+    let batches =
+        fields.number("batches", "Stop after sending this many batches", limits::POSITIVE);
+    let description = "max.block.ms: a record is dropped if `send` blocks for this long";
+    let block_max = fields.duration("max-block", description).map(|span| span.value);
     let produce = ProducerWorkload {
         every: every?,
         records: records.unwrap_or(1),
@@ -166,12 +185,15 @@ fn read_produce(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
 fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
     let topic = read_topic(fields);
 
-    let bytes = fields.number("bytes", "Bytes of a record: 100 by default", limits::BYTES);
+    let bytes =
+        fields.number("bytes", "The size of a record value in bytes (default: 100)", limits::BYTES);
     let acks = read_acks(fields);
-    let idempotent = fields.flag("idempotent", "enable.idempotence: no duplicates, in order");
+    let idempotent =
+        fields.flag("idempotent", "enable.idempotence: retries cause no duplicates or reordering");
     let written_idempotent = fields.has("idempotent").then_some(idempotent);
     let transactions = read_transactions(fields);
-    let partition = fields.number("partition", "Only this partition", limits::PARTITION_NUMBER);
+    let partition =
+        fields.number("partition", "Produce only to this partition", limits::PARTITION_NUMBER);
     if let Some(partition) = partition {
         mention_partition(topic.as_ref(), partition, &fields.key_span("partition"), fields);
     }
@@ -180,20 +202,20 @@ fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
     let linger = span("linger", "linger.ms");
     let delivery_timeout = span("delivery-timeout", "delivery.timeout.ms");
     let request_timeout = span("request-timeout", "request.timeout.ms");
-    let about = "max.in.flight.requests.per.connection";
+    let description = "max.in.flight.requests.per.connection";
     let produce = ProducerWorkload {
-        in_flight: fields.number("in-flight", about, limits::IN_FLIGHT),
-        keys: fields.number("keys", "How many different keys the records have", limits::KEYS),
+        in_flight: fields.number("in-flight", description, limits::IN_FLIGHT),
+        keys: fields.number("keys", "The number of distinct record keys", limits::KEYS),
         tombstone_every: fields.number(
             "tombstone-every",
-            "One in this many records has no value",
+            "Make every nth record a tombstone",
             limits::KEYS,
         ),
         batches: None,
         batch_bytes: fields.number("batch-size", "batch.size in bytes", limits::BYTES),
         buffer_bytes: fields.number(
             "buffer-memory",
-            "buffer.memory in bytes: `send` blocks while it is full",
+            "buffer.memory in bytes: `send` blocks while the buffer is full",
             limits::POSITIVE,
         ),
         block_max: None,
@@ -216,24 +238,32 @@ fn read_producer(fields: &mut TableReader<'_>) -> Option<ProducerWorkload> {
     Some(produce)
 }
 
-fn read_duration(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Option<Duration> {
-    fields.duration(key, about).map(|span| span.value)
+fn read_duration(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    description: &str,
+) -> Option<Duration> {
+    fields.duration(key, description).map(|span| span.value)
 }
 
-/// `None` for a producer without transactions.
+/// Reads the transaction settings; `None` for a non-transactional producer.
 fn read_transactions(fields: &mut TableReader<'_>) -> Option<TransactionConfig> {
-    let is_transactional = fields.flag("transactional", "With its own name as transactional.id");
-    let id = fields.text("transactional-id", "transactional.id: the latest producer fences others");
+    let is_transactional = fields
+        .flag("transactional", "Write in transactions, with the client's name as transactional.id");
+    let id = fields.text(
+        "transactional-id",
+        "transactional.id: the newest producer with this id fences older ones",
+    );
     fields.not_both("transactional", "transactional-id");
     let timeout =
-        read_duration(fields, "transaction-timeout", "transaction.timeout.ms: 60s by default");
-    let about = "How long a transaction is open: 100ms by default";
-    let duration = read_duration(fields, "commit-after", about);
-    let abort_every =
-        fields.number("abort-every", "Aborts one in this many transactions", limits::POSITIVE);
-    let about = "1 for a client that does not know version 2 (KIP-890), which Kafka 4 uses";
+        read_duration(fields, "transaction-timeout", "transaction.timeout.ms (default: 60s)");
+    let description = "How long each transaction stays open (default: 100ms)";
+    let duration = read_duration(fields, "commit-after", description);
+    let abort_every = fields.number("abort-every", "Abort every nth transaction", limits::POSITIVE);
+    let description = "The transaction protocol version. Kafka 4 uses version 2 (KIP-890); set 1 \
+         for an older client";
     let version: Option<u8> =
-        fields.number("transaction-version", about, limits::TRANSACTION_VERSION);
+        fields.number("transaction-version", description, limits::TRANSACTION_VERSION);
     if is_transactional || id.is_some() {
         return Some(TransactionConfig {
             id: id.map(|id| id.value),
@@ -246,21 +276,23 @@ fn read_transactions(fields: &mut TableReader<'_>) -> Option<TransactionConfig> 
     let key = ["transaction-timeout", "commit-after", "abort-every", "transaction-version"]
         .into_iter()
         .find(|key| fields.has(key))?;
-    fields.report_missing("transactional").help(format!("`{key}` is for transactions"));
+    fields
+        .report_missing("transactional")
+        .help(format!("`{key}` only applies to transactions; add `transactional = true`"));
     None
 }
 
 /// Reads `rate = "200/s"` or `every = "5ms"`.
 fn read_rate(fields: &mut TableReader<'_>) -> Option<Duration> {
     let every = fields.duration("every", "The time between two batches");
-    let rate = fields.text("rate", "Batches per second, minute or hour: 200/s");
+    let rate = fields.text("rate", "Batches per second, minute or hour, such as `200/s`");
     fields.not_both("every", "rate");
     if let Some(rate) = rate {
         let every = parse_rate(&rate);
         if every.is_none() {
             let message = format!("`{}` is not a rate", rate.value);
             let report = fields.cx.error("E0111", &rate.span, message);
-            report.help("write batches per `s`, `m` or `h`, as in `200/s`");
+            report.help("write the number of batches per `s`, `m` or `h`, as in `200/s`");
         }
         return every;
     }
@@ -283,8 +315,10 @@ fn parse_rate(text: &str) -> Option<Duration> {
 /// Reads `"all"`, -1, 1 or 0.
 fn read_acks(fields: &mut TableReader<'_>) -> Option<Acks> {
     let schema = || json!({ "enum": ["all", "1", "0", "-1", 0, 1, -1] });
-    let about = "Which replicas must have a batch before it is acknowledged";
-    let Some(value) = fields.value("acks", about, schema) else { return Some(Acks::default()) };
+    let description = "Which replicas must have a batch before it is acknowledged";
+    let Some(value) = fields.value("acks", description, schema) else {
+        return Some(Acks::default());
+    };
     let written = match value.get_ref() {
         DeValue::String(text) => text.as_ref(),
         DeValue::Integer(digits) => digits.as_str(),
@@ -296,7 +330,7 @@ fn read_acks(fields: &mut TableReader<'_>) -> Option<Acks> {
         "0" => Some(Acks::None),
         _ => {
             let report = fields.cx.error("E0106", &value.span(), "`acks` must be \"all\", 1 or 0");
-            report.label("not a kind of acknowledgement");
+            report.label("invalid value");
             None
         }
     }
@@ -304,46 +338,54 @@ fn read_acks(fields: &mut TableReader<'_>) -> Option<Acks> {
 
 fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
     let topic = read_topic(fields);
-    let words = [("beginning", true), ("end", false)];
-    let from_beginning = fields.word("from", "Where it begins", &words).unwrap_or(true);
+    let words = [("earliest", true), ("latest", false)];
+    let from_beginning = fields.word("from", "auto.offset.reset: where to start without a valid committed offset (default: `earliest`)", &words).unwrap_or(true);
     let levels = [("read_uncommitted", false), ("read_committed", true)];
     let read_committed = fields.word("isolation-level", "isolation.level", &levels);
-    let output = fields.table("output", "Writes one record for each that it reads", |fields| {
-        read_with(PRODUCER, fields, read_producer)
-    });
+    let output = fields.table(
+        "output",
+        "A producer that writes one record for each record consumed",
+        |fields| read_with(PRODUCER, fields, read_producer),
+    );
     let cx = fields.cx;
     let schema = || json!({ "type": "integer", "minimum": 0 });
-    let partitions = fields.list("partitions", "Only these partitions", schema, |value| {
-        let partition = int32(value, "each of `partitions`", cx)?;
+    let partitions = fields.list("partitions", "Consume only these partitions", schema, |value| {
+        let partition = int32(value, "each entry of `partitions`", cx)?;
         Some((partition, value.span()))
     });
-    let group = fields.text("group", "The consumer group with which it shares the partitions");
+    let group = fields.text("group-id", "group.id: the consumer group to join");
 
-    let session_timeout =
-        fields.duration("session-timeout", "session.timeout.ms: 10s, since Kafka 3.0 45s");
-    let members = fields.number("members", "This many consumers: ID-1, ID-2, …", limits::MEMBERS);
-    let is_static = fields.flag("static", "group.instance.id: a restart causes no rebalance");
+    let session_timeout = fields
+        .duration("session-timeout", "session.timeout.ms (default: 45s, or 10s before Kafka 3.0)");
+    let members = fields.number(
+        "members",
+        "The number of identical group members: ID-1, ID-2, …",
+        limits::MEMBERS,
+    );
+    let is_static = fields.flag(
+        "static",
+        "Use static membership (group.instance.id), so that a restart causes no rebalance",
+    );
     let commit_interval =
-        fields.duration("commit-interval", "auto.commit.interval.ms: 5s by default");
+        fields.duration("commit-interval", "auto.commit.interval.ms (default: 5s)");
     let instance_id =
         fields.text("instance-id", "group.instance.id, if it is not the client's name");
     fields.not_both("instance-id", "static");
     let protocol = read_protocol(fields);
     let heartbeat_interval =
-        read_duration(fields, "heartbeat-interval", "heartbeat.interval.ms: 3s by default");
-    let about = "max.poll.interval.ms: a member that needs longer leaves its group; 5m by default";
-    let poll_interval_max = read_duration(fields, "max-poll-interval", about);
+        read_duration(fields, "heartbeat-interval", "heartbeat.interval.ms (default: 3s)");
+    let description =
+        "max.poll.interval.ms: a member that does not poll in time leaves its group (default: 5m)";
+    let poll_interval_max = read_duration(fields, "max-poll-interval", description);
     let request_timeout = fields.duration("request-timeout", "request.timeout.ms");
     let processing_time = fields.duration(
         "processing-time",
-        "How long the application needs for one record: no time by default",
+        "The time that the application takes to process one record (default: 0s)",
     );
     let poll_records_max =
-        fields.number("max-poll-records", "max.poll.records: 500 by default", limits::POLL_RECORDS);
-    let rack = fields.text(
-        "rack",
-        "client.rack: it reads from a follower in this rack, if the brokers select one",
-    );
+        fields.number("max-poll-records", "max.poll.records (default: 500)", limits::POLL_RECORDS);
+    let rack = fields
+        .text("rack", "client.rack: fetch from a follower in this rack, if the brokers select one");
     let metadata_age_max = read_duration(fields, "metadata-max-age", "metadata.max.age.ms");
     let partitions: Vec<_> = partitions.into_iter().collect::<Option<_>>()?;
     for (partition, span) in &partitions {
@@ -376,14 +418,15 @@ fn read_consume(fields: &mut TableReader<'_>) -> Option<ConsumerWorkload> {
 }
 
 fn read_protocol(fields: &mut TableReader<'_>) -> Option<GroupProtocol> {
-    let about = "group.protocol: `consumer` is that of KIP-848, since Kafka 4.0";
-    let is_new =
-        fields.word("protocol", about, &[("classic", false), ("consumer", true)]).unwrap_or(false);
-    let about =
-        "partition.assignment.strategy, or with the consumer protocol group.remote.assignor";
+    let description = "group.protocol: `classic`, or `consumer` (KIP-848) on Kafka 4.0 and later";
+    let is_new = fields
+        .word("protocol", description, &[("classic", false), ("consumer", true)])
+        .unwrap_or(false);
+    let description =
+        "partition.assignment.strategy, or group.remote.assignor with the consumer protocol";
     let assignor = fields.word(
         "assignor",
-        about,
+        description,
         &["range", "cooperative-sticky", "uniform"].map(|name| (name, name)),
     );
     if is_new {
@@ -431,9 +474,14 @@ fn read_properties<T>(
     let entries = [("topic", DeValue::String(topic.into())), ("config", DeValue::Table(config))];
     let workload = table(entries.into_iter());
     let cx = FileContext::new("", "");
-    let mut fields = TableReader::new(&cx, &workload, NOWHERE, "it");
+    let mut fields = TableReader::new(&cx, &workload, NOWHERE, "this client");
     let mut found = None;
     let subject = || "the client settings".to_owned();
     cx.about(subject, || found = read_with(properties, &mut fields, read));
+    // A workload has no way to pass approximations on to the report, so ignored properties are
+    // errors here.
+    for ignored in cx.to_source().approximations {
+        cx.error("E0101", &NOWHERE, ignored.value.to_string()).help("remove these properties");
+    }
     cx.finish(found)
 }

@@ -1,6 +1,8 @@
-//! The queries of conditions and selectors about a running cluster, implemented by the runner.
+//! The queries that conditions and selectors make about a running cluster. The runner implements
+//! them.
 //!
-//! Without `seen_by`, queries return the actual state; with it, what that node believes.
+//! Queries return the actual state, except for the `*_seen_by` methods, which return one node's
+//! view.
 
 use kafka_wire::id::TopicPartition;
 use serde::{Deserialize, Serialize};
@@ -20,20 +22,23 @@ pub enum NodeState {
     Following,
     /// The server believes that it is the leader, and serves clients.
     Leading,
-    /// The server serves clients as follower, leader or standalone; or the broker has started.
+    /// The server serves clients as a follower, leader or standalone server. For a broker: startup
+    /// is complete.
     Serving,
     /// The server is standalone and serves clients.
     Standalone,
-    /// The broker's znode below `/brokers/ids` exists. On KRaft: it is registered and unfenced.
+    /// The broker's znode under `/brokers/ids` exists. In KRaft mode: the broker is registered and
+    /// unfenced.
     Registered,
     /// All request handlers of the broker are blocked, or one of its partitions is blocked by an
     /// ISR update.
     Frozen,
-    /// The controller has fenced the broker. On ZooKeeper: its registration has ended.
+    /// The controller has fenced the broker. In ZooKeeper mode: the broker's registration has
+    /// ended.
     Fenced,
-    /// The controller or server belongs to the current voters, whether it runs or not.
+    /// The controller or server is a current voter, whether or not it is running.
     Voter,
-    /// This and the following are states of KRaft's `QuorumState`.
+    /// This variant and the following ones are states of KRaft's `QuorumState`.
     Unattached,
     Prospective,
     Candidate,
@@ -66,24 +71,24 @@ impl NodeState {
     }
 }
 
-/// The numbers of a consumer group.
+/// Consumer group metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum GroupMetric {
-    /// The distance from its committed offsets to the high watermarks.
+    /// The distance between the group's committed offsets and the high watermarks.
     Lag,
     Generation,
     /// The members of the current generation.
     Members,
-    /// Records that a member received after the group had received them before.
+    /// Records that were delivered to the group more than once.
     Redelivered,
-    /// Offsets that the group passed over when a position was reset.
+    /// Offsets that the group skipped because of an offset reset.
     Skipped,
     RejectedCommits,
 }
 
 impl GroupMetric {
-    /// All numbers with their keywords.
+    /// All metrics with their keywords.
     pub const ALL: [(&str, Self); 6] = [
         ("lag", Self::Lag),
         ("generation", Self::Generation),
@@ -94,17 +99,17 @@ impl GroupMetric {
     ];
 }
 
-/// The counters of a producer, or of the output of a consumer.
+/// The counters of a producer, or of a consumer's `output` producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProducerMetric {
-    /// Batches that were acknowledged directly behind a later one.
+    /// Batches that were acknowledged out of order, directly after a batch that was sent later.
     Reordered,
-    /// Transactions that it has committed.
+    /// Transactions that the producer committed.
     Commits,
-    /// Transactions that it has aborted itself.
+    /// Transactions that the producer itself aborted.
     Aborts,
-    /// Input records for which it has published output although there already was some.
+    /// Input records whose output was published more than once.
     Reprocessed,
 }
 
@@ -122,12 +127,13 @@ pub trait ClusterQuery: KafkaQuery {
         self.leader().is_some()
     }
 
-    /// Differs from [`Self::leader`] in a migration, where that is ZooKeeper's.
+    /// The KRaft quorum leader. Only differs from [`Self::leader`] during a migration, when that
+    /// method returns the ZooKeeper leader.
     fn kraft_leader(&self) -> Option<String> {
         self.leader()
     }
 
-    /// Whether a step was executed, and its tool has succeeded.
+    /// Whether a step has run, and its tool succeeded.
     fn is_done(&self, _step: &str) -> bool {
         false
     }
@@ -153,17 +159,17 @@ pub trait ClusterQuery: KafkaQuery {
     /// The current epoch of this server.
     fn epoch_seen_by(&self, node: &str) -> u64;
 
-    /// The high watermark and the end of the metadata log of this KRaft node.
+    /// The high watermark and log end offset of this KRaft node's metadata log.
     fn metadata_offsets(&self, node: &str) -> Option<(u64, u64)>;
 
     /// The nodes to which this step was last applied; empty if it has not fired.
     fn victims(&self, step: &str) -> Vec<String>;
 
-    /// The other side of this step when it last fired; empty if it has not fired or has only one
-    /// side.
+    /// The nodes that this step's `to` selector matched when it last fired; empty if it has not
+    /// fired or has no `to`.
     fn peers(&self, step: &str) -> Vec<String>;
-    /// The node whose coverage mark has triggered a step.
-    fn marked(&self, step: &str) -> Option<String>;
+    /// The node that triggered this step by reaching a coverage point.
+    fn trigger_node(&self, step: &str) -> Option<String>;
 
     /// The state of this client's session.
     fn session_state(&self, client: &str) -> SessionState;
@@ -174,23 +180,24 @@ pub trait ClusterQuery: KafkaQuery {
     /// The server to which this client is connected.
     fn server_of(&self, client: &str) -> Option<String>;
 
-    /// Whether this client holds its lock, as far as it can know.
+    /// Whether this client holds its lock, as far as the client knows.
     fn holds_lock(&self, client: &str) -> bool;
 
-    /// The number of successful operations of this client, or of acknowledged batches of a
+    /// The number of successful operations of this client, or of acknowledged records of a
     /// producer.
     fn acked(&self, client: &str) -> u64;
 
-    /// The number of operations of this client that failed or ended with CONNECTIONLOSS, or of
-    /// batches that a producer failed to deliver.
+    /// The number of this client's operations that failed or ended with CONNECTIONLOSS, or of
+    /// records that a producer failed to deliver.
     fn failed(&self, client: &str) -> u64;
 
     /// The number of watch events that this client received.
     fn watch_events(&self, client: &str) -> u64;
 }
 
-/// Queries about brokers and topics. Leaders, ISRs and epochs are those committed in ZooKeeper or
-/// the metadata log, even if the broker is down. Offsets are those of the leader recorded there.
+/// Queries about brokers and topics. Leaders, ISRs and epochs come from the state committed in
+/// ZooKeeper or the metadata log, even if the broker is down. Offsets come from the leader recorded
+/// there.
 pub trait KafkaQuery {
     /// All brokers, in the order of the cluster.
     fn brokers(&self) -> Vec<String>;
@@ -225,7 +232,8 @@ pub trait KafkaQuery {
     /// The leader of the group's partition of the offsets topic.
     fn group_coordinator(&self, group: &str) -> Option<String>;
 
-    /// `None` for the lag of a group that never had partitions.
+    /// A consumer group metric; `None` for the lag of a group that has never been assigned
+    /// partitions.
     fn group_metric(&self, group: &str, metric: GroupMetric) -> Option<u64>;
 
     /// The broker registered in `/controller`, or the active KRaft controller.
@@ -255,7 +263,7 @@ pub trait KafkaQuery {
     /// The log end offset of this replica.
     fn log_end_offset_seen_by(&self, partition: &TopicPartition, broker: &str) -> Option<u64>;
 
-    /// Whether the broker's znode below `/brokers/ids` exists, regardless of which process created
+    /// Whether the broker's znode under `/brokers/ids` exists, regardless of which process created
     /// it.
     fn is_registered(&self, broker: &str) -> bool;
 
@@ -265,7 +273,7 @@ pub trait KafkaQuery {
 
     /// The number of records that this consumer has received.
     fn consumed_records(&self, client: &str) -> u64;
-    /// The number of partitions that its group has given to a consumer.
+    /// The number of partitions assigned to this consumer.
     fn assigned_partitions(&self, client: &str) -> u64;
 
     /// The number of this producer's records that were appended again when they were retried.
@@ -276,7 +284,7 @@ pub trait KafkaQuery {
     /// The number of acknowledged records of this topic that are missing on the current leaders.
     fn lost_records(&self, topic: &str) -> u64;
 
-    /// Whether more of them may be lost, on disks that no broker has read since they were damaged.
+    /// Whether more records may have been lost, on damaged disks that no broker has read yet.
     fn may_have_lost_records(&self, _topic: &str) -> bool {
         false
     }
@@ -289,7 +297,7 @@ pub trait KafkaQuery {
         self.partitions().iter().filter(|partition| is_offline(partition)).count() as u64
     }
 
-    /// The number of partitions with fewer in-sync replicas than replicas. Those that a
+    /// The number of partitions with fewer in-sync replicas than replicas. Replicas that a
     /// reassignment is adding do not count (KIP-352).
     fn under_replicated_partition_count(&self) -> u64 {
         let is_short = |partition: &TopicPartition| {
@@ -300,13 +308,14 @@ pub trait KafkaQuery {
     }
 }
 
-/// Who is in charge of a cluster that has both ZooKeeper and KRaft.
+/// The phase of a ZooKeeper to KRaft migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MigrationPhase {
-    /// Before the first claim, and after a rollback.
+    /// A ZooKeeper-mode controller is in charge: before KRaft first claims `/controller`, and after
+    /// a rollback.
     ZooKeeper,
-    /// A KRaft controller has taken `/controller`, and does not write its changes yet.
+    /// A KRaft controller has claimed `/controller`, but dual write has not started.
     Copying,
     DualWrite,
     Finalized,

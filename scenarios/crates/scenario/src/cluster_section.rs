@@ -1,9 +1,9 @@
-//! The `[cluster]` table: an inline description of a cluster or the names of files to import, and
-//! changes to either.
+//! The `[cluster]` table: an inline cluster definition or a list of files to import, plus overrides
+//! for either.
 //!
 //! The files themselves are read by [`import`].
 
-use cluster::{Cluster, ImportOptions, StartTime, Topic, is_key_of_one_node};
+use cluster::{Cluster, ImportOptions, StartTime, Topic, is_node_specific_key};
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, SortedMap, WorkTime};
 use serde_json::json;
@@ -16,12 +16,12 @@ pub use crate::mechanisms::MechanismOverrides;
 
 use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::{self, set_property};
-use crate::limits;
-use crate::platform::Platform;
+use crate::kafka_variant::KafkaVariant;
 use crate::selector::matches_pattern;
 use crate::table_reader::{self, TableReader};
 use crate::time::{self, DurationRange};
 use crate::topic::{self, SettingsOf};
+use crate::{limits, versions};
 
 pub type ZooKeeperOverrides = MechanismOverrides<zookeeper::mechanism::Mechanisms>;
 pub type KRaftOverrides = MechanismOverrides<kraft::mechanism::Mechanisms>;
@@ -31,13 +31,14 @@ pub type KafkaOverrides = MechanismOverrides<broker::mechanism::Mechanisms>;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterSection {
     pub source: ServerSource,
-    /// The platform to which the cluster is moved, from the one that the scenario is written for.
-    pub platform: Option<Platform>,
+    /// `run-on`: the Kafka version and mode to run on, instead of those that the scenario is
+    /// written for.
+    pub kafka_variant: Option<KafkaVariant>,
     /// A node of the Kafka cluster to import, if the files describe several.
     pub only: Option<Located<String>>,
     /// Values for `${NAME}` in the files.
     pub variables: SortedMap<String, Located<String>>,
-    /// The number of brokers, if one `server.properties` stands for all of them.
+    /// The number of brokers, if they all share one `server.properties`.
     pub assumed_brokers: Option<usize>,
     /// `None` uses the version in the files, or [`ZooKeeperRelease::DEFAULT`].
     pub zookeeper_version: Option<&'static ZooKeeperRelease>,
@@ -46,39 +47,42 @@ pub struct ClusterSection {
     pub zookeeper_mechanisms: ZooKeeperOverrides,
     /// The number of brokers to add to the cluster.
     pub brokers: u64,
-    /// The number of racks that the brokers take in turn.
+    /// The number of racks, which are assigned to the brokers round-robin.
     pub racks: Option<u8>,
     /// The names or patterns of the nodes in each zone.
     pub zones: SortedMap<String, Vec<Located<String>>>,
-    /// `None` uses the version in the files, or the newest one for the kind of quorum.
+    /// `None` uses the version in the files, or the newest version that supports the cluster's
+    /// mode.
     pub kafka_version: Option<&'static KafkaRelease>,
     /// Keys of `server.properties` that override those of every broker and controller.
     pub kafka_config: SortedMap<String, Located<String>>,
     pub kafka_mechanisms: KafkaOverrides,
-    /// Keys that override those of every node with the role of a controller.
+    /// Keys of `server.properties` that override those of every node with the controller role.
     pub controller_config: SortedMap<String, Located<String>>,
     pub kraft_mechanisms: KRaftOverrides,
     /// The topics, with the locations of their names.
     pub topics: Vec<Located<Topic>>,
-    /// The names of those with `best-effort`: their creation may fail.
+    /// The names of the `best-effort` topics, whose creation may fail.
     pub best_effort_topics: Vec<String>,
-    /// In bytes per second; `None` for that of an ordinary machine, as below.
+    /// `link_speed`, `host_speed` and `disk_speed` are in bytes per second. `None` uses the default
+    /// for a typical machine.
     pub link_speed: Option<u64>,
     pub host_speed: Option<u64>,
     pub disk_speed: Option<u64>,
     pub dns_cache: Option<Duration>,
-    /// Its `fails-after`.
+    /// The `fails-after` timeout of the liveness probe.
     pub liveness_probe: Option<Duration>,
     pub zookeeper_start_time: Option<DurationRange>,
     pub broker_start_time: Option<DurationRange>,
     pub controller_start_time: Option<DurationRange>,
     pub work_time: Option<DurationRange>,
     pub catch_up_time: Option<Duration>,
-    /// The number and the kind of the controllers that are added to a cluster on ZooKeeper.
+    /// The number and layout of the KRaft controllers that are added to a ZooKeeper-mode cluster
+    /// for a migration.
     pub migrate_to: Option<Located<(u64, ControllerLayout)>>,
-    /// Names or patterns.
+    /// The names or patterns of the nodes that stay down until a step starts them.
     pub new_nodes: Vec<Located<String>>,
-    /// Whether the topics in the files are left out.
+    /// Whether the topics in the imported files are ignored.
     pub has_only_own_topics: bool,
 }
 
@@ -128,10 +132,10 @@ const LAYOUT_KEYS: [&str; 3] = ["combined", "voters", "spare-controllers"];
 const KRAFT_KEYS: [&str; 3] = ["controller-config", "kraft-mechanisms", "controller-start-time"];
 
 impl ClusterSection {
-    /// Whether the cluster is on another platform than the scenario is written for. The times in
-    /// its expectations do not apply then.
+    /// Whether the cluster runs a different Kafka version or mode than the scenario is written for.
+    /// If so, the times in the scenario's expectations do not apply.
     pub fn is_moved_to(&self, cluster: &Cluster) -> bool {
-        self.platform.is_some()
+        self.kafka_variant.is_some()
             || match self.source {
                 ServerSource::Inline { .. } => cluster.is_kraft(),
                 ServerSource::Controllers { .. } => !cluster.is_kraft(),
@@ -139,18 +143,18 @@ impl ClusterSection {
             }
     }
 
-    /// The keys that have no effect on the platform of this cluster.
+    /// The keys that have no effect in this cluster's Kafka version and mode.
     pub fn ignored_keys(&self, cluster: &Cluster) -> Vec<&'static str> {
         let is_ignored = |key: &&str| match *key {
             "kafka-version" => self.version_on(cluster).is_none(),
             _ if cluster.is_migrating() => false,
             key => ZOOKEEPER_KEYS.contains(&key) == cluster.is_kraft(),
         };
-        platform_keys().filter(|key| self.has(key)).filter(is_ignored).collect()
+        variant_keys().filter(|key| self.has(key)).filter(is_ignored).collect()
     }
 
-    /// Whether this key has another value than its default. Only knows the keys that not every
-    /// cluster can have.
+    /// Whether this key differs from its default. Only supports the keys that are not valid for
+    /// every kind of cluster.
     fn has(&self, key: &str) -> bool {
         let (lists, layout) = match self.source {
             ServerSource::Inline { lists, .. } => (lists, ControllerLayout::default()),
@@ -180,7 +184,7 @@ impl ClusterSection {
             "kafka-mechanisms" => !self.kafka_mechanisms.is_empty(),
             "topics" => !self.topics.is_empty(),
             "migrate-to" => self.migrate_to.is_some(),
-            other => unreachable!("no check asks for `{other}`"),
+            other => unreachable!("no validation queries `{other}`"),
         }
     }
 
@@ -203,16 +207,18 @@ impl ClusterSection {
         [&mut self.zookeeper_config, &mut self.kafka_config, &mut self.controller_config]
     }
 
-    /// Keeps the topics that are wanted.
+    /// Keeps only the topics for which `is_wanted` returns `true`.
     pub fn retain_topics(&mut self, is_wanted: impl Fn(&str) -> bool) {
         self.topics.retain(|topic| is_wanted(&topic.name));
         self.best_effort_topics.retain(|name| is_wanted(name));
     }
 
-    /// The version that the scenario asks for, unless the cluster cannot have it.
+    /// The Kafka version that the scenario requests, unless it is not simulated in the cluster's
+    /// mode.
     fn version_on(&self, cluster: &Cluster) -> Option<&'static KafkaRelease> {
-        let version = self.platform.map(|platform| platform.version).or(self.kafka_version)?;
-        Platform { version, is_kraft: cluster.is_kraft() }.is_simulated().then_some(version)
+        let version =
+            self.kafka_variant.map(|kafka_variant| kafka_variant.version).or(self.kafka_version)?;
+        KafkaVariant { version, is_kraft: cluster.is_kraft() }.is_simulated().then_some(version)
     }
 
     fn inline_cluster(&self) -> Option<Cluster> {
@@ -223,12 +229,14 @@ impl ClusterSection {
             }
             ServerSource::Files(_) => return None,
         };
-        Some(if self.platform.map_or(layout.is_some(), |platform| platform.is_kraft) {
-            generated_nodes::kraft_cluster(count, self.brokers, layout.unwrap_or_default())
-        } else {
-            let version = self.zookeeper_version.unwrap_or(ZooKeeperRelease::DEFAULT);
-            generated_nodes::zookeeper_ensemble(count, lists, version)
-        })
+        Some(
+            if self.kafka_variant.map_or(layout.is_some(), |kafka_variant| kafka_variant.is_kraft) {
+                generated_nodes::kraft_cluster(count, self.brokers, layout.unwrap_or_default())
+            } else {
+                let version = self.zookeeper_version.unwrap_or(ZooKeeperRelease::DEFAULT);
+                generated_nodes::zookeeper_ensemble(count, lists, version)
+            },
+        )
     }
 
     /// Applies the version and the settings of the scenario to brokers and controllers.
@@ -242,20 +250,20 @@ impl ClusterSection {
 
             for (key, value) in &self.kafka_config {
                 let key = if is_kraft && key == "broker.id" { "node.id" } else { key };
-                if (index < brokers || !is_key_of_one_node(key))
+                if (index < brokers || !is_node_specific_key(key))
                     && !(is_kraft && key.starts_with("zookeeper."))
                 {
-                    set_property(&mut node.properties, key, value, "kafka-config of the scenario");
+                    set_property(&mut node.properties, key, value, "kafka-config in the scenario");
                 }
             }
             if let Some(racks) = self.racks
                 && index < brokers
             {
                 let rack = char::from(b'a' + (index % usize::from(racks)) as u8).to_string();
-                set_property(&mut node.properties, "broker.rack", &rack, "racks of the scenario");
+                set_property(&mut node.properties, "broker.rack", &rack, "racks in the scenario");
             }
             if node.is_controller() {
-                let from = "controller-config of the scenario";
+                let from = "controller-config in the scenario";
                 for (key, value) in &self.controller_config {
                     set_property(&mut node.properties, key, value, from);
                 }
@@ -263,17 +271,20 @@ impl ClusterSection {
         }
     }
 
-    /// Brokers from files keep their `broker.rack`, or the lack of it.
+    /// Assigns nodes to `zones`. Generated brokers also get their zone as `broker.rack`; the
+    /// settings of imported brokers are not changed.
     fn place_in_zones(&self, cluster: &mut Cluster) {
         for (zone, patterns) in &self.zones {
             let nodes = nodes_matching(cluster, patterns.iter().map(|pattern| pattern.as_str()));
             if !matches!(self.source, ServerSource::Files(_)) {
-                for broker in cluster.brokers.iter_mut().filter(|one| nodes.contains(&one.name)) {
+                for broker in
+                    cluster.brokers.iter_mut().filter(|broker| nodes.contains(&broker.name))
+                {
                     set_property(
                         &mut broker.properties,
                         "broker.rack",
                         zone,
-                        "zones of the scenario",
+                        "zones in the scenario",
                     );
                 }
             }
@@ -285,12 +296,12 @@ impl ClusterSection {
     /// if the scenario names files but none were imported.
     pub fn build_cluster(&self, imported: Option<Cluster>) -> Option<Cluster> {
         let mut cluster = imported.or_else(|| self.inline_cluster())?;
-        if let Some(platform) = self.platform {
-            generated_nodes::move_to(&mut cluster, platform);
+        if let Some(kafka_variant) = self.kafka_variant {
+            generated_nodes::move_to(&mut cluster, kafka_variant);
         }
         for server in &mut cluster.zookeepers {
             server.release = self.zookeeper_version.unwrap_or(server.release);
-            let from = "zookeeper-config of the scenario";
+            let from = "zookeeper-config in the scenario";
             for (key, value) in &self.zookeeper_config {
                 set_property(&mut server.properties, key, value, from);
             }
@@ -330,7 +341,7 @@ impl ClusterSection {
         {
             generated_nodes::add_migration_controllers(&mut cluster, count, layout);
         }
-        let new_nodes = nodes_matching(&cluster, self.new_nodes.iter().map(|it| it.as_str()));
+        let new_nodes = nodes_matching(&cluster, self.new_nodes.iter().map(|node| node.as_str()));
         cluster.new_nodes.extend(new_nodes);
         if self.has_only_own_topics {
             cluster.topics.clear();
@@ -345,8 +356,8 @@ impl ClusterSection {
     }
 }
 
-/// The keys that not all platforms have.
-fn platform_keys() -> impl Iterator<Item = &'static str> {
+/// The keys that only apply to some Kafka versions or modes.
+fn variant_keys() -> impl Iterator<Item = &'static str> {
     ZOOKEEPER_KEYS.into_iter().chain(LAYOUT_KEYS).chain(KRAFT_KEYS).chain(["kafka-version"])
 }
 
@@ -356,11 +367,12 @@ pub fn nodes_matching<'p>(
     patterns: impl Iterator<Item = &'p str> + Clone,
 ) -> Vec<String> {
     let names = cluster.nodes().map(|(name, _)| name);
-    let matching = names.filter(|name| patterns.clone().any(|one| matches_pattern(one, name)));
+    let matching =
+        names.filter(|name| patterns.clone().any(|pattern| matches_pattern(pattern, name)));
     matching.map(str::to_owned).collect()
 }
 
-/// The nodes of one machine are in one zone, if that of any is known.
+/// Puts all nodes on one machine in the same zone, if the zone of any of them is known.
 pub fn share_zone<'p>(cluster: &mut Cluster, machine: impl Iterator<Item = &'p str> + Clone) {
     let nodes = nodes_matching(cluster, machine);
     let mut zones = cluster.nodes_by_zone();
@@ -391,14 +403,14 @@ const CONFIG_KEYS: [&str; 15] = [
 ];
 
 /// Returns whether a scenario may set this key of `zoo.cfg`: one of [`CONFIG_KEYS`], or one for a
-/// certain server or group (`server.4`, `group.1`, `weight.9`). Reports any other.
+/// specific server or group (`server.4`, `group.1`, `weight.9`). Reports any other key.
 fn check_config_key(name: &Located<String>, cx: &FileContext) -> bool {
     let is_numbered = name.split_once('.').is_some_and(|(key, number)| {
         matches!(key, "server" | "group" | "weight") && number.parse::<u8>().is_ok()
     });
     let is_known = is_numbered || CONFIG_KEYS.contains(&name.as_str());
     if !is_known {
-        let message = format!("`{}` of zoo.cfg is not modelled", name.value);
+        let message = format!("the zoo.cfg setting `{}` is unknown or not simulated", name.value);
         cx.error("E0108", &name.span, message).suggest(name, CONFIG_KEYS);
     }
     is_known
@@ -451,9 +463,9 @@ pub(crate) fn check(section: &ClusterSection, fields: &TableReader<'_>) {
     section.work_time.iter().for_each(|range| range.check(&fields.span, cx));
 }
 
-/// Reports keys that do not go with the kind of cluster.
+/// Reports keys that are not valid for this kind of cluster.
 fn check_source_keys(has: &dyn Fn(&str) -> bool, fields: &TableReader<'_>) {
-    let not_both = |one, other| fields.not_both_set((one, has(one)), (other, has(other)));
+    let not_both = |key, other| fields.not_both_set((key, has(key)), (other, has(other)));
     IMPORT_KEYS.into_iter().for_each(|key| not_both("zookeeper", key));
     for key in ["zookeeper", "from"].into_iter().chain(IMPORT_KEYS).chain(ZOOKEEPER_KEYS) {
         not_both("controllers", key);
@@ -469,16 +481,22 @@ fn check_source_keys(has: &dyn Fn(&str) -> bool, fields: &TableReader<'_>) {
     not_both("zookeeper", "from");
     not_both("from", "server-entries");
     if !has("from") && !has("zookeeper") {
-        let report = fields.cx.error("E0102", &fields.span, "[cluster] needs servers");
-        report
-            .help("write `zookeeper = 3`, `controllers = 3` or `from = [\"docker-compose.yml\"]`");
+        let report = fields.cx.error(
+            "E0102",
+            &fields.span,
+            "[cluster] defines no ZooKeeper servers or controllers",
+        );
+        report.help("add `zookeeper = 3`, `controllers = 3` or `from = [\"docker-compose.yml\"]`");
     }
 }
 
 pub(crate) fn report_no_controllers(key: &str, fields: &TableReader<'_>) {
-    let message = format!("[cluster] has `{key}` but no `controllers`");
+    let message = format!("`{key}` requires `controllers` in [cluster]");
     let report = fields.cx.error("E0319", &fields.key_span(key), message);
-    report.help("`controllers = 3` makes a KRaft cluster, instead of `zookeeper` or `from`");
+    report.help(format!(
+        "remove `{key}`, or define a KRaft cluster with `controllers = 3` instead of `zookeeper` \
+         or `from`"
+    ));
 }
 
 /// Reports keys that need brokers, if there are none. `None` if an error was reported.
@@ -497,7 +515,10 @@ fn check_needs_brokers(
         && let Some(key) = kafka_keys.iter().find(|key| has(key))
     {
         let message = format!("[cluster] has `{key}` but no brokers");
-        fields.cx.error("E0311", &fields.key_span(key), message).help("write `brokers = 3`");
+        fields
+            .cx
+            .error("E0311", &fields.key_span(key), message)
+            .help("add `brokers = 3` to [cluster]");
         return None;
     }
     Some(())
@@ -507,9 +528,12 @@ fn check_topic_names(topics: &[Located<Topic>], cx: &FileContext) {
     let mut seen: SortedMap<_, &Span> = SortedMap::new();
     for topic in topics {
         if let Some(first) = seen.get(&topic.name) {
-            let message = format!("there is already a topic `{}`", topic.name);
+            let message = format!("duplicate topic `{}`", topic.name);
             let report = cx.error("E0309", &topic.span, message);
-            report.label("the second of that name").also(first, "the first");
+            report
+                .label("defined again here")
+                .also(first, "first defined here")
+                .help("rename or remove one of them");
         }
         seen.entry(&topic.name).or_insert(&topic.span);
     }
@@ -517,15 +541,15 @@ fn check_topic_names(topics: &[Located<Topic>], cx: &FileContext) {
 
 fn check_probe(limit: &Located<Duration>, cx: &FileContext) {
     if limit.value < Duration::from_secs(1) {
-        cx.error("E0105", &limit.span, "a probe fails after 1s at the earliest");
+        cx.error("E0105", &limit.span, "the liveness probe's `fails-after` must be at least 1s");
     }
 }
 
 fn check_spares(layout: ControllerLayout, fields: &TableReader<'_>) {
     if layout.spares > 0 && !layout.is_dynamic {
-        let message = "a static set of voters cannot have spare controllers";
+        let message = "a static quorum cannot have spare controllers";
         let report = fields.cx.error("E0319", &fields.key_span("spare-controllers"), message);
-        report.help("write `voters = \"dynamic\"`");
+        report.help("set `voters = \"dynamic\"`, or remove `spare-controllers`");
     }
 }
 
@@ -535,9 +559,12 @@ fn check_brokers(brokers: u64, source: Option<&ServerSource>, fields: &TableRead
     fields.not_both_set(("from", has_files), ("brokers", brokers > 0));
     let combined = source.map_or(0, ServerSource::combined_nodes);
     if brokers < combined {
-        let message = format!("{combined} combined controllers are also {combined} brokers");
+        let message =
+            format!("`brokers` must be at least {combined}, the number of combined nodes");
         let report = fields.cx.error("E0105", &fields.value_span("brokers"), message);
-        report.label("too few").help("`brokers` counts the combined nodes, too; leave it out");
+        report
+            .label("too few")
+            .help("`brokers` includes the combined nodes; increase or remove it");
     }
 }
 
@@ -545,22 +572,24 @@ fn check_brokers(brokers: u64, source: Option<&ServerSource>, fields: &TableRead
 pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let cx = fields.cx;
     let source = read_source(fields);
-    let about = "Of several Kafka clusters in the files, the one with this node";
-    let only = fields.text("only", about);
+    let description =
+        "If the files describe several Kafka clusters, use the one that contains this node";
+    let only = fields.text("only", description);
     let schema =
         || json!({ "type": "object", "additionalProperties": { "$ref": "#/$defs/setting" } });
-    let variables =
-        fields.value("variables", "Values for `${NAME}` in the files, as `--env`", schema);
+    let variables = fields.value(
+        "variables",
+        "Values for `${NAME}` in the imported files, like `--env`",
+        schema,
+    );
     let variables = variables.map(|value| {
         table_reader::settings(value, "`variables`", cx, ["false", "true"], &|_, _| {})
     });
-    let about = "If one `server.properties` stands for all brokers: their number, as `--brokers`";
-    let assumed_brokers = fields.number("assumed-brokers", about, limits::ASSUMED_BROKERS);
+    let description =
+        "The number of brokers, if they all share one `server.properties`, like `--brokers`";
+    let assumed_brokers = fields.number("assumed-brokers", description, limits::ASSUMED_BROKERS);
 
-    let versions: Vec<_> =
-        ZooKeeperRelease::all().map(|release| (release.name(), release)).collect();
-    let about = "The version of ZooKeeper";
-    let zookeeper_version = fields.one_of("zookeeper-version", about, "E0107", &versions);
+    let zookeeper_version = versions::read_zookeeper(fields);
     let schema = || {
         let mut schema = topic::settings_schema(CONFIG_KEYS.into_iter());
         let numbered = "^(server|group|weight)\\.[0-9]+$";
@@ -568,7 +597,7 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
         schema
     };
     let zookeeper_config =
-        fields.value("zookeeper-config", "Keys of zoo.cfg for every server", schema);
+        fields.value("zookeeper-config", "zoo.cfg settings for every ZooKeeper server", schema);
     let zookeeper_config = zookeeper_config.map(|value| {
         table_reader::settings(value, "`zookeeper-config`", cx, ["no", "yes"], &|name, value| {
             if check_config_key(name, cx) && table_reader::integer(value).is_some() {
@@ -576,34 +605,40 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
             }
         })
     });
-    let about = "What differed between versions of ZooKeeper, and injected defects";
-    let zookeeper_mechanisms = MechanismOverrides::read(fields, "zookeeper-mechanisms", about);
+    let description = "Overrides of version-specific ZooKeeper behaviour, and injected bugs";
+    let zookeeper_mechanisms =
+        MechanismOverrides::read(fields, "zookeeper-mechanisms", description);
 
     let brokers = read_brokers(fields, source.as_ref());
-    let racks = fields.number("racks", "Spreads the brokers over the racks a, b, …", limits::RACKS);
-    let about = "Zones with the names or patterns of their nodes: brokers, controllers, ZooKeepers";
-    let zones = fields.node_lists("zones", "zone", about);
+    let racks = fields.number(
+        "racks",
+        "The number of racks (a, b, …), assigned to the brokers round-robin",
+        limits::RACKS,
+    );
+    let description =
+        "Zones, each with the names or patterns of its brokers, controllers and ZooKeeper servers";
+    let zones = fields.node_lists("zones", "zone", description);
     let zones = zones.into_iter().map(|(zone, nodes)| (zone.value, nodes)).collect();
     fields.not_both("racks", "zones");
-    let versions: Vec<_> = KafkaRelease::all().map(|release| (release.name(), release)).collect();
-    let kafka_version = fields.one_of("kafka-version", "The version of Kafka", "E0107", &versions);
+    let is_kraft = matches!(source, Some(ServerSource::Controllers { .. }));
+    let kafka_version =
+        versions::read_kafka(fields, "kafka-version", "The Kafka version", is_kraft, |_| true);
     if let (Some(version), Some(source)) = (kafka_version, &source) {
         check_version(version, source, fields);
     }
-    let names: Vec<_> = Platform::all().map(|platform| platform.to_string()).collect();
-    let platforms: Vec<_> = names.iter().map(String::as_str).zip(Platform::all()).collect();
-    let about = "Moves the cluster to this platform. Unmet expectations are then only reported";
-    let platform = fields.one_of("platform", about, "E0107", &platforms);
-    let mut settings = |key, about| {
-        let value = fields.value(key, about, || json!({ "$ref": "#/$defs/broker-settings" }))?;
+    let kafka_variant = read_run_on(fields);
+    let mut settings = |key, description| {
+        let value =
+            fields.value(key, description, || json!({ "$ref": "#/$defs/broker-settings" }))?;
         Some(SettingsOf::Brokers.read(value, &format!("`{key}`"), cx))
     };
-    let kafka_config = settings("kafka-config", "Keys of server.properties for every Kafka node");
-    let controller_config = settings("controller-config", "Such keys for KRaft controllers only");
-    let about = "What differed between versions of KRaft, and injected defects";
-    let kraft_mechanisms = MechanismOverrides::read(fields, "kraft-mechanisms", about);
-    let about = "What differed between versions of Kafka, and injected defects";
-    let kafka_mechanisms = MechanismOverrides::read(fields, "kafka-mechanisms", about);
+    let kafka_config = settings("kafka-config", "server.properties settings for every Kafka node");
+    let controller_config =
+        settings("controller-config", "server.properties settings for KRaft controllers only");
+    let description = "Overrides of version-specific KRaft behaviour, and injected bugs";
+    let kraft_mechanisms = MechanismOverrides::read(fields, "kraft-mechanisms", description);
+    let description = "Overrides of version-specific broker behaviour, and injected bugs";
+    let kafka_mechanisms = MechanismOverrides::read(fields, "kafka-mechanisms", description);
     let topics = fields.tables("topics", "Topics that exist before the clients start", topic::read);
     // Stop if a topic is invalid: otherwise every reference to it would be reported as unknown.
     let entries: Vec<_> = topics.into_iter().collect::<Option<_>>()?;
@@ -611,38 +646,51 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
     let best_effort_topics = best_effort.map(|entry| entry.topic.name.clone()).collect();
     let topics: Vec<_> = entries.into_iter().map(|entry| entry.topic).collect();
     check_topic_names(&topics, cx);
-    let mut speed = |key, about| fields.number(key, about, limits::SPEED);
-    let link_speed =
-        speed("link-speed", "Bytes per second between two hosts (125000000: 1 Gbit/s)");
-    let disk_speed = speed("disk-speed", "Bytes per second of every disk (200000000)");
-    let host_speed = speed("host-speed", "Bytes per second of the network card of every node");
-    let about = "Kills and restarts a broker that takes too long to start";
-    let liveness_probe = fields.table("liveness-probe", about, read_liveness_probe);
-    let about = "For how long the name of a node with a `new-address` leads to the old one (30s)";
-    let dns_cache = fields.duration("dns-cache", about).map(|it| it.value);
-    let mut time_range = |key, about| Some(fields.time(key, about, time::duration_range)?.value);
-    let about = "How long a ZooKeeper process takes to start (`1s..2s` when restarted)";
-    let zookeeper_start_time = time_range("zookeeper-start-time", about);
-    let about = "How long a broker's process takes to start (`2s..5s` when restarted)";
-    let broker_start_time = time_range("broker-start-time", about);
-    let about = "How long the process of a dedicated controller takes to start";
-    let controller_start_time = time_range("controller-start-time", about);
-    let about = "How long a server needs for one task, such as a change of its role (`5ms..70ms`)";
-    let work_time = time_range("work-time", about);
-    let about = "How long a restarted broker needs to catch up with what is not simulated (0s)";
-    let catch_up_time = fields.duration("catch-up-time", about).map(|it| it.value);
-    let about = "Adds controllers for a migration from ZooKeeper. A step starts them";
-    let migrate_to = fields.table("migrate-to", about, read_migration_target);
+    let mut speed = |key, description| fields.number(key, description, limits::SPEED);
+    let link_speed = speed(
+        "link-speed",
+        "The bandwidth between two hosts, in bytes per second (default: 125000000, or 1 Gbit/s)",
+    );
+    let disk_speed = speed(
+        "disk-speed",
+        "The throughput of each disk, in bytes per second (default: 200000000)",
+    );
+    let host_speed =
+        speed("host-speed", "The bandwidth of each node's network interface, in bytes per second");
+    let description = "Kill and restart a broker that takes too long to start";
+    let liveness_probe = fields.table("liveness-probe", description, read_liveness_probe);
+    let description = "The DNS TTL: how long a node's name resolves to its old address after \
+         `new-address` (default: 30s)";
+    let dns_cache = fields.duration("dns-cache", description).map(|duration| duration.value);
+    let mut time_range =
+        |key, description| Some(fields.time(key, description, time::duration_range)?.value);
+    let description = "The startup time of a ZooKeeper server (default for restarts: `1s..2s`)";
+    let zookeeper_start_time = time_range("zookeeper-start-time", description);
+    let description = "The startup time of a broker (default for restarts: `2s..5s`)";
+    let broker_start_time = time_range("broker-start-time", description);
+    let description = "The startup time of a dedicated controller";
+    let controller_start_time = time_range("controller-start-time", description);
+    let description = "The time that a server takes for one internal task, such as a role change \
+         (default: `5ms..70ms`)";
+    let work_time = time_range("work-time", description);
+    let description = "The extra time that a restarted broker takes to catch up, representing \
+         load that is not simulated (default: 0s)";
+    let catch_up_time =
+        fields.duration("catch-up-time", description).map(|duration| duration.value);
+    let description =
+        "KRaft controllers for a migration from ZooKeeper. They stay down until a step starts them";
+    let migrate_to = fields.table("migrate-to", description, read_migration_target);
     let new_nodes = fields.texts("new-nodes", "Nodes that do not run until a step starts them");
     new_nodes.iter().for_each(|node| cx.mention(node, &node.span));
-    let has_only_own_topics = fields.flag("only-these-topics", "Leaves out those in the files");
+    let has_only_own_topics =
+        fields.flag("only-these-topics", "Ignore the topics in the imported files");
     check_needs_brokers(brokers, &|key| fields.has(key), fields)?;
-    for key in platform_keys().filter(|key| fields.has(key)) {
+    for key in variant_keys().filter(|key| fields.has(key)) {
         cx.mention(key, &fields.key_span(key));
     }
     Some(ClusterSection {
         source: source?,
-        platform,
+        kafka_variant,
         racks,
         zones,
         controller_config: controller_config.unwrap_or_default(),
@@ -676,20 +724,28 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
 }
 
 fn read_liveness_probe(fields: &mut TableReader<'_>) -> Option<Duration> {
-    fields.require("fails-after", "as in `fails-after = \"40s\"`");
-    let limit = fields.duration("fails-after", "The time from its start until it has to serve")?;
+    fields.require("fails-after", "add a timeout, such as `fails-after = \"40s\"`");
+    let limit = fields
+        .duration("fails-after", "The time after startup by which a broker must be serving")?;
     check_probe(&limit, fields.cx);
     Some(limit.value)
 }
 
 fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
-    let zookeepers =
-        fields.number("zookeeper", "How many ZooKeeper servers: zk-1, zk-2, …", limits::SERVERS);
-    let files = fields.texts("from", "Files to take the cluster from, relative to the scenario");
-    let lists =
-        fields.word("server-entries", "What the `server.N` lines of zoo.cfg say", &SERVER_LISTS);
-    let about = "How many KRaft controllers vote: controller-1, controller-2, …";
-    let voters = fields.number("controllers", about, limits::SERVERS);
+    let zookeepers = fields.number(
+        "zookeeper",
+        "The number of ZooKeeper servers: zk-1, zk-2, …",
+        limits::SERVERS,
+    );
+    let files =
+        fields.texts("from", "Files to import the cluster from, relative to the scenario file");
+    let lists = fields.word(
+        "server-entries",
+        "Whether the `server.N` lines in zoo.cfg are correct or contain a common misconfiguration",
+        &SERVER_LISTS,
+    );
+    let description = "The number of KRaft voters: controller-1, controller-2, …";
+    let voters = fields.number("controllers", description, limits::SERVERS);
     let layout = read_layout(fields);
     fields.needs_one_of(&["zookeeper", "controllers", "from"]);
     check_source_keys(&|key| fields.has(key), fields);
@@ -703,24 +759,33 @@ fn read_source(fields: &mut TableReader<'_>) -> Option<ServerSource> {
 }
 
 fn read_migration_target(fields: &mut TableReader<'_>) -> Option<Located<(u64, ControllerLayout)>> {
-    fields.require("controllers", "as in `migrate-to = { controllers = 3 }`");
-    let is_dynamic =
-        fields.word("voters", "`static` by default", &[("static", false), ("dynamic", true)]);
+    fields.require(
+        "controllers",
+        "add the number of controllers, as in `migrate-to = { controllers = 3 }`",
+    );
+    let is_dynamic = fields.word(
+        "voters",
+        "The kind of KRaft quorum (default: `static`)",
+        &[("static", false), ("dynamic", true)],
+    );
     let layout = ControllerLayout { is_dynamic: is_dynamic == Some(true), ..Default::default() };
     let count = fields.number(
         "controllers",
-        "How many: controller-1, controller-2, …",
+        "The number of controllers: controller-1, controller-2, …",
         limits::MIGRATION_CONTROLLERS,
     )?;
     Some(Located { value: (count, layout), span: fields.span.clone() })
 }
 
 fn read_layout(fields: &mut TableReader<'_>) -> ControllerLayout {
-    let is_combined = fields.flag("combined", "The first brokers are also the controllers");
-    let about = "Whether voters can be added and removed (KIP-853): `static` by default";
-    let is_dynamic = fields.word("voters", about, &[("static", false), ("dynamic", true)]);
-    let about = "Further controllers that only observe until a step adds them to the voters";
-    let spares = fields.number("spare-controllers", about, limits::NODES).unwrap_or(0);
+    let is_combined = fields
+        .flag("combined", "Run the first brokers in combined mode, as both broker and controller");
+    let description = "The kind of KRaft quorum: `static` (the default), or `dynamic` to add and \
+         remove voters (KIP-853)";
+    let is_dynamic = fields.word("voters", description, &[("static", false), ("dynamic", true)]);
+    let description = "The number of additional controllers, which are observers until a step \
+         adds them as voters";
+    let spares = fields.number("spare-controllers", description, limits::NODES).unwrap_or(0);
     let layout = ControllerLayout { is_combined, is_dynamic: is_dynamic == Some(true), spares };
     check_spares(layout, fields);
     layout
@@ -728,25 +793,51 @@ fn read_layout(fields: &mut TableReader<'_>) -> ControllerLayout {
 
 fn read_brokers(fields: &mut TableReader<'_>, source: Option<&ServerSource>) -> u64 {
     let combined = source.map_or(0, ServerSource::combined_nodes);
-    let brokers = fields.number("brokers", "How many brokers: kafka-1, kafka-2, …", limits::NODES);
+    let brokers =
+        fields.number("brokers", "The number of brokers: kafka-1, kafka-2, …", limits::NODES);
     let brokers = brokers.unwrap_or(combined);
     check_brokers(brokers, source, fields);
     brokers.max(combined)
 }
 
+fn read_run_on(fields: &mut TableReader<'_>) -> Option<KafkaVariant> {
+    let description = "Run the scenario on another Kafka version and mode, like `--kafka-version`";
+    let schema = || {
+        let models: Vec<_> = KafkaVariant::all().map(|variant| variant.to_string()).collect();
+        json!({ "type": "string", "examples": models })
+    };
+    let cx = fields.cx;
+    let text =
+        crate::table_reader::text(fields.value("run-on", description, schema)?, "`run-on`", cx)?;
+    let variant = text.parse::<KafkaVariant>().map_err(|help| {
+        cx.error("E0107", &text.span, format!("`{}` is not a valid `run-on`", text.value))
+            .help(help);
+    });
+    let variant = variant.ok()?;
+    let number = text.trim().split('-').next().unwrap_or_default();
+    if let Some(approximation) = versions::approximation("Kafka", number, variant.version.name()) {
+        cx.approximate(approximation, &text.span);
+    }
+    Some(variant)
+}
+
 fn check_version(version: &'static KafkaRelease, source: &ServerSource, fields: &TableReader<'_>) {
     let (is_kraft, problem, help) = match source {
-        ServerSource::Inline { .. } => {
-            (false, "cannot use ZooKeeper", "write `controllers` instead of `zookeeper`".to_owned())
-        }
-        ServerSource::Controllers { .. } => {
-            (true, "is not simulated on KRaft", format!("choose {}", KafkaRelease::kraft_choices()))
-        }
+        ServerSource::Inline { .. } => (
+            false,
+            "does not support ZooKeeper mode",
+            "write `controllers` instead of `zookeeper`".to_owned(),
+        ),
+        ServerSource::Controllers { .. } => (
+            true,
+            "is not simulated in KRaft mode",
+            format!("set `kafka-version` to {}", KafkaRelease::kraft_choices()),
+        ),
         ServerSource::Files(_) => return,
     };
-    let platform = Platform { version, is_kraft };
-    if !platform.is_simulated() {
-        let message = format!("Kafka {version} {problem}");
+    let kafka_variant = KafkaVariant { version, is_kraft };
+    if !kafka_variant.is_simulated() {
+        let message = format!("this Kafka version {problem}");
         fields.cx.error("E0319", &fields.value_span("kafka-version"), message).help(help);
     }
 }

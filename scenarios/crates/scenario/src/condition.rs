@@ -1,4 +1,4 @@
-//! Conditions: triggers of steps, and expectations.
+//! Conditions, which are used in step triggers and in expectations.
 //!
 //! ```text
 //! condition = all { "or" all }          all = not { "and" not }          not = [ "not" ] one
@@ -18,15 +18,15 @@
 //!           | zk-write-lag | zk-brokers | kraft-epoch
 //!           | ( lag | generation | members | redelivered | skipped | rejected-commits )(group)
 //! ```
-//! `controller.quorum` and `controller.epoch` are other words for `zk.quorum` and `zk.epoch`.
+//! `controller.quorum` and `controller.epoch` are aliases for `zk.quorum` and `zk.epoch`.
 //!
 //! `A is …` is true if A selects at least one node and the state applies to all of them. `A is not
 //! …` is true if A selects at least one node and the state applies to none of them. `A is nobody`
-//! is true if A selects no node. Counts of several clients are added up; a topic selects all
-//! clients that use it. For a producer, `acked` and `failed` count batches; `consumed` and `lost`
-//! count records. If a number does not exist (the high watermark of a partition without a leader),
-//! every comparison with it is false, and an expectation that holds only for that reason is not
-//! evaluated.
+//! is true if A selects no node. The counts of several clients are added up, and a topic name
+//! selects all clients that use the topic. For Kafka clients, `acked`, `failed`, `consumed` and
+//! `lost` count records. If a number does not exist, such as the high watermark of a partition
+//! without a leader, every comparison with it is false, and an expectation that holds only for that
+//! reason counts as not evaluated.
 
 use kafka_wire::id::TopicPartition;
 use serde::{Deserialize, Serialize};
@@ -36,7 +36,7 @@ use crate::cluster_query::{
     ClusterQuery, GroupMetric, MigrationMetric, MigrationPhase, ProducerMetric,
 };
 use crate::file_context::{FileContext, Located, NOWHERE, Span};
-use crate::lexer::{Lexer, Parse, SyntaxError, parse_text};
+use crate::lexer::{Lexer, Parse, SyntaxError, is_word, parse_text};
 use crate::selector::{self, NameKind, NodeState, QuorumName, Selector};
 
 /// A condition together with its text in the scenario.
@@ -67,7 +67,7 @@ pub enum Condition {
         predicate: Predicate,
     },
     TopicExists(String),
-    /// The step with this id was executed, and its tool has succeeded.
+    /// The step with this id has run, and its tool succeeded.
     Done(String),
     Migration(MigrationPhase),
     Compare {
@@ -99,7 +99,8 @@ pub enum NumericExpr {
         quorum: QuorumName,
         seen_by: Option<Box<Selector>>,
     },
-    /// The high watermark or the end of the metadata log: the leader's, or the highest of these.
+    /// The high watermark or log end offset of the metadata log: on the leader, or the highest
+    /// among the `seen_by` nodes.
     MetadataOffset {
         is_log_end: bool,
         seen_by: Option<Box<Selector>>,
@@ -115,7 +116,7 @@ pub enum NumericExpr {
     GroupMetric(GroupMetric, String),
     ControllerEpoch,
     Migration(MigrationMetric),
-    /// A value of the partition's leader, or the highest value of these brokers.
+    /// A partition metric: on the leader, or the highest value among the `seen_by` brokers.
     PartitionMetric {
         metric: PartitionMetric,
         partition: TopicPartition,
@@ -129,7 +130,7 @@ pub enum NumericExpr {
     ReassigningPartitions,
 }
 
-/// The counters of clients.
+/// Per-client counters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientMetric {
@@ -145,7 +146,7 @@ pub enum ClientMetric {
     Consumed,
     /// Records that a retry appended again.
     Duplicated,
-    /// The partitions that its group has given to a consumer.
+    /// Partitions assigned to the consumer.
     Assigned,
     Producer(ProducerMetric),
 }
@@ -234,8 +235,8 @@ impl Condition {
         }
     }
 
-    /// The number that leaves the result of the condition open, because it does not exist or cannot
-    /// be known now. `None` if the other parts decide.
+    /// Returns a number that makes the condition undecidable, because it does not exist or cannot
+    /// currently be known. Returns `None` if the other parts determine the result.
     pub fn unknown_value(&self, cluster: &dyn ClusterQuery) -> Option<&NumericExpr> {
         match self {
             Self::Not(inner) => inner.unknown_value(cluster),
@@ -297,9 +298,9 @@ impl Condition {
                 }
                 values
             }
-            Self::Migration(_) => {
-                Vec::from_iter(cluster.migration_phase().map(|it| Self::Migration(it).to_string()))
-            }
+            Self::Migration(_) => Vec::from_iter(
+                cluster.migration_phase().map(|phase| Self::Migration(phase).to_string()),
+            ),
             Self::Quorum(_) | Self::TopicExists(_) | Self::Done(_) => Vec::new(),
         }
     }
@@ -335,7 +336,7 @@ impl Predicate {
     fn is_true_of(&self, node: &str, cluster: &dyn ClusterQuery) -> bool {
         match self {
             Self::Role(role) => cluster.has_role(node, *role),
-            Self::OneOf(those) => those.resolve(cluster).iter().any(|one| one == node),
+            Self::OneOf(those) => those.resolve(cluster).iter().any(|name| name == node),
             Self::Session(state) => cluster.session_state(node) == *state,
             Self::HoldsLock => cluster.holds_lock(node),
         }
@@ -378,9 +379,12 @@ impl NumericExpr {
         let is_up = |node: &String| cluster.has_role(node, NodeState::Up);
         match self {
             Self::Lost(topic) => cluster.may_have_lost_records(topic),
-            // Without a controller, the metadata does not show that a broker has died.
+            // Without a controller, the metadata does not reflect that a broker has died.
             Self::OfflinePartitions | Self::UnderReplicatedPartitions => {
-                cluster.brokers().iter().any(|it| !is_up(it) && cluster.is_registered(it))
+                cluster
+                    .brokers()
+                    .iter()
+                    .any(|broker| !is_up(broker) && cluster.is_registered(broker))
                     && !(cluster.has_quorum() && cluster.controller().iter().any(is_up))
             }
             _ => self.value(cluster).is_none(),
@@ -429,7 +433,8 @@ impl NumericExpr {
             Self::UnderReplicatedPartitions => cluster.under_replicated_partition_count(),
             Self::ReassigningPartitions => {
                 let partitions = cluster.partitions();
-                partitions.iter().filter_map(|one| cluster.adding_replicas(one)).count() as u64
+                partitions.iter().filter_map(|partition| cluster.adding_replicas(partition)).count()
+                    as u64
             }
         })
     }
@@ -507,7 +512,7 @@ impl PartitionMetric {
     }
 }
 
-/// The numbers about the whole cluster, with their keywords.
+/// The cluster-wide metrics, with their keywords.
 pub(crate) const CLUSTER_NUMBERS: [(&str, NumericExpr); 4] = [
     ("controller-epoch", NumericExpr::ControllerEpoch),
     ("offline-partitions", NumericExpr::OfflinePartitions),
@@ -562,7 +567,8 @@ fn parse_not(lexer: &mut Lexer<'_>) -> Parse<Condition> {
 }
 
 fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Condition> {
-    // The token after the closing parenthesis tells whether it encloses a selector or a condition.
+    // The token after the closing parenthesis shows whether the parentheses enclose a selector or a
+    // condition.
     let is_selector = matches!(lexer.after_parenthesis(), "is" | ".size" | "-" | ",");
     if !is_selector && lexer.take_if("(") {
         let inner = parse_or(lexer)?;
@@ -576,17 +582,31 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Condition> {
     Ok(comparison)
 }
 
+/// Reports a function at the start of a condition that is neither a metric nor a selector.
+fn report_unknown_function(lexer: &mut Lexer<'_>) -> SyntaxError {
+    let Ok(name) = lexer.take_word("a metric or a selector", CODE) else { return SyntaxError };
+    let functions = (["lost", "count", "done", "topic", "session", "lock"].into_iter())
+        .chain(ClientMetric::ALL.map(|(name, _)| name))
+        .chain(GroupMetric::ALL.map(|(name, _)| name))
+        .chain(PartitionMetric::ALL.map(|(name, _)| name))
+        .chain(selector::SELECTOR_FUNCTIONS);
+    let message = format!("unknown metric or selector `{}(…)`", name.value);
+    lexer.cx.error("E0205", &name.span, message).suggest(&name, functions);
+    SyntaxError
+}
+
 /// Parses a condition that contains no other conditions.
 fn parse_comparison_or_state(lexer: &mut Lexer<'_>) -> Parse<Condition> {
     if lexer.take_call("done") {
-        let step = lexer.take_word("a step", CODE)?;
+        let step = lexer.take_word("a step id", CODE)?;
         lexer.cx.mention(&step, &step.span);
         lexer.expect(")", CODE)?;
         return Ok(Condition::Done(step.to_string()));
     }
     if lexer.take_keyword("migration") {
         lexer.expect("is", CODE)?;
-        return parse_keyword(&MigrationPhase::ALL, "a phase", lexer).map(Condition::Migration);
+        return parse_keyword(&MigrationPhase::ALL, "a migration phase", lexer)
+            .map(Condition::Migration);
     }
     if let Some(quorum) = take_quorum_word("zk.quorum", "controller.quorum", lexer) {
         return Ok(Condition::Quorum(quorum));
@@ -608,10 +628,14 @@ fn parse_comparison_or_state(lexer: &mut Lexer<'_>) -> Parse<Condition> {
             } else {
                 let states =
                     SessionState::ALL.map(|(word, state)| (word, Predicate::Session(state)));
-                parse_keyword(&states, "a state of a session", lexer)?
+                parse_keyword(&states, "a session state", lexer)?
             };
             return Ok(Condition::Is { selector, negated, predicate });
         }
+    }
+    let is_call = is_word(lexer.peek()) && lexer.peek_second() == "(";
+    if is_call && !selector::SELECTOR_FUNCTIONS.contains(&lexer.peek()) {
+        return Err(report_unknown_function(lexer));
     }
     let selector = selector::parse_union(lexer)?;
     if lexer.take_if(".size") {

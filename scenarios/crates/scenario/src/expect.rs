@@ -1,17 +1,17 @@
 //! The `[expect]` table: the expected results of a run.
 //!
-//! | key | what it says |
+//! | key | meaning |
 //! |---|---|
 //! | `outage` | `operation` (`write(w1)`, `session(*)`, `produce(orders)`), `begins` or `may-begin`, `ends`, `lasts` |
 //! | `eventually` | `condition`, and `within` (`40s after up`) or `by` |
 //! | `never`, `always` | a condition, or `condition` and `during` |
 //! | `finally` | conditions at the end |
-//! | `sometimes` | coverage marks that at least one run reaches |
-//! | `allowed-losses` | `records` (`acked(orders)` or `metadata`), `rule` (`E1` … `E5`, `acks=1`): a loss that Kafka's rules allow |
-//! | `recovers` | `within` (`60s after healed`), `nodes` (all), `ends-run`: the cluster and its clients work again |
-//! | `known` | names of known behaviours of Kafka that do not fail the run, or `*` for all |
+//! | `sometimes` | coverage points that at least one run must reach |
+//! | `allowed-losses` | `records` (`acked(orders)` or `metadata`), `rule` (`unclean-election` … `external-damage`, `acks=1`): a loss that Kafka's rules allow |
+//! | `recovers` | `within` (`60s after healed`), `nodes` (all), `ends-run`: the cluster and its clients recover |
+//! | `known-issues` | the names of known Kafka issues that do not fail the run, or `*` for all |
 //!
-//! Safety checks are always enabled and need no entry.
+//! Safety invariants are always checked and need no entry.
 
 use locales::{Phrase, phrase};
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ use serde_json::json;
 use crate::client::{workload_named, workload_names};
 use crate::condition::{self, StatedCondition};
 use crate::file_context::{FileContext, Located};
-use crate::known_behaviour::KnownBehaviour;
+use crate::known_issue::KnownIssue;
 use crate::lexer::{Lexer, Parse, SyntaxError};
 use crate::selector::{self, Selector, parse_clients};
 use crate::table_reader::{TableReader, Value, describe, string, text};
@@ -32,46 +32,47 @@ pub type WindowedCondition = (StatedCondition, Located<Window>);
 /// All expectations of a scenario. In a plan, patterns are replaced by names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expectations {
-    /// Whether the scenario has an `[expect]` table with more than `known` and `no-data-loss`.
-    /// Without one, interruptions of clients are reported and do not fail the run.
+    /// Whether the scenario has an `[expect]` table with more than `known-issues` and
+    /// `no-data-loss`. If not, client outages are reported but do not fail the run.
     #[serde(default)]
     pub are_given: bool,
     /// Conditions that become true at some point in a window.
     pub eventually: Vec<WindowedCondition>,
-    /// Outages of clients. Any other outage fails the run.
+    /// The expected client outages. Any other outage fails the run.
     pub outages: Vec<ExpectedOutage>,
     /// Allowed losses of acknowledged records.
     pub allowed_losses: Vec<LossEntry>,
     /// Whether the metadata may be lost after the disks of a quorum were wiped.
     #[serde(default)]
     pub allows_metadata_loss: bool,
-    /// Coverage marks that at least one run of an invocation reaches.
+    /// Coverage points that at least one run of an invocation must reach.
     pub sometimes: Vec<String>,
     /// Conditions that are true at the end.
     pub finally: Vec<StatedCondition>,
-    /// Conditions that are false after every step of a window.
+    /// Conditions that are false after every event within a window.
     pub never: Vec<WindowedCondition>,
-    /// Conditions that are true after every step of a window.
+    /// Conditions that are true after every event within a window.
     pub always: Vec<WindowedCondition>,
     #[serde(default)]
     pub recovery: Option<ExpectedRecovery>,
-    /// The known behaviours that are reported without failing the run.
+    /// The known issues that are reported without failing the run.
     #[serde(default)]
-    pub known: Vec<KnownBehaviour>,
+    pub known: Vec<KnownIssue>,
     /// Whether any loss of acknowledged records or metadata fails the run, even an allowed one.
     #[serde(default)]
     pub denies_data_loss: bool,
 }
 
-/// Everything works again: ZooKeeper has a leader, all brokers take part, all partitions have a
-/// leader and full ISRs, and no client is interrupted. What cannot recover by Kafka's own rules is
-/// excused and reported: for example, a partition whose last in-sync replica is gone.
+/// The expectation of full recovery: ZooKeeper has a leader, all brokers have rejoined, all
+/// partitions have a leader and a full ISR, and no client has an outage. Anything that cannot
+/// recover by Kafka's design, such as a partition that has lost its last in-sync replica, is
+/// exempted and reported.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpectedRecovery {
-    /// The nodes that take part again. The others may be lost for good.
+    /// The nodes that must recover. The others may be permanently lost.
     pub nodes: Selector,
     pub within: Located<Window>,
-    /// Whether the run ends as soon as everything works again.
+    /// Whether the run ends as soon as the cluster has recovered.
     pub ends_run: bool,
 }
 
@@ -82,8 +83,8 @@ impl ExpectedRecovery {
     }
 }
 
-/// A period in which a client cannot do work that succeeded before. If it is relative to a repeated
-/// step, there is one for each firing of the step.
+/// A period in which a client's operations are expected to be unavailable after having succeeded.
+/// If the period is relative to a repeated step, it applies to each firing of the step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpectedOutage {
     /// The text in the scenario: `write(w1)`.
@@ -93,7 +94,7 @@ pub struct ExpectedOutage {
     /// The clients, as names or patterns. In a plan, only the names of clients with this workload
     /// remain.
     pub clients: Vec<String>,
-    /// Whether the outage must happen for each of the clients, or may happen.
+    /// Whether the outage is required for each client (`begins`) or only allowed (`may-begin`).
     pub must: bool,
     /// The window in which the outage begins. It may contain several outages.
     pub opens: Located<Window>,
@@ -101,31 +102,33 @@ pub struct ExpectedOutage {
     pub lasts: DurationRange,
 }
 
-/// An allowed loss of acknowledged records. It is counted, and reported if it does not happen.
+/// An allowed loss of acknowledged records. The lost records are counted, and the report says if
+/// there were none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LossEntry {
     pub topic: String,
     pub exception: LossCause,
 }
 
-/// The reason why Kafka may lose an acknowledged record: the exceptions E1 to E5 to its guarantees,
-/// and acks=1.
+/// The reasons why Kafka may lose an acknowledged record: the five exceptions to its durability
+/// guarantee, and acks=1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum LossCause {
     /// A replica outside the ISR was elected as leader.
-    #[serde(rename = "E1")]
+    #[serde(rename = "unclean-election")]
     UncleanElection,
     /// An in-sync replica that had lost data on its disk was elected as leader.
-    #[serde(rename = "E2")]
+    #[serde(rename = "disk-loss")]
     LostDiskData,
-    /// Like E2, and that replica was the only one in sync when the record was acknowledged.
-    #[serde(rename = "E3")]
+    /// Like [`Self::LostDiskData`], but that replica was the only one in sync when the record was
+    /// acknowledged.
+    #[serde(rename = "last-replica-disk-loss")]
     LastReplica,
-    /// Retention has removed the record, or its topic was deleted.
-    #[serde(rename = "E4")]
+    /// Retention removed the record, or its topic was deleted.
+    #[serde(rename = "deletion")]
     RetentionOrDeletion,
     /// A corrupt disk, two brokers with the same id, or data loss in ZooKeeper.
-    #[serde(rename = "E5")]
+    #[serde(rename = "external-damage")]
     ExternalDamage,
     /// The producer did not wait for the followers (acks=1 or acks=0).
     #[serde(rename = "acks=1")]
@@ -135,11 +138,11 @@ pub enum LossCause {
 impl LossCause {
     /// All reasons with their keywords.
     pub const ALL: [(&str, Self); 6] = [
-        ("E1", Self::UncleanElection),
-        ("E2", Self::LostDiskData),
-        ("E3", Self::LastReplica),
-        ("E4", Self::RetentionOrDeletion),
-        ("E5", Self::ExternalDamage),
+        ("unclean-election", Self::UncleanElection),
+        ("disk-loss", Self::LostDiskData),
+        ("last-replica-disk-loss", Self::LastReplica),
+        ("deletion", Self::RetentionOrDeletion),
+        ("external-damage", Self::ExternalDamage),
         ("acks=1", Self::AcksOne),
     ];
 
@@ -167,15 +170,16 @@ impl LossCause {
         }
     }
 
-    /// Whether a scenario that allows `allowed` also allows this loss. E3 is a special case of E2.
+    /// Whether a scenario that allows `allowed` also allows this loss. `last-replica-disk-loss` is
+    /// a special case of `disk-loss`.
     pub fn is_allowed_by(self, allowed: Self) -> bool {
         self == allowed || (self, allowed) == (Self::LastReplica, Self::LostDiskData)
     }
 }
 
-/// The coverage marks that `sometimes` and the `on` of a step can name. They are derived from the
-/// events of nodes and clients.
-pub const COVERAGE_MARKS: [&str; 58] = [
+/// The coverage points that `sometimes` and a step's `on` trigger can name. They are derived from
+/// node and client events.
+pub const COVERAGE_POINTS: [&str; 58] = [
     "elected",
     "leader-established",
     "truncated",
@@ -252,130 +256,175 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<Expectations> {
     let cx = fields.cx;
     let throughout = || json!({ "anyOf": [string(), describe("", read_throughout)] });
     let read_one = |value: Value<'_>| match value.get_ref().as_str() {
-        None => TableReader::read(value, "each of `never` and `always`", cx, read_throughout),
+        None => TableReader::read(value, "this entry of `never` or `always`", cx, read_throughout),
         Some(_) => {
             let text = text(value, "", cx)?;
             let window = Located { value: Window::WHOLE_RUN, span: text.span.clone() };
             Some((condition::parse(text, cx)?, window))
         }
     };
-    let marks = || json!({ "enum": COVERAGE_MARKS[..] });
-    let read_mark = |value: Value<'_>| {
-        let mark = text(value, "each of `sometimes`", cx)?;
-        cx.mention(&mark, &mark.span);
-        Some(mark.value)
+    let coverage_points = || json!({ "enum": COVERAGE_POINTS[..] });
+    let read_point = |value: Value<'_>| {
+        let coverage_point = text(value, "each entry of `sometimes`", cx)?;
+        cx.mention(&coverage_point, &coverage_point.span);
+        Some(coverage_point.value)
     };
-    let finally = fields.texts("finally", "Conditions at the end").into_iter();
-    let outages = "Outages that are allowed; any other fails the run";
+    let finally =
+        fields.texts("finally", "Conditions that must be true at the end of the run").into_iter();
+    let outages = "The expected client outages. Any other outage fails the run";
     let mut expectations = Expectations {
-        are_given: !fields.has_only(&["known", "no-data-loss"]),
+        are_given: !fields.has_only(&["known-issues", "no-data-loss"]),
         outages: all(fields.tables("outage", outages, read_outage)),
-        eventually: all(fields.tables("eventually", "What comes true in time", read_eventually)),
-        never: all(fields.list("never", "What is false all the time", throughout, read_one)),
-        always: all(fields.list("always", "What is true all the time", throughout, read_one)),
-        sometimes: all(fields.list("sometimes", "Marks that some run reaches", marks, read_mark)),
+        eventually: all(fields.tables(
+            "eventually",
+            "Conditions that must become true by a deadline",
+            read_eventually,
+        )),
+        never: all(fields.list(
+            "never",
+            "Conditions that must never be true",
+            throughout,
+            read_one,
+        )),
+        always: all(fields.list(
+            "always",
+            "Conditions that must always be true",
+            throughout,
+            read_one,
+        )),
+        sometimes: all(fields.list(
+            "sometimes",
+            "Coverage points that at least one run must reach",
+            coverage_points,
+            read_point,
+        )),
         finally: finally.filter_map(|text| condition::parse(text, cx)).collect(),
         ..Expectations::default()
     };
-    for loss in all(fields.tables("allowed-losses", "Losses that are allowed", read_loss)) {
+    for loss in
+        all(fields.tables("allowed-losses", "Data loss that does not fail the run", read_loss))
+    {
         match loss {
             WrittenLoss::Records(entry) => expectations.allowed_losses.push(entry),
             WrittenLoss::Metadata => expectations.allows_metadata_loss = true,
         }
     }
-    expectations.recovery =
-        fields.table("recovers", "Everything works again in time", read_recovery);
+    expectations.recovery = fields.table(
+        "recovers",
+        "The cluster and its clients must fully recover by a deadline",
+        read_recovery,
+    );
     expectations.known = read_known(fields);
     expectations.denies_data_loss =
-        fields.flag("no-data-loss", "Fails the run if acknowledged records or metadata are lost");
+        fields.flag("no-data-loss", "Fail the run if acknowledged records or metadata are lost");
     Some(expectations)
 }
 
-/// Stands for all known behaviours in `known`.
+/// The wildcard in `known-issues` that matches every known issue.
 pub const ALL_KNOWN: &str = "*";
 
-fn read_known(fields: &mut TableReader<'_>) -> Vec<KnownBehaviour> {
+fn read_known(fields: &mut TableReader<'_>) -> Vec<KnownIssue> {
     let cx = fields.cx;
-    let names = || KnownBehaviour::ALL.iter().map(|behaviour| behaviour.name());
+    let names = || KnownIssue::ALL.iter().map(|issue| issue.name());
     let schema = || json!({ "enum": names().chain([ALL_KNOWN]).collect::<Vec<_>>() });
     let read = |value: Value<'_>| {
-        let name = text(value, "each of `known`", cx)?;
+        let name = text(value, "each entry of `known-issues`", cx)?;
         find_known(&name, cx)
     };
-    let about = "Known behaviours of Kafka that do not fail the run";
-    all(fields.list("known", about, schema, read)).concat()
+    let description = "Known Kafka issues that are reported without failing the run";
+    all(fields.list("known-issues", description, schema, read)).concat()
 }
 
-/// The known issues that an entry of `known` stands for. Reports an unknown name.
-pub(crate) fn find_known(name: &Located<String>, cx: &FileContext) -> Option<Vec<KnownBehaviour>> {
+/// The known issues that an entry of `known-issues` matches. Reports an unknown name.
+pub(crate) fn find_known(name: &Located<String>, cx: &FileContext) -> Option<Vec<KnownIssue>> {
     if name.value == ALL_KNOWN {
-        return Some(KnownBehaviour::ALL.to_vec());
+        return Some(KnownIssue::ALL.to_vec());
     }
-    let found = KnownBehaviour::named(name);
+    let found = KnownIssue::named(name);
     if found.is_none() {
-        let message = format!("there is no known behaviour `{}`", name.value);
-        let names = KnownBehaviour::ALL.iter().map(|known| known.name());
+        let message = format!("there is no known issue named `{}`", name.value);
+        let names = KnownIssue::ALL.iter().map(|known| known.name());
         cx.error("E0106", &name.span, message).suggest(name, names);
     }
     Some(vec![found?])
 }
 
-/// Everything that could be parsed.
+/// Keeps the entries that were parsed successfully.
 fn all<T>(found: Vec<Option<T>>) -> Vec<T> {
     found.into_iter().flatten().collect()
 }
 
 fn read_condition(fields: &mut TableReader<'_>) -> Option<StatedCondition> {
-    let text = fields.required_text("condition", "A condition")?;
+    let text =
+        fields.required_text("condition", "A condition, such as `isr(orders-0).size = 3`")?;
     condition::parse(text, fields.cx)
 }
 
 fn read_eventually(fields: &mut TableReader<'_>) -> Option<WindowedCondition> {
     let condition = read_condition(fields);
-    let within = fields.time("within", "Some time after a step: 40s after up", time::within);
-    let by = fields.time("by", "A time", |lexer| {
+    let within = fields.time(
+        "within",
+        "A deadline relative to a step, such as `40s after up`",
+        time::within,
+    );
+    let by = fields.time("by", "A deadline as a point in time, such as `60s`", |lexer| {
         Ok(Window { from: TimePoint::START, to: time::time_point(lexer)? })
     });
     fields.not_both("within", "by");
     if !fields.has("within") && !fields.has("by") {
-        let help = "write `within = \"40s after a-step\"` or `by = \"60s\"`";
+        let help = "add a deadline, such as `within = \"40s after STEP-ID\"` or `by = \"60s\"`";
         fields.report_missing("within").help(help);
     }
     Some((condition?, within.or(by)?))
 }
 
 fn read_recovery(fields: &mut TableReader<'_>) -> Option<ExpectedRecovery> {
-    fields.require("within", "as in `within = \"60s after up\"`");
-    let within = fields.time("within", "Some time after a step: 60s after up", time::within);
-    let about = "The nodes that take part again: all servers and brokers by default";
-    let nodes = selector::read(fields, "nodes", about);
-    let ends_run = fields.flag("ends-run", "Ends the run as soon as everything works");
+    fields.require("within", "add a deadline, such as `within = \"60s after STEP-ID\"`");
+    let within = fields.time(
+        "within",
+        "A deadline relative to a step, such as `60s after up`",
+        time::within,
+    );
+    let description = "The nodes that must recover (default: all servers and brokers)";
+    let nodes = selector::read(fields, "nodes", description);
+    let ends_run = fields.flag("ends-run", "End the run as soon as the cluster has recovered");
     let nodes = nodes.unwrap_or_else(ExpectedRecovery::all_nodes);
     Some(ExpectedRecovery { nodes, within: within?, ends_run })
 }
 
 fn read_throughout(fields: &mut TableReader<'_>) -> Option<WindowedCondition> {
     let condition = read_condition(fields);
-    let during = fields.time("during", "A window: from..to", time::window);
+    let during = fields.time(
+        "during",
+        "The window in which the condition is evaluated, such as `down..end`",
+        time::window,
+    );
     let whole = Located { value: Window::WHOLE_RUN, span: fields.span.clone() };
     Some((condition?, during.unwrap_or(whole)))
 }
 
 fn read_outage(fields: &mut TableReader<'_>) -> Option<ExpectedOutage> {
-    let about = "What clients cannot do: write(w1), session(*), produce(orders)";
-    fields.require("operation", "");
-    let operation = fields.phrase("operation", about, "E0203", parse_client_work);
-    let text = fields.text("operation", about);
-    let begins = fields.time("begins", "When it begins, in every run", time::window);
-    let may_begin = fields.time("may-begin", "When it begins, if it does", time::window);
-    let about = "When it ends: a window, `<= time`, or never";
-    let ends = fields.time("ends", about, |lexer| {
+    let description =
+        "The unavailable operation, such as `write(w1)`, `session(*)` or `produce(orders)`";
+    fields.require("operation", "add the operation, such as `operation = \"produce(orders)\"`");
+    let operation = fields.phrase("operation", description, "E0203", parse_client_work);
+    let text = fields.text("operation", description);
+    let begins = fields.time("begins", "The window in which the outage must begin", time::window);
+    let may_begin =
+        fields.time("may-begin", "The window in which an optional outage may begin", time::window);
+    let description = "When the outage ends: a window, `<= TIME` or `never`";
+    let ends = fields.time("ends", description, |lexer| {
         Ok(if lexer.take_if("never") { None } else { Some(time::deadline(lexer)?) })
     });
-    let lasts = fields.time("lasts", "How long: `<= 5s`, `>= 5s` or 2s..5s", time::duration_range);
+    let lasts = fields.time(
+        "lasts",
+        "The length of the outage: `<= 5s`, `>= 5s` or `2s..5s`",
+        time::duration_range,
+    );
     fields.not_both("begins", "may-begin");
     if !fields.has("begins") && !fields.has("may-begin") {
-        let help = "or `may-begin`, if it does not happen with every seed";
+        let help = "add a window such as `begins = \"10s..12s\"`, or use `may-begin` if the \
+             outage does not occur with every seed";
         fields.report_missing("begins").help(help);
     }
     let (work, clients) = operation?.value;
@@ -402,26 +451,37 @@ enum WrittenLoss {
     Metadata,
 }
 
-/// Parses `{ records = "acked(orders)", rule = "E2" }` or `{ records = "metadata", rule = "E5" }`.
+/// Parses `{ records = "acked(orders)", rule = "disk-loss" }` or `{ records = "metadata", rule =
+/// "external-damage" }`.
 fn read_loss(fields: &mut TableReader<'_>) -> Option<WrittenLoss> {
-    fields.require("records", "");
-    let topic = fields.phrase("records", "acked(topic), or metadata", "E0203", |lexer| {
-        if lexer.take_if("metadata") {
-            return Ok(None);
-        }
-        lexer.expect("acked", "E0203")?;
-        lexer.expect("(", "E0203")?;
-        lexer.take_topic("E0203").map(Some)
-    });
-    fields.require("rule", "");
-    let exception = fields.word("rule", "Which rule of Kafka allows it", &LossCause::ALL)?;
+    fields.require("records", "add `records = \"acked(TOPIC)\"` or `records = \"metadata\"`");
+    let topic = fields.phrase(
+        "records",
+        "The data that may be lost: `acked(TOPIC)` or `metadata`",
+        "E0203",
+        |lexer| {
+            if lexer.take_if("metadata") {
+                return Ok(None);
+            }
+            lexer.expect("acked", "E0203")?;
+            lexer.expect("(", "E0203")?;
+            lexer.take_topic("E0203").map(Some)
+        },
+    );
+    fields.require("rule", "add the cause of the loss, such as `rule = \"unclean-election\"`");
+    let exception = fields.word(
+        "rule",
+        "The cause of the loss, which must be one that Kafka's design permits",
+        &LossCause::ALL,
+    )?;
     match topic?.value {
         Some(topic) => Some(WrittenLoss::Records(LossEntry { topic, exception })),
         None if exception == LossCause::ExternalDamage => Some(WrittenLoss::Metadata),
         None => {
-            let message = "metadata is only lost with the disks of its servers";
+            let message = "metadata loss can only be allowed for `external-damage`, the loss of \
+                 the quorum's disks";
             let report = fields.cx.error("E0408", &fields.value_span("rule"), message);
-            report.help("write `rule = \"E5\"`");
+            report.help("write `rule = \"external-damage\"`");
             None
         }
     }
@@ -429,12 +489,12 @@ fn read_loss(fields: &mut TableReader<'_>) -> Option<WrittenLoss> {
 
 /// Parses `write(w1)`, `read(*)`, `session(lock1)` or `produce(orders)`.
 pub(crate) fn parse_client_work(lexer: &mut Lexer<'_>) -> Parse<(&'static str, Vec<String>)> {
-    let word = lexer.take_word("the work of a client", "E0203")?;
+    let word = lexer.take_word("a client operation such as `produce(orders)`", "E0203")?;
     let work = match workload_named(&word) {
         Some(work) => work,
         None if word.value == "session" => "session",
         None => {
-            let message = format!("`{}` is not something clients do", word.value);
+            let message = format!("unknown client operation `{}`", word.value);
             let report = lexer.cx.error("E0203", &word.span, message);
             report.suggest(&word, workload_names().chain(["session"]));
             return Err(SyntaxError);

@@ -3,7 +3,7 @@
 //!
 //! The error codes are explained in [`cluster::diagnostic::codes`]: `E00` syntax, `E01` keys and
 //! values, `E02` expressions in strings, `E03` names, `E04` combinations of keys, `E05` times and
-//! expectations, `W06` valid scenarios that are probably a mistake.
+//! expectations, `W06` scenarios that are valid but probably not what was intended.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -13,9 +13,12 @@ use std::sync::Arc;
 use cluster::diagnostic::{Diagnostic, Severity};
 use cluster::did_you_mean;
 use machine::SortedMap;
+use report::not_simulated::NotSimulated;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use toml::de::DeTable;
+
+use crate::synonyms;
 
 /// A byte range of the scenario file.
 pub type Span = Range<usize>;
@@ -61,16 +64,19 @@ impl<T: PartialEq> PartialEq for Located<T> {
 
 impl<T: Eq> Eq for Located<T> {}
 
-/// The file from which a scenario was loaded, for diagnostics. It is not part of the scenario's
-/// value: all sources are equal, and editing a scenario does not change its source.
+/// The file from which a scenario was loaded, kept for diagnostics. The source does not affect
+/// scenario equality (all sources compare equal), and editing a scenario does not change it.
 #[derive(Clone, Debug, Default)]
 pub struct Source {
-    /// The name of the file. Files that the scenario names are relative to it.
+    /// The path of the scenario file. Paths in the scenario are relative to this file.
     pub file: String,
     /// Empty if the scenario was not loaded.
     pub(crate) text: Arc<str>,
     /// The locations of each name and keyword that a later check may report, in reading order.
     pub(crate) mentions: Arc<SortedMap<String, Vec<Span>>>,
+    /// Settings in the file that the simulation only approximates, such as a version with no model
+    /// of its own.
+    pub(crate) approximations: Vec<Located<NotSimulated>>,
 }
 
 impl PartialEq for Source {
@@ -83,7 +89,7 @@ impl Eq for Source {}
 
 /// Formats diagnostics as text, one after the other. `colour` does not change the text itself.
 pub fn render(diagnostics: &[Diagnostic], colour: bool) -> String {
-    diagnostics.iter().map(|one| one.render(colour) + "\n").collect()
+    diagnostics.iter().map(|diagnostic| diagnostic.render(colour) + "\n").collect()
 }
 
 /// Collects diagnostics while a scenario is parsed or checked.
@@ -93,6 +99,7 @@ pub struct FileContext {
     source: Arc<str>,
     found: RefCell<Vec<Diagnostic>>,
     mentions: RefCell<Vec<Located<String>>>,
+    approximations: RefCell<Vec<Located<NotSimulated>>>,
 }
 
 impl FileContext {
@@ -102,24 +109,40 @@ impl FileContext {
             source: source.into(),
             found: RefCell::default(),
             mentions: RefCell::default(),
+            approximations: RefCell::default(),
         }
     }
 
-    /// A context for checking a scenario that has this source.
+    /// Creates a context for validating a scenario that was loaded from `source`.
     pub fn of(source: &Source) -> Self {
         Self::new(&source.file, source.text.clone())
     }
 
-    /// The file with the locations that were recorded so far.
+    /// Returns the source file, with the locations recorded so far.
     pub fn to_source(&self) -> Source {
         let mut mentions: SortedMap<String, Vec<Span>> = SortedMap::new();
         for Located { value, span } in self.mentions.take() {
             mentions.entry(value).or_default().push(span);
         }
-        Source { file: self.file.clone(), text: self.source.clone(), mentions: mentions.into() }
+        Source {
+            file: self.file.clone(),
+            text: self.source.clone(),
+            mentions: mentions.into(),
+            approximations: self.approximations.take(),
+        }
     }
 
-    /// Runs checks on one part of a scenario. Diagnostics without a location start with `subject`.
+    /// Records that the simulation only approximates the setting at `span`. `rehearsal check` warns
+    /// about the setting, and every report lists it as not simulated.
+    pub(crate) fn approximate(&self, what: NotSimulated, span: &Span) {
+        let mut approximations = self.approximations.borrow_mut();
+        if approximations.iter().all(|other| other.value != what) {
+            approximations.push(Located { value: what, span: span.clone() });
+        }
+    }
+
+    /// Validates one part of a scenario. Diagnostics without a location are prefixed with
+    /// `subject`.
     pub fn about(&self, subject: impl Fn() -> String, check: impl FnOnce()) {
         let first = self.found.borrow().len();
         check();
@@ -135,7 +158,7 @@ impl FileContext {
         let (document, errors) = DeTable::parse_recoverable(source);
         for error in errors {
             let span = error.span().unwrap_or(source.len()..source.len());
-            self.error("E0001", &span, error.message()).label("not TOML");
+            self.error("E0001", &span, error.message()).label("invalid TOML");
         }
         document
     }
@@ -169,7 +192,7 @@ impl FileContext {
         span: &Span,
         message: impl Into<String>,
     ) -> DiagnosticBuilder<'_> {
-        self.error(code, span, message).edit(|one| one.severity = Severity::Warning)
+        self.error(code, span, message).edit(|diagnostic| diagnostic.severity = Severity::Warning)
     }
 
     /// Records where a name or keyword is written.
@@ -193,12 +216,12 @@ impl FileContext {
         &self.source
     }
 
-    /// Returns `value` if there are no errors.
+    /// Returns `read` if no errors were reported, and otherwise the errors.
     pub fn finish<T>(&self, read: Option<T>) -> Result<T, Vec<Diagnostic>> {
         if read.is_none() && !self.has_errors() {
             // An empty list of errors would look like success.
             let report = self.error("E0105", &(0..0), "a value in this file is invalid");
-            report.help("please report this file: the error should name the value");
+            report.help("this is a bug in rehearsal: please report it and attach this file");
         }
         match read {
             Some(read) if !self.has_errors() => Ok(read),
@@ -219,7 +242,7 @@ impl FileContext {
     }
 }
 
-/// If there are more names, they are not listed in the help.
+/// The maximum number of valid names that a help message lists.
 const SUGGESTED_NAMES_MAX: usize = 60;
 
 /// Adds details to the diagnostic that was just reported.
@@ -234,30 +257,33 @@ impl DiagnosticBuilder<'_> {
         self
     }
 
-    /// Sets the message at the location itself.
+    /// Sets the label shown at the primary location.
     pub fn label(self, label: impl Into<String>) -> Self {
-        self.edit(|one| one.label = label.into())
+        self.edit(|diagnostic| diagnostic.label = label.into())
     }
 
     /// Adds a related location with a message, unless it is the same location.
     pub fn also(self, span: &Span, label: impl Into<String>) -> Self {
-        self.edit(|one| {
-            if *span != one.span && *span != NOWHERE && !one.source.is_empty() {
-                one.related.push((span.clone(), label.into()));
+        self.edit(|diagnostic| {
+            if *span != diagnostic.span && *span != NOWHERE && !diagnostic.source.is_empty() {
+                diagnostic.related.push((span.clone(), label.into()));
             }
         })
     }
 
     /// Sets the suggested fix.
     pub fn help(self, help: impl Into<String>) -> Self {
-        self.edit(|one| one.help = Some(help.into()))
+        self.edit(|diagnostic| diagnostic.help = Some(help.into()))
     }
 
-    /// Suggests a similar name for `wrong`. If there is none, lists all names, unless there are too
-    /// many.
+    /// Suggests the keyword of which `wrong` is a synonym, or else a similar name. If there is
+    /// neither, lists all valid names, unless there are too many.
     pub fn suggest<'n>(self, wrong: &str, names: impl IntoIterator<Item = &'n str>) -> Self {
         let mut names: Vec<_> = names.into_iter().collect();
         names.dedup();
+        if let Some(keyword) = synonyms::keyword_for(wrong, &names) {
+            return self.help(format!("write `{keyword}` instead of `{wrong}`"));
+        }
         match did_you_mean(wrong, names.iter().copied()) {
             Some(help) => self.help(help),
             None if names.is_empty() || names.len() > SUGGESTED_NAMES_MAX => self,

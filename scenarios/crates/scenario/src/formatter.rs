@@ -1,4 +1,4 @@
-//! Formats scenario files like those of the library. See [`format_source`].
+//! Formats scenario files in the style of the scenario library. See [`format_source`].
 //!
 //! The formatter changes whitespace, alignment, indentation, empty lines and trailing commas. It
 //! keeps comments, line breaks and the order of keys. It works on the tokens of the text, so
@@ -151,7 +151,7 @@ fn normalize_breaks(tokens: Vec<TomlToken<'_>>) -> Vec<TomlToken<'_>> {
 /// The last token that is neither a line break nor a comment.
 fn last_element(laid: &[TomlToken<'_>]) -> Option<usize> {
     laid.iter()
-        .rposition(|one| !matches!(one.kind, TomlTokenKind::Newline | TomlTokenKind::Comment))
+        .rposition(|token| !matches!(token.kind, TomlTokenKind::Newline | TomlTokenKind::Comment))
 }
 
 /// Adds a comma and a line break before the `]` of a multi-line array, unless it is empty.
@@ -162,7 +162,7 @@ fn close_multiline_array(laid: &mut Vec<TomlToken<'_>>) {
         laid.insert(last + 1, COMMA);
     }
     while laid.pop_if(|last| last.kind == TomlTokenKind::Newline).is_some() {}
-    if laid.last().is_some_and(|one| one.kind != TomlTokenKind::Open) {
+    if laid.last().is_some_and(|token| token.kind != TomlTokenKind::Open) {
         laid.push(NEWLINE);
     }
 }
@@ -257,8 +257,8 @@ fn key_widths(lines: &[Line<'_>]) -> Vec<usize> {
             widest = widest.max(key_text(&line.tokens[..key]).chars().count());
         }
         if key.is_none() || index + 1 == lines.len() {
-            for one in group.drain(..) {
-                widths[one] = widest;
+            for member in group.drain(..) {
+                widths[member] = widest;
             }
             widest = 0;
         }

@@ -1,10 +1,11 @@
-//! Generates nodes with their settings: those that `[cluster]` only counts, and those that replace
-//! the ZooKeeper servers or the controllers of an imported cluster on another platform.
+//! Generates nodes and their configuration: the nodes of an inline `[cluster]`, and the nodes that
+//! replace the ZooKeeper servers or controllers of an imported cluster when it runs in the other
+//! metadata mode.
 
 use broker::config::MIGRATION_ENABLE;
 use cluster::migration::is_only_for_zookeeper;
 use cluster::{
-    Broker, Cluster, Host, MYID, Network, Origin, Property, ZooKeeper, is_key_of_one_node,
+    Broker, Cluster, Host, MYID, Network, Origin, Property, ZooKeeper, is_node_specific_key,
 };
 use kafka_wire::id::{BrokerId, Uuid};
 use kafka_wire::release::KafkaRelease;
@@ -13,7 +14,7 @@ use machine::SortedSet;
 
 use zookeeper::release::ZooKeeperRelease;
 
-use crate::platform::Platform;
+use crate::kafka_variant::KafkaVariant;
 
 /// The `server.N` lines of an inline ensemble.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,16 +36,16 @@ pub struct ControllerLayout {
     pub is_combined: bool,
     /// Whether the voters are in the metadata log (KIP-853), not in `controller.quorum.voters`.
     pub is_dynamic: bool,
-    /// The number of further controllers that begin as observers.
+    /// The number of additional controllers that start as observers.
     pub spares: u64,
 }
 
-/// The name of a node, and that of its host.
+/// A node name and its host name.
 type Placement = (String, String);
 
 const NETWORK: &str = "net";
 
-/// Replaces all lines with this key.
+/// Sets a property, replacing all existing entries for its key.
 pub fn set_property(properties: &mut Vec<Property>, key: &str, value: &str, from: &str) {
     properties.retain(|property| property.key != key);
     properties.push(property(key, value, from));
@@ -97,7 +98,7 @@ fn zookeepers(
     lists: ServerLists,
     release: &'static ZooKeeperRelease,
 ) -> Vec<ZooKeeper> {
-    let from = "zookeeper = N of the scenario";
+    let from = "generated from the scenario";
     let server = |(number, (name, host)): (usize, &Placement)| {
         let mut settings: Vec<_> =
             [("tickTime", "2000"), ("initLimit", "10"), ("syncLimit", "5"), ("dataDir", "/data")]
@@ -126,7 +127,7 @@ fn zookeepers(
     (1..).zip(places).map(server).collect()
 }
 
-/// Adds `kafka-1` to `kafka-N`, on the ZooKeeper servers of the cluster.
+/// Adds the brokers `kafka-1` to `kafka-N`, which connect to the cluster's ZooKeeper servers.
 pub fn add_brokers(cluster: &mut Cluster, count: u64) {
     for (number, (name, _)) in (1..).zip(add_hosts(cluster, "kafka", count)) {
         let settings = [
@@ -136,7 +137,7 @@ pub fn add_brokers(cluster: &mut Cluster, count: u64) {
             ("log.dirs", "/kafka".to_string()),
             ("zookeeper.connect", cluster.connect_string.clone()),
         ];
-        let from = "brokers = N of the scenario";
+        let from = "generated from the scenario";
         let properties = settings.iter().map(|(key, value)| property(key, value, from)).collect();
         cluster
             .brokers
@@ -144,7 +145,7 @@ pub fn add_brokers(cluster: &mut Cluster, count: u64) {
     }
 }
 
-/// In combined mode there must be a broker for each controller.
+/// Generates a KRaft cluster. In combined mode there must be a broker for each controller.
 pub fn kraft_cluster(voters: u64, brokers: u64, layout: ControllerLayout) -> Cluster {
     let mut cluster = Cluster::default();
     let dedicated = if layout.is_combined { 0 } else { voters + layout.spares };
@@ -154,7 +155,7 @@ pub fn kraft_cluster(voters: u64, brokers: u64, layout: ControllerLayout) -> Clu
     cluster
 }
 
-/// Adds dedicated controllers at `places`, and puts the brokers on KRaft.
+/// Adds dedicated controllers at `places`, and switches the brokers to KRaft mode.
 fn add_controllers(
     cluster: &mut Cluster,
     places: &[Placement],
@@ -162,7 +163,7 @@ fn add_controllers(
     layout: ControllerLayout,
 ) {
     let set = |node: &mut Broker, key: &str, value: &str| {
-        set_property(&mut node.properties, key, value, "controllers = N of the scenario");
+        set_property(&mut node.properties, key, value, "generated from the scenario");
     };
     let combined = if layout.is_combined { voters + layout.spares as usize } else { 0 };
     for (index, broker) in cluster.brokers.iter_mut().enumerate() {
@@ -170,7 +171,7 @@ fn add_controllers(
         broker.properties.retain(|line| !is_only_for_zookeeper(&line.key));
         broker.has_generated_id = false;
         broker.zookeeper_wait_ms = None;
-        broker.release = Platform::KRAFT.version;
+        broker.release = KafkaVariant::KRAFT.version;
         set(broker, "node.id", &id);
         set(broker, "process.roles", if index < combined { "broker,controller" } else { "broker" });
         if index < combined {
@@ -183,10 +184,12 @@ fn add_controllers(
     }
     let ids = (101..).filter(|id| cluster.brokers.iter().all(|broker| broker.id() != Some(*id)));
     for (id, (name, host)) in ids.zip(places) {
-        let mut node = Broker { host: host.clone(), ..Broker::new(name, Platform::KRAFT.version) };
-        // Controllers decide by their own defaults for topics and elections.
+        let mut node =
+            Broker { host: host.clone(), ..Broker::new(name, KafkaVariant::KRAFT.version) };
+        // Controllers use their own defaults for topics and elections, so copy the brokers'
+        // settings.
         let shared = cluster.brokers.iter().take(1).flat_map(|broker| &broker.properties);
-        node.properties.extend(shared.filter(|line| !is_key_of_one_node(&line.key)).cloned());
+        node.properties.extend(shared.filter(|line| !is_node_specific_key(&line.key)).cloned());
         if let Some(broker) = cluster.brokers.first() {
             node.format.cluster_id.clone_from(&broker.format.cluster_id);
         }
@@ -196,7 +199,7 @@ fn add_controllers(
         set(&mut node, "log.dirs", "/kafka");
         cluster.controllers.push(node);
     }
-    // Any distinct directory ids will do, other than the hundred that Kafka reserves.
+    // Any distinct directory ids work, except for the first 100, which Kafka reserves.
     let voter = |(number, node): (u128, &Broker)| {
         let directory_id = Uuid(number.wrapping_mul(0x1e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
         (BrokerId(node.id().unwrap_or(-1)), format!("{}:9093", node.host), directory_id)
@@ -217,20 +220,21 @@ fn add_controllers(
     }
 }
 
-/// Gives a cluster this many dedicated voters with default settings, instead of its own.
+/// Replaces the cluster's voters with `count` dedicated voters that have default settings.
 pub fn add_voters(cluster: &mut Cluster, count: u64) {
     let Some(version) = cluster.brokers.first().map(|broker| broker.release) else { return };
     let is_kraft = cluster.is_kraft();
     let hosts = cluster.hosts.len();
-    move_to(cluster, Platform { version, is_kraft: false });
-    // That has added hosts for the old voters.
+    move_to(cluster, KafkaVariant { version, is_kraft: false });
+    // Remove the hosts that `move_to` added for the old voters.
     cluster.hosts.truncate(hosts);
     for host in &mut cluster.hosts {
         host.networks.push(Network { name: NETWORK.to_owned(), aliases: Vec::new() });
         host.networks.dedup_by(|added, own| added.name == own.name);
     }
     let places = add_hosts(cluster, "new-voter", count);
-    let release = cluster.zookeepers.first().map_or(ZooKeeperRelease::DEFAULT, |one| one.release);
+    let release =
+        cluster.zookeepers.first().map_or(ZooKeeperRelease::DEFAULT, |server| server.release);
     cluster.zookeepers = zookeepers(&places, ServerLists::Correct, release);
     cluster.connect_string = connect_string(cluster);
     for broker in &mut cluster.brokers {
@@ -241,12 +245,12 @@ pub fn add_voters(cluster: &mut Cluster, count: u64) {
             "the fix",
         );
     }
-    move_to(cluster, Platform { version, is_kraft });
+    move_to(cluster, KafkaVariant { version, is_kraft });
     cluster.kafka_nodes_mut().for_each(|node| node.release = version);
 }
 
-/// Like [`add_voters`], but the first voters take the names of the old ones, so that steps can
-/// still refer to them. The old ones must not be brokers.
+/// Like [`add_voters`], but the first new voters take the names of the old voters, so that steps
+/// can still refer to them. The old voters must not be brokers.
 pub fn extend_voters(cluster: &mut Cluster, count: u64) {
     let old: Vec<_> = cluster.voters().into_iter().map(str::to_owned).collect();
     add_voters(cluster, count);
@@ -255,14 +259,19 @@ pub fn extend_voters(cluster: &mut Cluster, count: u64) {
     servers.chain(controllers).zip(old).for_each(|(name, old)| *name = old);
 }
 
-/// Adds the controllers to which a cluster on ZooKeeper can migrate. A step has to start them.
+/// Adds the KRaft controllers to which a ZooKeeper-mode cluster can migrate. They stay down until a
+/// step starts them.
 pub fn add_migration_controllers(cluster: &mut Cluster, count: u64, layout: ControllerLayout) {
     let brokers = cluster.brokers.clone();
     let Some(first) = brokers.first() else { return };
     let places = add_hosts(cluster, "controller", count);
-    // They reach whatever any node reaches, and are reached by all.
-    let networks: SortedSet<_> =
-        cluster.hosts.iter().flat_map(|host| &host.networks).map(|it| it.name.clone()).collect();
+    // The controllers join every network, so that they and all other nodes can reach each other.
+    let networks: SortedSet<_> = cluster
+        .hosts
+        .iter()
+        .flat_map(|host| &host.networks)
+        .map(|network| network.name.clone())
+        .collect();
     for host in cluster.hosts.iter_mut().rev().take(places.len()) {
         host.networks = networks
             .iter()
@@ -271,14 +280,13 @@ pub fn add_migration_controllers(cluster: &mut Cluster, count: u64, layout: Cont
     }
     add_controllers(cluster, &places, places.len(), layout);
     let map = cluster.brokers[0].property("listener.security.protocol.map");
-    let shared = first
-        .properties
-        .iter()
-        .filter(|it| it.key.starts_with("zookeeper.") || it.key == "inter.broker.listener.name");
+    let shared = first.properties.iter().filter(|line| {
+        line.key.starts_with("zookeeper.") || line.key == "inter.broker.listener.name"
+    });
     for node in &mut cluster.controllers {
         node.release = first.release;
         node.properties.extend(shared.clone().chain(map).cloned());
-        node.set(property(MIGRATION_ENABLE, "true", "migrate-to of the scenario"));
+        node.set(property(MIGRATION_ENABLE, "true", "migrate-to in the scenario"));
         cluster::migration::adapt_authorizer(node);
         cluster.new_nodes.insert(node.name.clone());
     }
@@ -291,25 +299,27 @@ fn is_only_for_kraft(key: &str) -> bool {
         .any(|start| key.starts_with(start))
 }
 
-/// Moves an imported cluster to a platform. If that has the other kind of quorum, each ZooKeeper
-/// server becomes a dedicated controller or each controller a ZooKeeper server: on the same
-/// machine, with default timeouts, and within reach of all brokers.
-pub fn move_to(cluster: &mut Cluster, platform: Platform) {
+/// Converts an imported cluster to another Kafka version and mode. If the mode changes, each
+/// ZooKeeper server becomes a dedicated controller, or each controller a ZooKeeper server. The new
+/// nodes run on the same machines, have default timeouts, and are reachable by all brokers.
+pub fn move_to(cluster: &mut Cluster, kafka_variant: KafkaVariant) {
     for broker in &mut cluster.brokers {
         let versions = ["inter.broker.protocol.version", "log.message.format.version"];
         broker.properties.retain(|line| !versions.contains(&line.key.as_str()));
     }
     for topic in &mut cluster.topics {
-        topic.config.retain(|key, _| !broker::config::is_removed_topic_key(key, platform.version));
+        topic
+            .config
+            .retain(|key, _| !broker::config::is_removed_topic_key(key, kafka_variant.version));
     }
-    if cluster.is_kraft() == platform.is_kraft {
+    if cluster.is_kraft() == kafka_variant.is_kraft {
         return;
     }
     let servers = cluster.zookeepers.iter().map(|node| (node.name.clone(), node.host.clone()));
     let others = cluster.all_controllers().map(|node| (node.name.clone(), node.host.clone()));
     let mut places: Vec<Placement> = servers.chain(others).collect();
     for host in
-        cluster.hosts.iter_mut().filter(|it| it.networks.iter().all(|on| on.name != NETWORK))
+        cluster.hosts.iter_mut().filter(|host| host.networks.iter().all(|on| on.name != NETWORK))
     {
         host.networks.push(Network { name: NETWORK.to_owned(), aliases: Vec::new() });
     }
@@ -322,7 +332,7 @@ pub fn move_to(cluster: &mut Cluster, platform: Platform) {
         add_host(cluster, host, Some(machine));
     }
     (cluster.zookeepers, cluster.controllers, cluster.connect_string) = Default::default();
-    if platform.is_kraft {
+    if kafka_variant.is_kraft {
         return add_controllers(cluster, &places, places.len(), ControllerLayout::default());
     }
     cluster.zookeepers = zookeepers(&places, ServerLists::Correct, ZooKeeperRelease::DEFAULT);
@@ -340,7 +350,7 @@ pub fn move_to(cluster: &mut Cluster, platform: Platform) {
         for line in lines.iter_mut().filter(|line| line.key.ends_with("listeners")) {
             line.value = line.value.split(',').filter(is_for_clients).collect::<Vec<_>>().join(",");
         }
-        let from = "platform of the scenario";
+        let from = "run-on in the scenario";
         set_property(lines, "broker.id", &id, from);
         set_property(lines, "broker.id.generation.enable", "false", from);
         set_property(lines, "zookeeper.connect", &cluster.connect_string, from);

@@ -1,5 +1,5 @@
-//! Makes a client of each member of a consumer group: of those that `members = 3` declares, and of
-//! those that `add-members` steps start.
+//! Expands consumer groups into one client per member, both for the members that `members = 3`
+//! declares and for those that `add-members` steps start.
 
 use std::borrow::Cow;
 
@@ -13,8 +13,9 @@ use crate::selector::Selector;
 use crate::step::StepTime;
 
 impl Scenario {
-    /// This scenario with a client for each member of a group, and with the new members as the
-    /// targets of `add-members` steps. New members are like the first one of their group.
+    /// Returns this scenario with one client per group member, and with the new members as the
+    /// targets of `add-members` steps. A new member has the same settings as the first member of
+    /// its group.
     ///
     /// The result is for planning and checking. It cannot be edited or saved.
     pub fn with_members(&self) -> Cow<'_, Self> {
@@ -32,7 +33,7 @@ impl Scenario {
         let mut expanded = Self { clients, ..self.clone() };
         for step in &mut expanded.steps {
             let ActionKind::AddMembers { group, count } = &step.action.kind else { continue };
-            // An unknown group is reported with the other names.
+            // An unknown group is reported later, when all names are checked.
             let Some(first) = self.first_member_of(group) else { continue };
             let is_like_first = |client: &&ClientEntry| {
                 *client.member_of.as_ref().unwrap_or(&client.id) == *first.id
@@ -50,31 +51,33 @@ impl Scenario {
     }
 }
 
-/// Reports groups that are not simulated. `expanded` is the result of `script.with_members()`.
-pub fn check(script: &Scenario, expanded: &Scenario, cx: &FileContext) {
-    for client in &script.clients {
-        let first = client.work.group().and_then(|group| script.first_member_of(group));
+/// Reports groups that are not simulated. `expanded` is the result of `scenario.with_members()`.
+pub fn check(scenario: &Scenario, expanded: &Scenario, cx: &FileContext) {
+    for client in &scenario.clients {
+        let first = client.work.group().and_then(|group| scenario.first_member_of(group));
         let Some(first) = first else { continue };
         if first.work.topic() != client.work.topic() {
-            let message = "members of one group with different topics are not simulated";
+            let message = "a group whose members consume different topics is not simulated";
             let report = cx.error("E0408", &client.id.span, message);
             report.also(&first.id.span, "in the same group").help("give each topic its own group");
         }
         if protocol_of(first) != protocol_of(client) {
             let message =
-                "members of one group with different protocols or assignors are not simulated";
-            cx.error("E0408", &client.id.span, message).also(&first.id.span, "in the same group");
+                "a group whose members use different protocols or assignors is not simulated";
+            cx.error("E0408", &client.id.span, message)
+                .also(&first.id.span, "in the same group")
+                .help("give all members the same `protocol` and `assignor`");
         }
     }
-    for step in &script.steps {
+    for step in &scenario.steps {
         let fires_once = match step.when {
-            StepTime::At(_) | StepTime::Mark { .. } | StepTime::Request { .. } => true,
+            StepTime::At(_) | StepTime::CoveragePoint { .. } | StepTime::Request { .. } => true,
             StepTime::Condition { times, .. } => times == 1,
             StepTime::Every { .. } => false,
         };
         if matches!(step.action.kind, ActionKind::AddMembers { .. }) && !fires_once {
             let report = cx.error("E0408", step.when.span(), "`add-members` cannot be repeated");
-            report.help("write one step for each time");
+            report.help("write a separate step for each addition");
         }
     }
     let clients = &expanded.clients;
@@ -85,7 +88,9 @@ pub fn check(script: &Scenario, expanded: &Scenario, cx: &FileContext) {
             let message = format!("several members have the group.instance.id `{id}`");
             let report =
                 cx.error("E0408", &client.id.span, message).label("they would fence each other");
-            report.help("`static = true` gives each member its own");
+            report.help(
+                "use `static = true` instead of `instance-id` to give each member a unique id",
+            );
             return;
         }
     }

@@ -1,10 +1,12 @@
-//! Behaviours of Kafka and ZooKeeper that break a check although the simulation is faithful. Each
-//! has a name, by which reports tell it and `[expect]` accepts it. `invariants::known` recognises
-//! them in a run, and `docs/reference/known-behaviours.md` is generated from this file.
+//! Known issues: real Kafka and ZooKeeper behaviours that violate an invariant even though the
+//! simulation is faithful. Reports identify each issue by name, and `[expect]` can allow it by
+//! name. `invariants::known` recognises the issues in a run, and `docs/reference/known-issues.md`
+//! is generated from this file.
 
 use std::fmt;
 
 use kafka_wire::release::KafkaRelease;
+use report::style::first_names;
 use serde::{Deserialize, Serialize};
 use zookeeper::release::ZooKeeperRelease;
 
@@ -12,21 +14,21 @@ use crate::action::{Action, ActionKind};
 use crate::admin::AdminToolCommand;
 use IssueTrigger::*;
 
-/// What reports and documents say about a known behaviour.
+/// The description of a known issue, as shown in reports and documentation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KnownDescription {
-    /// `hanging-transaction`
+pub struct KnownIssueDescription {
+    /// The name of the issue, such as `hanging-transaction`.
     pub name: &'static str,
     pub what_happens: &'static str,
-    /// `releases` in words, with the modes and clients that have it.
+    /// The affected releases, modes and clients, in prose.
     pub affects: &'static str,
-    /// A violation is attributed to it only if a node has run one of these releases,
+    /// A violation is attributed to this issue only if a node ran one of these releases.
     pub releases: Releases,
-    /// and one of these triggers has occurred.
+    /// A violation is attributed to this issue only if one of these triggers occurred.
     pub triggers: &'static [IssueTrigger],
     /// The ticket, the KIP or the Java method.
     pub source: &'static str,
-    pub avoided_by: &'static str,
+    pub workaround: &'static str,
     pub evidence: Evidence,
 }
 
@@ -34,9 +36,9 @@ pub struct KnownDescription {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Releases {
     All,
-    /// By their names.
+    /// The names of the affected releases.
     Kafka(&'static [&'static str]),
-    /// By their names.
+    /// The names of the affected releases.
     ZooKeeper(&'static [&'static str]),
 }
 
@@ -56,7 +58,7 @@ impl Releases {
     }
 }
 
-/// What a scenario must do to the cluster for a known issue to occur.
+/// An event that a scenario must cause for a known issue to occur.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IssueTrigger {
     /// Any step that affects a process, a link, a disk, a clock or a request.
@@ -75,7 +77,7 @@ pub enum IssueTrigger {
 }
 
 impl IssueTrigger {
-    /// The triggers that an executed step provides.
+    /// The triggers that occur when a step runs.
     pub fn of(action: &Action) -> &'static [Self] {
         match &action.kind {
             ActionKind::Nothing => &[],
@@ -106,9 +108,9 @@ impl fmt::Display for IssueTrigger {
             EmptyDisk => "a wiped disk",
             DiskFault => "a disk fault",
             Reassignment => "a reassignment",
-            Election => "a requested election",
+            Election => "a manual leader election",
             ConfigChange => "a config change",
-            PartitionIncrease => "a partition increase",
+            PartitionIncrease => "an increase in a topic's partition count",
             TopicDeletion => "a topic deletion",
             FeatureUpgrade => "a feature upgrade",
             ControllerWithoutFlag => "a controller that starts without the migration flag",
@@ -116,26 +118,28 @@ impl fmt::Display for IssueTrigger {
     }
 }
 
-/// What real Kafka has done in the story `scenarios/real/known/NAME.toml`. A test compares this
-/// with the recordings.
+/// The result of running the scenario `scenarios/real/known/NAME.toml` on real Kafka. A test
+/// compares this value with the recordings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Evidence {
-    /// On these releases.
+    /// Reproduced on these releases.
     Seen(&'static [&'static str]),
-    /// On these releases, with Kafka's own tools: `confirm` cannot run it, so it has no recording.
+    /// Reproduced manually on these releases, with Kafka's own tools. `confirm` cannot run the
+    /// scenario, so there is no recording.
     SeenManually(&'static [&'static str]),
-    /// The story has passed on this release. The second text says what may be wrong.
+    /// The issue did not occur on this release. The second field says what may be wrong in the
+    /// simulator.
     NotReproduced(&'static str, &'static str),
-    /// Why there is no such story.
-    NotPlayable(&'static str),
+    /// No scenario reproduces the issue on real Kafka, for the given reason.
+    NotReproducible(&'static str),
 }
 
 impl Evidence {
-    /// The real releases on which the behaviour was reproduced.
+    /// The real releases on which the issue was reproduced.
     pub fn seen_on(self) -> &'static [&'static str] {
         match self {
             Self::Seen(releases) | Self::SeenManually(releases) => releases,
-            Self::NotReproduced(..) | Self::NotPlayable(_) => &[],
+            Self::NotReproduced(..) | Self::NotReproducible(_) => &[],
         }
     }
 }
@@ -143,117 +147,130 @@ impl Evidence {
 impl fmt::Display for Evidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Seen(releases) => write!(f, "seen on real Kafka {}", releases.join(", ")),
+            Self::Seen(releases) => {
+                write!(f, "reproduced on real Kafka {}", first_names(releases, releases.len()))
+            }
             Self::SeenManually(releases) => {
-                write!(f, "seen on real Kafka {} in a manual test", releases.join(", "))
+                let releases = first_names(releases, releases.len());
+                write!(f, "reproduced manually on real Kafka {releases}")
             }
             Self::NotReproduced(release, doubt) => {
-                write!(f, "not reproduced on real Kafka {release}, so doubt the simulator: {doubt}")
+                write!(
+                    f,
+                    "not reproduced on real Kafka {release}, so the simulator may be wrong: {doubt}"
+                )
             }
-            Self::NotPlayable(why) => write!(f, "only read, not played on real Kafka: {why}"),
+            Self::NotReproducible(why) => {
+                write!(
+                    f,
+                    "inferred from the source code; not reproduced on real Kafka because {why}"
+                )
+            }
         }
     }
 }
 
-macro_rules! known_behaviours {
+macro_rules! known_issues {
     ($($variant:ident { $($field:ident: $value:expr,)+ })+) => {
-        /// A rule or a bug of a release that breaks a check.
+        /// A design limitation or bug in a real release that violates an invariant.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-        pub enum KnownBehaviour {
+        pub enum KnownIssue {
             $($variant,)+
         }
 
-        impl KnownBehaviour {
+        impl KnownIssue {
             pub const ALL: &[Self] = &[$(Self::$variant,)+];
 
-            pub fn description(self) -> &'static KnownDescription {
+            pub fn description(self) -> &'static KnownIssueDescription {
                 match self {
-                    $(Self::$variant => &KnownDescription { $($field: $value,)+ },)+
+                    $(Self::$variant => &KnownIssueDescription { $($field: $value,)+ },)+
                 }
             }
         }
     };
 }
 
-impl KnownBehaviour {
+impl KnownIssue {
     pub fn name(self) -> &'static str {
         self.description().name
     }
 
     pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|behaviour| behaviour.name() == name)
+        Self::ALL.iter().copied().find(|issue| issue.name() == name)
     }
 }
 
-known_behaviours! {
+known_issues! {
     // -- eligible leader replicas
 
     EligibleWithoutLog {
         name: "eligible-without-log",
         what_happens: "A reassignment leaves fewer in-sync replicas than min.insync.replicas, so \
-            the replica that it removes becomes an eligible leader replica. Its broker deletes the \
-            log. If a later reassignment adds that broker again, it can be elected without any \
-            records, and the whole partition is lost.",
+            the removed replica becomes an eligible leader replica. Its broker deletes the log. If \
+            a later reassignment adds that broker back, the empty replica can be elected leader, \
+            and all records in the partition are lost.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
         releases: WITH_ELR,
         triggers: &[Reassignment],
         source: "PartitionChangeBuilder.maybePopulateTargetElr",
-        avoided_by: "Lower min.insync.replicas before a partition is reassigned to fewer replicas \
-            than that. Since 4.3, also reassign only while the replicas that stay are in sync.",
+        workaround: "Before reassigning a partition to fewer replicas than min.insync.replicas, \
+             lower that setting. On 4.3 and later, also reassign only while the remaining \
+             replicas are in sync.",
         evidence: Evidence::Seen(&["4.1.2", "4.4.0"]),
     }
     RemovedReplicaBlocksElection {
         name: "removed-replica-blocks-election",
         what_happens: "A reassignment leaves fewer in-sync replicas than min.insync.replicas, so \
-            the replica that it removes becomes an eligible leader replica. It cannot be elected, \
-            but while it is listed, the last known leader is not elected either. After an unclean \
-            shutdown of the remaining replicas, the partition has no leader.",
+            the removed replica becomes an eligible leader replica. That replica cannot be \
+            elected, but while it is listed, the controller does not elect the last known leader \
+            either. After an unclean shutdown of the remaining replicas, the partition has no \
+            leader.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
         releases: WITH_ELR,
         triggers: &[Reassignment],
         source: "PartitionChangeBuilder.maybePopulateTargetElr and canElectLastKnownLeader",
-        avoided_by: "Keep min.insync.replicas at or below the number of replicas that a \
-            reassignment leaves in sync. An unclean election \
-            gives the partition a leader, and may lose records.",
+        workaround: "Keep min.insync.replicas at or below the number of replicas that stay in sync \
+            after a reassignment. An unclean election restores a leader, but may lose records.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
     MinIsrChangeErasesElr {
         name: "min-isr-change-erases-elr",
-        what_happens: "A change of min.insync.replicas erases the eligible leader replicas and the \
-            last known leader, also of a partition that has no leader. When its replicas are back, \
-            none of them is elected.",
+        what_happens: "Changing min.insync.replicas clears the eligible leader replicas and the \
+            last known leader, even for a partition that has no leader. When the partition's \
+            replicas recover, none of them is elected.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
         releases: WITH_ELR,
         triggers: &[ConfigChange],
         source: "ReplicationControlManager.removeTopicElrs, TopicDelta.maybeClearElr",
-        avoided_by: "Change min.insync.replicas only while all partitions have a leader. An \
-            unclean election gives the partition a leader, and may lose records.",
+        workaround: "Change min.insync.replicas only while all partitions have a leader. An \
+            unclean election restores a leader, but may lose records.",
         evidence: Evidence::Seen(&["4.1.2", "4.4.0"]),
     }
     ElrEnabledWhileLeaderless {
         name: "elr-enabled-while-leaderless",
-        what_happens: "A partition that is offline when eligible leader replicas are enabled has \
-            no last known leader. If its last in-sync replica returns from an unclean shutdown, \
-            the controller removes it from the ISR and has no candidate left.",
+        what_happens: "A partition that is offline at the moment when the eligible leader \
+             replicas feature is enabled has no last known leader. If its last in-sync replica \
+             returns from an unclean shutdown, the controller removes it from the ISR and has no \
+             candidate left.",
         affects: "Kafka 4.1 and later, while eligible leader replicas are being enabled",
         releases: WITH_ELR,
         triggers: &[FeatureUpgrade],
         source: "PartitionChangeBuilder.maybeUpdateLastKnownLeader",
-        avoided_by: "Upgrade features only while all partitions have a leader. An unclean \
-            election gives the partition a leader, and may lose records.",
+        workaround: "Upgrade features only while all partitions have a leader. An unclean election \
+            restores a leader, but may lose records.",
         evidence: Evidence::SeenManually(&["4.4.0"]),
     }
 
     MinIsrRaisedBehindLeader {
         name: "min-isr-raised-behind-leader",
-        what_happens: "The controller applies a higher min.insync.replicas before a leader has \
-            read it. A follower that leaves the ISR then becomes an eligible leader replica, while \
-            the leader goes on committing records without it.",
+        what_happens: "The controller applies a higher min.insync.replicas before the partition \
+            leader learns of it. A follower that then leaves the ISR becomes an eligible leader \
+            replica, while the leader continues to commit records without that follower.",
         affects: "Kafka 4.1 and later, with eligible leader replicas",
         releases: WITH_ELR,
         triggers: &[ConfigChange],
         source: "PartitionChangeBuilder.maybePopulateTargetElr, Partition.maybeIncrementLeaderHW",
-        avoided_by: "Raise min.insync.replicas only while all replicas are healthy and in sync.",
+        workaround: "Raise min.insync.replicas only while all replicas are healthy and in sync.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
 
@@ -261,28 +278,30 @@ known_behaviours! {
 
     ReplacedDiskErasesElr {
         name: "replaced-disk-erases-elr",
-        what_happens: "A broker with a new disk assigns its replicas to it, and the record for \
-            that erases the eligible leader replicas. If it was the last leader, it is then \
-            elected without any records, although another replica has all of them.",
+        what_happens: "A broker with a replaced disk assigns its replicas to the new log \
+            directory, and the resulting metadata record clears the eligible leader replicas. If \
+            that broker was the last leader, it is then elected with an empty log, even though \
+            another replica has all the records.",
         affects: "Kafka 4.1 and 4.2, with eligible leader replicas",
         releases: Releases::Kafka(&["4.1", "4.2"]),
         triggers: &[EmptyDisk],
         source: "ReplicationControlManager.handleAssignReplicasToDirs, pull request 20716",
-        avoided_by: "Kafka 4.3 or later. Before that, start a broker with a new disk only when \
-            its partitions have min.insync.replicas in sync.",
+        workaround: "Upgrade to Kafka 4.3 or later. On earlier versions, start a broker with a new \
+            disk only when its partitions have at least min.insync.replicas replicas in sync.",
         evidence: Evidence::Seen(&["4.1.2", "4.2.2"]),
     }
     ReplacedDiskDelaysElection {
         name: "replaced-disk-delays-election",
-        what_happens: "A broker with a new disk is not elected when it is unfenced, since its \
-            replicas are still assigned to the old one. Their assignment elects nobody either. A \
-            partition without another candidate waits for the next periodic election.",
+        what_happens: "A broker with a replaced disk is not elected when it is unfenced, because \
+            its replicas are still assigned to the old log directory. Assigning them to the new \
+            directory does not trigger an election either. A partition with no other candidate \
+            waits for the next periodic election.",
         affects: "Kafka 3.7 and later with KRaft",
         releases: SINCE_3_9,
         triggers: &[EmptyDisk],
         source: "ReplicationControlManager.handleAssignReplicasToDirs and LeaderAcceptor",
-        avoided_by: "It ends after leader.imbalance.check.interval.seconds, five minutes by \
-            default, or when any broker is unfenced. The records of the old disk stay lost.",
+        workaround: "The wait ends after leader.imbalance.check.interval.seconds (five minutes by \
+            default), or when any broker is unfenced. The records on the old disk remain lost.",
         evidence: Evidence::Seen(&["3.9.2", "4.4.0"]),
     }
 
@@ -290,181 +309,188 @@ known_behaviours! {
 
     ReassignmentKeepsOldList {
         name: "reassignment-keeps-old-list",
-        what_happens: "A reassignment that replaces another keeps the list of removing replicas of \
-            that one if it removes none itself, and likewise that of adding replicas. So a replica \
-            that was asked for is removed. Since 4.3, the reassignment may also never end.",
+        what_happens: "If a reassignment replaces one in progress and removes no replicas \
+             itself, it inherits the earlier reassignment's list of removing replicas. Likewise, \
+             if it adds no replicas, it inherits the list of adding replicas. As a result, a \
+             requested replica is removed. On 4.3 and later, the reassignment may also never \
+             complete.",
         affects: "Kafka with KRaft",
         releases: SINCE_3_9,
         triggers: &[Reassignment],
         source: "ReplicationControlManager.changePartitionReassignment",
-        avoided_by: "Cancel a reassignment before another one of the same partition is begun.",
+        workaround: "Cancel a reassignment before starting another one for the same partition.",
         evidence: Evidence::Seen(&["3.9.2", "4.4.0"]),
     }
     BrokerAheadOfQuorum {
         name: "broker-ahead-of-quorum",
-        what_happens: "A broker learns an epoch from a controller that is then lost, and the \
-            others elect a leader in an earlier epoch. The broker ignores that leader. It gets no \
-            metadata, and is fenced.",
-        affects: "Kafka with KRaft, above all 3.9, whose lone voters keep raising their epoch",
+        what_happens: "A broker learns an epoch from a controller that then fails, and the \
+            remaining controllers elect a leader in a lower epoch. The broker ignores that leader, \
+            receives no metadata, and is fenced.",
+        affects: "Kafka with KRaft, especially 3.9, where an isolated voter keeps raising its epoch",
         releases: SINCE_3_9,
         triggers: &[Fault],
         source: "KafkaRaftClient.maybeHandleCommonResponse",
-        avoided_by: "It ends when the quorum has reached that epoch: bring the lost controller \
-            back.",
+        workaround: "Bring the failed controller back. The broker recovers when the quorum reaches \
+            the higher epoch.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     OnlyVoterCommitsBeforeFlush {
         name: "only-voter-commits-before-flush",
-        what_happens: "A leader advances its own end offset before it flushes. If it is the only \
-            voter, that commits the records, and brokers can apply them. A power loss before the \
-            flush completes removes metadata that brokers already use.",
+        what_happens: "A KRaft leader advances its own end offset before it flushes the log. If \
+            the leader is the only voter, this commits the records, and brokers can apply them. A \
+            power loss before the flush completes loses metadata that brokers are already using.",
         affects: "Kafka with KRaft and a single voter",
         releases: SINCE_3_9,
         triggers: &[PowerLoss],
         source: "KafkaRaftClient.flushLeaderLog",
-        avoided_by: "Run three voters.",
-        evidence: Evidence::NotPlayable("it needs a power loss"),
+        workaround: "Run three voters.",
+        evidence: Evidence::NotReproducible("it requires a power loss"),
     }
 
-    // -- the controller with ZooKeeper
+    // -- the ZooKeeper-mode controller
 
     EpochReusedAfterPowerLoss {
         name: "epoch-reused-after-power-loss",
-        what_happens: "A new controller keeps the epoch of a leader that is registered. If that \
-            leader has lost the end of its log with the power, it writes these offsets again in \
-            the same epoch, and its followers keep other records there.",
+        what_happens: "A new controller keeps the leader epoch of a partition whose leader is \
+            registered. If that leader lost the tail of its log in a power loss, it reuses those \
+            offsets in the same epoch, while its followers keep different records at the same \
+            offsets.",
         affects: "Kafka with ZooKeeper",
         releases: WITH_ZOOKEEPER,
         triggers: &[PowerLoss, EmptyDisk, DiskFault],
         source: "PartitionStateMachine.initializePartitionState",
-        avoided_by: "KRaft. With ZooKeeper, after all brokers were down, start a broker that has \
-            lost power only when there is a controller.",
+        workaround: "Use KRaft. With ZooKeeper, after all brokers have been down, wait until a \
+            controller is elected before starting a broker that lost power.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     FirstStateAbandoned {
         name: "first-state-abandoned",
-        what_happens: "The controller gives up a new partition if its state znode exists already, \
-            as it does after a lost reply. No broker is told to lead the partition.",
+        what_happens: "The controller abandons the initialisation of a new partition if the \
+            partition's state znode already exists, as it does after a lost ZooKeeper response. No \
+            broker is made leader of the partition.",
         affects: "Kafka with ZooKeeper",
         releases: WITH_ZOOKEEPER,
         triggers: &[Fault],
         source: "ZkPartitionStateMachine.initializeLeaderAndIsrForPartitions",
-        avoided_by: "KRaft. With ZooKeeper, the next controller repairs it.",
+        workaround: "Use KRaft. With ZooKeeper, the next controller failover repairs the \
+            partition.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     CancellationRemovesLastReplica {
         name: "cancellation-removes-last-replica",
-        what_happens: "The cancellation of a reassignment deletes the new replicas, even if no \
-            other replica is in sync. The partition then has no leader.",
+        what_happens: "Cancelling a reassignment deletes the new replicas, even if no other \
+            replica is in sync. The partition then has no leader.",
         affects: "Kafka with ZooKeeper",
         releases: WITH_ZOOKEEPER,
         triggers: &[Reassignment],
         source: "KAFKA-14808",
-        avoided_by: "Cancel or replace a reassignment only while one of the original replicas is \
+        workaround: "Cancel or replace a reassignment only while one of the original replicas is \
             in sync.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     ReassignmentNotResumed {
         name: "reassignment-not-resumed",
-        what_happens: "When a broker starts, the controller resumes the reassignments to it, but \
-            not those away from it. If the first ISR of a partition is formed then, and has all \
-            new replicas, the reassignment is never completed.",
+        what_happens: "When a broker starts, the controller resumes reassignments to that broker, \
+            but not reassignments away from it. If a partition's first ISR is formed at that point \
+            and contains all the new replicas, the reassignment never completes.",
         affects: "Kafka with ZooKeeper",
         releases: WITH_ZOOKEEPER,
         triggers: &[Reassignment],
         source: "KafkaController.onBrokerStartup",
-        avoided_by: "Reassign only partitions that have had a leader. The next controller \
+        workaround: "Only reassign partitions that have had a leader. The next controller failover \
             completes the reassignment.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     StrayLeader {
         name: "stray-leader",
-        what_happens: "The controller sends StopReplica only to brokers that are alive, and never \
-            repeats it. A leader that is cut off while its partition is moved away still believes \
-            that it leads, and gives its consumers empty answers.",
+        what_happens: "The controller sends StopReplica only to live brokers, and never retries \
+            it. A leader that is unreachable while its partition is reassigned away still \
+            considers itself the leader, and returns empty fetch responses to its consumers.",
         affects: "Kafka with ZooKeeper",
         releases: WITH_ZOOKEEPER,
         triggers: &[Reassignment, TopicDeletion],
         source: "KIP-550",
-        avoided_by: "Restart a broker that has missed a reassignment. Consumers find the new \
-            leader after metadata.max.age.ms, five minutes by default.",
+        workaround: "Restart any broker that missed a reassignment. Consumers find the new leader \
+            after metadata.max.age.ms (five minutes by default).",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     IsrExpansionUnnoticed {
         name: "isr-expansion-unnoticed",
         what_happens: "A leader adds a follower to the ISR in ZooKeeper, and loses its session \
-            before the reply. It goes on committing without that follower, which can now be \
-            elected.",
+            before the response arrives. The leader continues to commit records without that \
+            follower, which can now be elected.",
         affects: "Kafka 2.3 and 2.5",
         releases: Releases::Kafka(&["2.3", "2.5"]),
         triggers: &[Fault],
         source: "KIP-497, ReplicationUtils.updateLeaderAndIsr",
-        avoided_by: "Kafka 2.7 or later, whose leaders also wait for the replicas that they have \
-            proposed.",
+        workaround: "Upgrade to Kafka 2.7 or later, where a leader also waits for the replicas \
+            that it has proposed for the ISR.",
         evidence: Evidence::Seen(&["2.5.0"]),
     }
     DelayedIsrExpansion {
         name: "delayed-isr-expansion",
         what_happens: "A leader's request to add a follower to the ISR is delayed until that \
-            follower has lost records and registered again. The controller accepts it, so the \
-            follower can be elected without committed records.",
+            follower has lost records and re-registered. The controller accepts the request, so \
+            the follower can be elected even though it lacks committed records.",
         affects: "Kafka 2.8 and 3.9 with ZooKeeper",
         releases: Releases::Kafka(&["2.8", "3.9"]),
         triggers: &[PowerLoss, EmptyDisk],
         source: "KAFKA-14139, KafkaController.tryProcessAlterPartition",
-        avoided_by: "KRaft, whose controller compares the broker epochs (KIP-903).",
-        evidence: Evidence::NotPlayable("it needs a power loss while one request is delayed"),
+        workaround: "Use KRaft, where the controller compares broker epochs (KIP-903).",
+        evidence: Evidence::NotReproducible("it requires a power loss while one request is delayed"),
     }
     FollowerThrottlesItself {
         name: "follower-throttles-itself",
-        what_happens: "A follower forgets its lag in a new leader epoch. If it is over its \
-            replication quota, it then sends no fetch although it is in the ISR, and writes with \
-            acks=all wait for it.",
+        what_happens: "A follower resets its lag information in a new leader epoch. If it is over \
+            its replication quota, it then stops fetching even though it is in the ISR, and writes \
+            with acks=all wait for it.",
         affects: "Kafka 2.5 and later",
         releases: Releases::Kafka(&["2.5", "2.8", "3.9", "4.0", "4.1", "4.2", "4.3", "4.4"]),
         triggers: &[Reassignment, ConfigChange],
         source: "AbstractFetcherThread.partitionFetchState, \
             RemoteLeaderEndPoint.shouldFollowerThrottle",
-        avoided_by: "Choose a throttle far above the write rate, and remove it with --verify as \
-            soon as the reassignment is complete.",
+        workaround: "Choose a throttle far above the write rate, and remove it with \
+             `kafka-reassign-partitions.sh --verify` as soon as the reassignment is complete.",
         evidence: Evidence::SeenManually(&["4.4.0"]),
     }
     RepeatedIsrWrite {
         name: "repeated-isr-write",
-        what_happens: "The controller writes the ISR that a leader has proposed, and ZooKeeper's \
-            reply is lost. It repeats the write, takes its own for a conflict, and refuses the \
-            proposal. The leader does not change that ISR again in its epoch, and the other \
-            brokers do not learn of it.",
+        what_happens: "The controller writes the ISR that a leader proposed, and ZooKeeper's \
+             response is lost. The controller retries, mistakes its own first write for a \
+             conflict, and rejects the proposal. The leader does not change that ISR again in \
+             the same leader epoch, and the other brokers do not learn of the change.",
         affects: "Kafka 2.8 and 3.9 with ZooKeeper",
         releases: Releases::Kafka(&["2.8", "3.9"]),
         triggers: &[Fault],
         source: "KafkaController.tryProcessAlterPartition",
-        avoided_by: "KRaft. With ZooKeeper, a new leader epoch repairs it: restart the leader.",
+        workaround: "Use KRaft. With ZooKeeper, restart the leader: a new leader epoch repairs the \
+            partition.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     ConcurrentPartitionIncrease {
         name: "concurrent-partition-increase",
-        what_happens: "A request for more partitions replaces the assignment of the topic, \
-            whatever has happened since it was read. Of two requests, the later one can remove or \
-            move the partitions of the other.",
+        what_happens: "A request to add partitions overwrites the topic's assignment, even if the \
+            assignment changed after it was read. If two requests run concurrently, the later one \
+            can remove or move the partitions that the earlier one added.",
         affects: "Kafka 2.3 to 3.9 with ZooKeeper",
         releases: WITH_ZOOKEEPER,
         triggers: &[PartitionIncrease],
         source: "KafkaZkClient.setTopicAssignment",
-        avoided_by: "Let one change of a topic's partitions end before the next one begins.",
+        workaround: "Wait for one change to a topic's partitions to complete before starting the \
+            next.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     ConfigChangeUndone {
         name: "config-change-undone",
-        what_happens: "To change one config of a topic, all of them are read from a broker's \
-            ZooKeeper server and written back. If that server is behind, an earlier change is \
-            undone, although both commands succeed.",
+        what_happens: "To change one topic config, a broker reads all of the topic's configs from \
+            its ZooKeeper server and writes them back. If that server is lagging, an earlier \
+            change is reverted, even though both commands succeed.",
         affects: "Kafka with ZooKeeper",
         releases: WITH_ZOOKEEPER,
         triggers: &[ConfigChange],
         source: "ZkAdminManager.incrementalAlterConfigs, KafkaZkClient.setOrCreateEntityConfigs",
-        avoided_by: "KRaft. With ZooKeeper, describe the configs after a change that was made \
-            while the ensemble was disturbed.",
+        workaround: "Use KRaft. With ZooKeeper, describe the configs after any change that was \
+            made while the ensemble was unhealthy.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
 
@@ -472,100 +498,106 @@ known_behaviours! {
 
     MinIsrLoweredTooLate {
         name: "min-isr-lowered-too-late",
-        what_happens: "A lower min.insync.replicas does not advance the high watermark until \
-            the next append. The records that were waiting for a larger ISR go on waiting until \
-            their request times out.",
+        what_happens: "Lowering min.insync.replicas does not advance the high watermark until \
+             the next append. Produce requests that were waiting for a larger ISR keep waiting \
+             until they time out.",
         affects: "Kafka 3.7 and later",
         releases: SINCE_3_9,
         triggers: &[ConfigChange],
         source: "Partition.maybeIncrementLeaderHW, TopicConfigHandler.updateLogConfig",
-        avoided_by: "A shorter request.timeout.ms of the producer ends the wait sooner.",
+        workaround: "Lower the producer's request.timeout.ms to shorten the wait.",
         evidence: Evidence::Seen(&["3.9.2", "4.0.2", "4.4.0"]),
     }
     HighWatermarkAwaitsLostFollower {
         name: "high-watermark-awaits-lost-follower",
         what_happens: "The high watermark also waits for a follower outside the ISR that has \
-            caught up recently. If that follower is gone, the leader looks again only at the next \
-            append or change of the ISR. Records wait until their request times out.",
+             recently caught up. If that follower fails, the leader re-evaluates the high \
+             watermark only at the next append or ISR change. Pending produce requests wait \
+             until they time out.",
         affects: "all releases",
         releases: Releases::All,
         triggers: &[Fault, Reassignment, Election],
         source: "Partition.maybeIncrementLeaderHW and updateFollowerFetchState",
-        avoided_by: "A shorter request.timeout.ms of the producer ends the wait sooner.",
+        workaround: "Lower the producer's request.timeout.ms to shorten the wait.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
     FollowerJoinsInOldEpoch {
         name: "follower-joins-in-old-epoch",
         what_happens: "A leader does not check the leader epoch in incremental fetches. A follower \
-            that has missed a new epoch goes on fetching, and is added to the ISR.",
+            that missed a new epoch continues to fetch, and is added to the ISR.",
         affects: "Kafka 2.3",
         releases: Releases::Kafka(&["2.3"]),
         triggers: &[Fault, Reassignment, Election],
         source: "KAFKA-9338",
-        avoided_by: "Kafka 2.5 or later.",
-        evidence: Evidence::NotPlayable(
-            "it was mended in 2.5, the oldest release that can be played"
+        workaround: "Upgrade to Kafka 2.5 or later.",
+        evidence: Evidence::NotReproducible(
+            "it was fixed in 2.5, the oldest release that the real-cluster tests can run"
         ),
     }
     EmptyEpochStallsFollower {
         name: "empty-epoch-stalls-follower",
-        what_happens: "A former leader that appended nothing keeps its empty epoch when it \
-            truncates. It asks for the end of that epoch again and again, and copies nothing.",
+        what_happens: "A former leader that appended no records keeps that empty epoch in its \
+             leader epoch cache when it truncates its log. It then repeatedly requests the end \
+             offset of that epoch, and replicates nothing.",
         affects: "Kafka 2.3 and 2.5",
         releases: Releases::Kafka(&["2.3", "2.5"]),
         triggers: &[Fault, Reassignment, Election],
         source: "KAFKA-10706",
-        avoided_by: "Kafka 2.6.1 or later.",
+        workaround: "Upgrade to Kafka 2.6.1 or later.",
         evidence: Evidence::Seen(&["2.5.0"]),
     }
     NewerBrokerEpochRejected {
         name: "newer-broker-epoch-rejected",
-        what_happens: "A broker rejects the controller's requests for a registration of which it \
-            has not heard yet. They are not repeated, so it lacks roles and metadata.",
+        what_happens: "A broker rejects controller requests that carry a newer broker epoch than \
+             it has seen for its own registration. The controller does not resend them, so the \
+             broker does not learn which partitions it leads or follows, and misses the metadata \
+             update.",
         affects: "Kafka 2.3 and 2.5",
         releases: Releases::Kafka(&["2.3", "2.5"]),
         triggers: &[Fault],
         source: "KAFKA-9839",
-        avoided_by: "Kafka 2.5.1 or later. Before that, a restart of the broker repairs it.",
+        workaround: "Upgrade to Kafka 2.5.1 or later. On earlier versions, restart the broker.",
         evidence: Evidence::Seen(&["2.5.0"]),
     }
     FollowerMissesTombstone {
         name: "follower-misses-tombstone",
-        what_happens: "The cleaner removes a tombstone after delete.retention.ms, also if a \
-            follower has not copied it. That follower keeps the deleted value, and serves it when \
-            it leads.",
+        what_happens: "The log cleaner removes a tombstone after delete.retention.ms, even if a \
+            follower has not replicated it. That follower keeps the deleted value, and serves it \
+            when it becomes leader.",
         affects: "all releases",
         releases: Releases::All,
         triggers: &[Fault],
         source: "Cleaner.cleanSegments, and the documentation of delete.retention.ms",
-        avoided_by: "Empty the disk of a broker that was away for longer than \
-            delete.retention.ms, which is one day by default.",
+        workaround: "Wipe the disk of any broker that was offline for longer than \
+            delete.retention.ms (one day by default).",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
     FollowerMissesMarker {
         name: "follower-misses-marker",
-        what_happens: "The cleaner removes the marker of a transaction after delete.retention.ms, \
-            also if a follower has the records and not the marker. On that follower they end with \
-            the producer's next transaction. When it leads, consumers with read_committed get \
-            aborted records, or miss committed ones.",
+        what_happens: "The log cleaner removes a transaction marker after delete.retention.ms, \
+             even if a follower has the transaction's records but not the marker. On that \
+             follower, the records are committed or aborted together with the producer's next \
+             transaction. When the follower becomes leader, read_committed consumers receive \
+             aborted records or miss committed ones.",
         affects: "all releases",
         releases: Releases::All,
         triggers: &[Fault],
         source: "Cleaner.cleanInto",
-        avoided_by: "A delete.retention.ms that is longer than any absence of a broker. Empty the \
-            disk of a broker that was away for longer.",
-        evidence: Evidence::NotPlayable("it has no story yet"),
+        workaround: "Set delete.retention.ms higher than the longest broker downtime. Wipe the \
+             disk of any broker that was offline for longer than that.",
+        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
     }
     EpochStartCompacted {
         name: "epoch-start-compacted",
-        what_happens: "A follower copies a log whose first records of an epoch are compacted away, \
-            and takes that epoch to begin later. When it leads, a former leader truncates too \
-            little, and keeps other records at these offsets.",
+        what_happens: "A follower replicates a log in which compaction has removed the first \
+            records of an epoch, so it records a later start offset for that epoch. When that \
+            follower becomes leader, a former leader truncates too little, and keeps different \
+            records at those offsets.",
         affects: "all releases",
         releases: Releases::All,
         triggers: &[Fault, Reassignment, Election],
         source: "UnifiedLog.append, LeaderEpochFileCache.endOffsetFor",
-        avoided_by: "A min.compaction.lag.ms that is longer than brokers are away.",
+        workaround: "Set min.compaction.lag.ms higher than the longest broker downtime.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
 
@@ -573,343 +605,361 @@ known_behaviours! {
 
     SnapshotHasOnlyLastBatch {
         name: "snapshot-has-only-last-batch",
-        what_happens: "A snapshot of producers has only the last batch of each. A broker that has \
-            loaded one takes the retry of an earlier batch for out of order. The producer begins a \
-            new epoch, and writes these batches again.",
+        what_happens: "A producer state snapshot contains only the last batch of each producer. A \
+            broker that has loaded a snapshot treats the retry of an earlier batch as out of \
+            order. The producer bumps its epoch and writes those batches again.",
         affects: "all releases",
         releases: Releases::All,
         triggers: &[Fault],
         source: "KAFKA-12207, ProducerStateManager.writeSnapshot",
-        avoided_by: "max.in.flight.requests.per.connection=1.",
+        workaround: "Set max.in.flight.requests.per.connection=1.",
         evidence: Evidence::Seen(&["3.9.2", "4.4.0"]),
     }
     ProducerForgottenInRestart {
         name: "producer-forgotten-in-restart",
-        what_happens: "A broker that loads its producers ignores a snapshot at the log start \
-            offset. It forgets a producer whose records have all expired, and appends the retry of \
-            such a batch again.",
+        what_happens: "When a broker loads its producer state, it ignores a snapshot at the log \
+            start offset. The broker loses the state of a producer whose records have all expired, \
+            and appends a retry of one of the expired batches as a duplicate.",
         affects: "all releases",
         releases: Releases::All,
         triggers: &[Fault],
         source: "ProducerStateManager.truncateAndReload",
-        avoided_by: "A retention that is longer than delivery.timeout.ms.",
+        workaround: "Use a retention time longer than delivery.timeout.ms.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
     ProducerForgottenWithRecords {
         name: "producer-forgotten-with-records",
-        what_happens: "A broker forgets a producer when retention deletes its last record. If the \
-            producer is still retrying that batch, it is appended again.",
+        what_happens: "A broker drops a producer's state when retention deletes that producer's \
+            last record. If the producer is still retrying that batch, the batch is appended \
+            again.",
         affects: "Kafka 2.3",
         releases: Releases::Kafka(&["2.3"]),
         triggers: &[Fault, Reassignment, Election],
         source: "KAFKA-7190",
-        avoided_by: "Kafka 2.4 or later, or a retention that is longer than delivery.timeout.ms.",
-        evidence: Evidence::NotPlayable(
-            "it was mended before 2.5, the oldest release that can be played"
+        workaround: "Upgrade to Kafka 2.4 or later, or use a retention time longer than \
+            delivery.timeout.ms.",
+        evidence: Evidence::NotReproducible(
+            "it was fixed before 2.5, the oldest release that the real-cluster tests can run"
         ),
     }
     FirstBatchOvertaken {
         name: "first-batch-overtaken",
-        what_happens: "A leader accepts any sequence number from a producer that it does not know. \
-            The batches that were overtaken are refused until they expire, or are written behind \
-            the later ones.",
+        what_happens: "A leader accepts any sequence number from an unknown producer, so a later \
+            batch can overtake earlier ones. The overtaken batches are rejected until they expire, \
+            or are written after the later batches.",
         affects: "Kafka 2.5 and later",
         releases: Releases::Kafka(&["2.5", "2.8", "3.9", "4.0", "4.1", "4.2", "4.3", "4.4"]),
         triggers: &[Fault, Reassignment, Election],
         source: "KAFKA-15591",
-        avoided_by: "max.in.flight.requests.per.connection=1.",
+        workaround: "Set max.in.flight.requests.per.connection=1.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
     HangingTransaction {
         name: "hanging-transaction",
-        what_happens: "Kafka does not sync its logs. A power loss can take a marker, or the \
-            coordinator's record of a transaction. So can two quick changes of the \
-            coordinator, since a new one also loads records that are not committed. The \
-            transaction then stays open, and consumers with read_committed do not get beyond it, \
-            or it ends together with the producer's next one.",
+        what_happens: "Kafka does not fsync its logs, so a power loss can lose a transaction \
+            marker or the coordinator's record of a transaction. Two coordinator failovers in \
+            quick succession can have the same effect, because a new coordinator also loads \
+            uncommitted records. The transaction then either stays open and blocks read_committed \
+            consumers, or ends together with the producer's next transaction.",
         affects: "all releases",
         releases: Releases::All,
         triggers: &[Fault],
         source: "KIP-664, TransactionStateManager.loadTransactionMetadata",
-        avoided_by: "Restart no transaction coordinator while one of its followers lags, and keep \
-            replicas from losing power together. `kafka-transactions.sh find-hanging` and `abort` \
-            repair it.",
+        workaround: "Do not restart a transaction coordinator while one of its followers is \
+             lagging, and make sure that replicas cannot all lose power at the same time. To \
+             repair a hanging transaction, use `kafka-transactions.sh find-hanging` and `abort`.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
     ProducerEpochReused {
         name: "producer-epoch-reused",
-        what_happens: "The transaction log loses its end, and the coordinator hands out producer \
-            epochs again. A leader that still has a batch of such an epoch takes a new one with \
-            the same sequence numbers for a retry. It acknowledges the batch without appending it.",
+        what_happens: "The tail of the transaction log is lost, and the coordinator reissues \
+             producer epochs. A leader that still has a batch from such an epoch mistakes a new \
+             batch with the same sequence numbers for a retry, and acknowledges the new batch \
+             without appending it.",
         affects: "all releases",
         releases: Releases::All,
         triggers: &[PowerLoss, EmptyDisk],
         source: "ProducerStateEntry.findDuplicateBatch",
-        avoided_by: "Replicas of __transaction_state that do not lose power together.",
-        evidence: Evidence::NotPlayable("it needs a power loss"),
+        workaround: "Make sure that the replicas of __transaction_state cannot all lose power at \
+             the same time.",
+        evidence: Evidence::NotReproducible("it requires a power loss"),
     }
     LateEndOfTransaction {
         name: "late-end-of-transaction",
-        what_happens: "An EndTxn that its producer has given up and repeated arrives late, and \
-            ends the producer's next transaction. That one can be committed in part, or although \
-            the application aborts it.",
+        what_happens: "An EndTxn request times out, and the producer retries it. The original \
+             request then arrives late and ends the producer's next transaction. That \
+             transaction can be partially committed, or committed even though the application \
+             aborts it.",
         affects: "Kafka up to 3.9, and 4.x with older clients or without transaction.version=2",
         releases: Releases::All,
         triggers: &[Fault, Reassignment, Election],
         source: "KAFKA-17754, KIP-890",
-        avoided_by: "Kafka 4.0 or later with transaction.version=2, and clients of that age.",
+        workaround: "Use Kafka 4.0 or later with transaction.version=2, and clients of version 4.0 \
+            or later.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
 
-    // -- connections of clients
+    // -- client connections
 
     SilentBrokersBlockMetadata {
         name: "silent-brokers-block-metadata",
-        what_happens: "A client asks for metadata where it has or is opening a connection. Two \
-            brokers that do not answer can keep it from a third one for minutes.",
+        what_happens: "A client requests metadata from a broker to which it has, or is opening, a \
+            connection. Two unresponsive brokers can keep the client from trying a third broker \
+            for minutes.",
         affects: "the Java client",
         releases: Releases::All,
         triggers: &[Fault],
         source: "NetworkClient.leastLoadedNode and isAnyNodeConnecting",
-        avoided_by: "Restart the client. It does not happen if the addresses of lost brokers \
-            refuse connections.",
+        workaround: "Restart the client. The issue does not occur if connections to the failed \
+            brokers are refused.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
     NoConnectionTimeout {
         name: "no-connection-timeout",
-        what_happens: "A client has no timeout for opening a connection. It waits for a silent \
-            broker until the operating system gives up, after 127 s on Linux.",
+        what_happens: "The client has no connection setup timeout. It waits for an unresponsive \
+            broker until the operating system times out, which takes 127 s on Linux.",
         affects: "the Java client of Kafka 2.3 and 2.5",
         releases: Releases::All,
         triggers: &[Fault],
         source: "KIP-601",
-        avoided_by: "A client of Kafka 2.7 or later, which has socket.connection.setup.timeout.ms.",
+        workaround: "Upgrade the client to Kafka 2.7 or later, which has \
+            socket.connection.setup.timeout.ms.",
         evidence: Evidence::Seen(&["2.5.0"]),
     }
     NewPartitionsUnnoticed {
         name: "new-partitions-unnoticed",
-        what_happens: "A consumer gets its metadata from a broker that has not heard of the new \
-            partitions of its topic yet. It does not ask again while no request fails, and reads \
-            nothing of them for up to five minutes. Static members that restart get their old \
-            assignment, and leave new partitions unread until the next rebalance.",
+        what_happens: "A consumer fetches metadata from a broker that does not know about the \
+            topic's new partitions yet. The consumer does not refresh its metadata unless a \
+            request fails, so it ignores the new partitions for up to five minutes. Static members \
+            that restart get their old assignment, and leave new partitions unread until the next \
+            rebalance.",
         affects: "the Java client",
         releases: Releases::All,
         triggers: &[PartitionIncrease, TopicDeletion],
         source: "Metadata.timeToNextUpdate, KAFKA-13435",
-        avoided_by: "A shorter metadata.max.age.ms. For static members, a rebalance.",
+        workaround: "Lower metadata.max.age.ms. For static members, trigger a rebalance.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
     AcksZeroMissesNewLeader {
         name: "acks-zero-misses-new-leader",
-        what_happens: "A producer with acks=0 gets no answers, so it does not notice that its \
-            leader has become silent. It loses all that it sends until the socket's buffer is \
-            full, and then waits for request.timeout.ms.",
+        what_happens: "A producer with acks=0 receives no responses, so it does not notice that \
+            its leader has become unresponsive. It loses everything that it sends until the socket \
+            buffer is full, and then waits for request.timeout.ms.",
         affects: "the Java client",
         releases: Releases::All,
         triggers: &[Fault],
-        source: "the documentation of the producer's setting acks",
-        avoided_by: "acks=1 or acks=all. A shorter metadata.max.age.ms ends it sooner.",
+        source: "the documentation of the acks producer config",
+        workaround: "Use acks=1 or acks=all. A lower metadata.max.age.ms shortens the period of \
+            loss.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
     JoinWaitsForDeadCoordinator {
         name: "join-waits-for-dead-coordinator",
-        what_happens: "A consumer waits for the answer to JoinGroup for max.poll.interval.ms and \
-            5 s more. If the coordinator vanishes in a rebalance without closing the connection, \
-            the consumer reads nothing for that long.",
+        what_happens: "A consumer waits up to max.poll.interval.ms plus 5 s for a JoinGroup \
+            response. If the coordinator fails during a rebalance without closing the connection, \
+            the consumer reads nothing for that entire time.",
         affects: "the Java client",
         releases: Releases::All,
         triggers: &[Fault],
         source: "AbstractCoordinator.sendJoinGroupRequest",
-        avoided_by: "A max.poll.interval.ms below the default of five minutes shortens the wait.",
+        workaround: "Set max.poll.interval.ms below the default of five minutes to shorten the \
+            wait.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
     OldCoordinatorRejectsMember {
         name: "old-coordinator-rejects-member",
-        what_happens: "A broker that is cut off from the controller does not learn that it is no \
-            longer the coordinator of a group, and lets the sessions of its members expire. If a \
-            healthy member looks for its coordinator there, it gets UNKNOWN_MEMBER_ID, and loses \
-            its partitions without a commit.",
+        what_happens: "A broker that is partitioned from the controller does not learn that it is \
+            no longer a group's coordinator, and expires the sessions of the group's members. If a \
+            healthy member looks up its coordinator on that broker, the member gets \
+            UNKNOWN_MEMBER_ID and loses its partitions without committing its offsets.",
         affects: "all releases",
         releases: Releases::All,
         triggers: &[Fault],
         source: "KafkaApis.getCoordinator, CoordinatorRuntime.CoordinatorWriteEvent",
-        avoided_by: "Stop a broker that clients can reach and the controller cannot.",
-        evidence: Evidence::NotPlayable("its check needs the heartbeats of the members"),
+        workaround: "Stop any broker that clients can reach but the controller cannot.",
+        evidence: Evidence::NotReproducible("detecting it requires observing the members' heartbeats"),
     }
 
     // -- the migration from ZooKeeper
     RollbackEpochAhead {
         name: "rollback-epoch-ahead",
-        what_happens: "In dual write, the state of a partition gets the epoch of the KRaft \
-            quorum, which rises with every attempt at an election. After a rollback, the \
-            controller on ZooKeeper has a lower one, and takes those states for a successor's. \
-            It elects no leader for them.",
-        affects: "Kafka 3.9 in a migration",
+        what_happens: "During dual write, partition states are written with the KRaft quorum's \
+            epoch, which increases with every election attempt. After a rollback, the \
+            ZooKeeper-mode controller has a lower epoch, and assumes that a newer controller wrote \
+            those states. It elects no leader for those partitions.",
+        affects: "Kafka 3.9 during a migration to KRaft",
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[Fault],
         source: "KAFKA-20488, ZkPartitionStateMachine.doElectLeaderForPartitions",
-        avoided_by: "Before /controller is deleted, set /controller_epoch above \
-            kraft_controller_epoch in /migration.",
+        workaround: "Before deleting /controller, set /controller_epoch to a value higher than the \
+             kraft_controller_epoch that is stored in /migration.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     FinalizedByAccident {
         name: "finalized-by-accident",
-        what_happens: "A controller without zookeeper.metadata.migration.enable ends the \
+        what_happens: "A controller without zookeeper.metadata.migration.enable finalises the \
             migration as soon as it becomes active. Brokers that are still in ZooKeeper mode \
-            hear nothing from then on, and there is no way back.",
-        affects: "Kafka 3.9 in a migration",
+            receive no further updates, and the migration cannot be rolled back.",
+        affects: "Kafka 3.9 during a migration to KRaft",
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[ControllerWithoutFlag],
         source: "KAFKA-20960, ActivationRecordsGenerator",
-        avoided_by: "Keep the flag in the file of every controller until MigratingZkBrokerCount \
-            is 0.",
+        workaround: "Keep zookeeper.metadata.migration.enable=true on every controller until \
+            MigratingZkBrokerCount is 0.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     StaleMigrationZnode {
         name: "stale-migration-znode",
-        what_happens: "/migration is left from an earlier attempt, so the next one skips the \
-            copy. It then makes ZooKeeper equal to its own metadata, which is empty or outdated: \
-            topics are deleted.",
-        affects: "Kafka 3.9 in a migration",
+        what_happens: "If /migration is left over from an earlier attempt, the next migration \
+            skips the metadata copy. The controller then overwrites ZooKeeper with its own empty \
+            or outdated metadata, which deletes topics.",
+        affects: "Kafka 3.9 during a migration to KRaft",
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[Fault],
         source: "KAFKA-17146, ZkMigrationLeadershipState.initialZkMigrationComplete",
-        avoided_by: "In a rollback, delete /migration and the disks of the controllers.",
+        workaround: "During a rollback, delete /migration and wipe the controllers' disks.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     CopyUnrecorded {
         name: "copy-unrecorded",
-        what_happens: "The metadata log has the copy, and /migration does not say so: the \
-            controller died between the two, or the znode was deleted. Every later driver gives \
-            up, and brokers in ZooKeeper mode have no controller.",
-        affects: "Kafka 3.9 in a migration",
+        what_happens: "The metadata log contains the copied metadata, but /migration does not \
+             record that the copy is complete, because the controller failed between the two \
+             writes or the znode was deleted. Every controller that becomes active then abandons \
+             the migration, and brokers in ZooKeeper mode have no controller.",
+        affects: "Kafka 3.9 during a migration to KRaft",
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[Fault],
         source: "KRaftMigrationDriver.WaitForControllerQuorumEvent",
-        avoided_by: "Roll back, empty the disks of the controllers, and begin again.",
-        evidence: Evidence::NotPlayable("it has no story yet"),
+        workaround: "Roll back, wipe the controllers' disks, and start the migration again.",
+        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
     }
     DualWriteFails {
         name: "dual-write-fails",
-        what_happens: "A change that fails in ZooKeeper is not repeated, and not sent to brokers \
-            in ZooKeeper mode. If the answer to a write of /migration is lost, all later changes \
-            fail, too.",
-        affects: "Kafka 3.9 in a migration",
+        what_happens: "During dual write, if writing a metadata change to ZooKeeper fails, the \
+             change is neither retried nor sent to brokers in ZooKeeper mode. If the response to \
+             a write of /migration is lost, all later changes also fail.",
+        affects: "Kafka 3.9 during a migration to KRaft",
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[Fault],
         source: "KRaftMigrationDriver.MetadataChangeEvent",
-        avoided_by: "After any trouble with ZooKeeper, restart the active controller, and watch \
+        workaround: "After any ZooKeeper incident, restart the active controller and monitor \
             ZkWriteBehindLag.",
-        evidence: Evidence::NotPlayable("it has no story yet"),
+        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
     }
     HybridMissesDeletion {
         name: "hybrid-misses-deletion",
-        what_happens: "A broker in ZooKeeper mode is fenced while a topic is deleted. Nobody \
-            tells it later, so it keeps the logs, and refuses its replicas of a new topic with \
-            that name.",
-        affects: "Kafka 3.9 in a migration",
+        what_happens: "A broker in ZooKeeper mode is fenced while a topic is deleted, and is \
+             never notified of the deletion. The broker keeps the logs, and refuses to host \
+             replicas of a new topic with the same name.",
+        affects: "Kafka 3.9 during a migration to KRaft",
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[TopicDeletion],
         source: "MigrationPropagator.sendRPCsToBrokersFromMetadataDelta",
-        avoided_by: "Delete no topics in hybrid mode, or restart the active controller when all \
-            brokers are back.",
-        evidence: Evidence::NotPlayable("it has no story yet"),
+        workaround: "Do not delete topics in hybrid mode, or restart the active controller after \
+            all brokers have recovered.",
+        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
     }
     HybridDiskNeverLeads {
         name: "hybrid-disk-never-leads",
-        what_happens: "A broker in ZooKeeper mode gets a new disk during dual write. Its replicas \
-            of topics that KRaft has created stay assigned to the old directory, so it joins \
-            their ISRs but is never elected.",
-        affects: "Kafka 3.9 in a migration",
+        what_happens: "A broker in ZooKeeper mode gets a new disk during dual write. Its \
+             replicas of topics that the KRaft controller created stay assigned to the old log \
+             directory, so the broker joins their ISRs but is never elected leader.",
+        affects: "Kafka 3.9 during a migration to KRaft",
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[EmptyDisk],
         source: "ReplicationControlManager.LeaderAcceptor, KafkaServer.startup",
-        avoided_by: "Replace no disk until its broker runs in KRaft mode.",
+        workaround: "Do not replace a disk until its broker runs in KRaft mode.",
         evidence: Evidence::Seen(&["3.9.2"]),
     }
     RollbackLosesChanges {
         name: "rollback-loses-changes",
-        what_happens: "What KRaft has committed and not yet written to ZooKeeper is lost in a \
-            rollback: leaders, ISRs, topics and producer ids go back.",
-        affects: "Kafka 3.9 in a migration",
+        what_happens: "A rollback loses the changes that the KRaft controller has committed but \
+             not yet written to ZooKeeper. Leaders, ISRs, topics and producer ids revert to an \
+             earlier state.",
+        affects: "Kafka 3.9 during a migration to KRaft",
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[Fault],
-        source: "KRaftMigrationDriver, which the controller does not wait for",
-        avoided_by: "Stop the controllers only while ZkWriteBehindLag is 0 and nothing else \
-            happens.",
-        evidence: Evidence::NotPlayable("it has no story yet"),
+        source: "KRaftMigrationDriver, which writes to ZooKeeper asynchronously",
+        workaround: "Stop the controllers only while ZkWriteBehindLag is 0 and the cluster is \
+            otherwise idle.",
+        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
     }
     RollbackPartitionEpoch {
         name: "rollback-partition-epoch",
-        what_happens: "After a rollback, the epoch of a partition is the version of its znode \
-            again, which differs from what its leader has from KRaft. The leader cannot change \
-            its ISR, or ignores the controller, until it restarts.",
-        affects: "Kafka 3.9 in a migration",
+        what_happens: "After a rollback, the partition epoch reverts to the version of the \
+             partition's state znode, which differs from the epoch that the leader received from \
+             the KRaft controller. Until the leader restarts, either the controller rejects the \
+             leader's ISR changes, or the leader ignores the controller's updates.",
+        affects: "Kafka 3.9 during a migration to KRaft",
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[Fault],
         source: "KafkaController.tryProcessAlterPartition, Partition.makeLeader",
-        avoided_by: "Restart all brokers soon after a rollback, without waiting for full ISRs \
-            for long.",
-        evidence: Evidence::NotPlayable("it has no story yet"),
+        workaround: "Restart all brokers soon after a rollback. Between restarts, wait only a \
+             limited time for replicas to rejoin the ISR, because an affected leader cannot \
+             expand its ISR.",
+        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
     }
     RollbackMeetsNewDisk {
         name: "rollback-meets-new-disk",
-        what_happens: "A disk that was replaced on a KRaft broker has version 1 in \
-            meta.properties. The broker does not start in ZooKeeper mode without the flag.",
-        affects: "Kafka 3.9 in a migration",
+        what_happens: "A disk that was replaced while its broker ran in KRaft mode has version 1 \
+             in meta.properties. The broker then fails to start in ZooKeeper mode unless \
+             zookeeper.metadata.migration.enable is set.",
+        affects: "Kafka 3.9 during a migration to KRaft",
         releases: Releases::Kafka(&["3.9"]),
         triggers: &[EmptyDisk],
         source: "KAFKA-20762, MetaPropertiesEnsemble.verify",
-        avoided_by: "Write version=0 and broker.id into that file, or empty the disk.",
-        evidence: Evidence::NotPlayable("it has no story yet"),
+        workaround: "Set version=0 and add broker.id in meta.properties, or wipe the disk.",
+        evidence: Evidence::NotReproducible("no scenario has been written for it yet"),
     }
 
     // -- ZooKeeper
 
     UnsyncedSnapshotLost {
         name: "unsynced-snapshot-lost",
-        what_happens: "A ZooKeeper follower keeps what it got from its leader only in a snapshot, \
-            which it does not sync. After a power loss it starts with a gap in its history.",
+        what_happens: "A ZooKeeper follower stores the state that it received from its leader only \
+            in a snapshot, which it does not fsync. After a power loss, the follower starts with a \
+            gap in its history.",
         affects: "ZooKeeper 3.4",
         releases: Releases::ZooKeeper(&["3.4.6", "3.4.14"]),
         triggers: &[PowerLoss],
         source: "ZOOKEEPER-2872",
-        avoided_by: "ZooKeeper 3.6.3 or later.",
-        evidence: Evidence::NotPlayable("it needs a power loss"),
+        workaround: "Upgrade to ZooKeeper 3.6.3 or later.",
+        evidence: Evidence::NotReproducible("it requires a power loss"),
     }
     EpochEnteredBeforeHistory {
         name: "epoch-entered-before-history",
-        what_happens: "A ZooKeeper follower stores a new epoch before the leader's transactions \
-            are on its disk. After a crash it has the epoch without them, and can win an election \
-            against servers that have more.",
+        what_happens: "A ZooKeeper follower persists a new epoch before it has persisted the \
+            leader's transactions. After a crash, the follower has the epoch but not the \
+            transactions, and can win an election against servers with a more complete history.",
         affects: "ZooKeeper 3.4.14 and 3.6.3",
         releases: Releases::ZooKeeper(&["3.4.14", "3.6.3"]),
         triggers: &[Fault],
         source: "ZOOKEEPER-3911, ZOOKEEPER-4643",
-        avoided_by: "ZooKeeper 3.9.3 or later.",
-        evidence: Evidence::NotPlayable("it needs a crash between two writes of one process"),
+        workaround: "Upgrade to ZooKeeper 3.9.3 or later.",
+        evidence: Evidence::NotReproducible("it requires a crash between two writes of one process"),
     }
     EpochRenameUndone {
         name: "epoch-rename-undone",
-        what_happens: "A ZooKeeper server replaces its epoch files by renaming, and does not sync \
-            the directory. After a power loss it can start with an earlier epoch than it has \
-            promised.",
-        affects: "all releases of ZooKeeper",
+        what_happens: "A ZooKeeper server replaces its epoch files by renaming, but does not fsync \
+            the directory. After a power loss, the server can start with an earlier epoch than the \
+            one that it acknowledged.",
+        affects: "all ZooKeeper releases",
         releases: Releases::All,
         triggers: &[PowerLoss],
         source: "AtomicFileOutputStream.close",
-        avoided_by: "A file system that makes renames durable at once (the mount option dirsync).",
-        evidence: Evidence::NotPlayable("it needs a power loss"),
+        workaround: "Use a file system that makes renames durable immediately (the dirsync mount \
+            option).",
+        evidence: Evidence::NotReproducible("it requires a power loss"),
     }
     EmptyLogStopsZookeeper {
         name: "empty-log-stops-zookeeper",
         what_happens: "A full disk or a power loss leaves a transaction log without a header. The \
-            ZooKeeper server then exits at every start.",
+            ZooKeeper server then exits on every startup.",
         affects: "ZooKeeper up to 3.9",
         releases: Releases::All,
         triggers: &[PowerLoss, DiskFault],
         source: "ZOOKEEPER-2332",
-        avoided_by: "Remove the empty file, and start the server again.",
-        evidence: Evidence::NotPlayable("it needs a full disk or a power loss"),
+        workaround: "Remove the empty file, and start the server again.",
+        evidence: Evidence::NotReproducible("it requires a full disk or a power loss"),
     }
 }

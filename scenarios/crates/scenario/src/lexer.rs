@@ -17,7 +17,7 @@ pub struct Lexer<'t> {
     tokens: Vec<Token<'t>>,
     next: usize,
     depth: usize,
-    /// Whether the string stands in the file as it is, without escapes.
+    /// Whether the string appears verbatim in the file, without escape sequences.
     is_verbatim: bool,
     /// The locations of the comparisons parsed so far, in source order.
     pub comparisons: Vec<Span>,
@@ -72,7 +72,10 @@ impl<'t> Lexer<'t> {
             if length == 0 {
                 let lexer = lexer(tokens);
                 let span = lexer.span_since(lexer.tokens.len() - 1);
-                cx.error("E0208", &span, format!("`{letter}` has no meaning here"));
+                cx.error("E0208", &span, format!("unexpected character `{letter}`")).help(
+                    "an expression can only contain names, numbers, keywords such as `and`, `or` \
+                     and `not`, and `( ) , - + .. < <= = != >= >`",
+                );
                 return Err(SyntaxError);
             }
         }
@@ -106,16 +109,16 @@ impl<'t> Lexer<'t> {
 
     /// Consumes the next token if it is `text`.
     pub fn take_if(&mut self, text: &str) -> bool {
-        let is_it = self.peek() == text;
-        self.next += usize::from(is_it);
-        is_it
+        let is_match = self.peek() == text;
+        self.next += usize::from(is_match);
+        is_match
     }
 
     /// Consumes `name` and an opening parenthesis, if both are next.
     pub fn take_call(&mut self, name: &str) -> bool {
-        let is_it = self.peek() == name && self.peek_second() == "(";
-        self.next += if is_it { 2 } else { 0 };
-        is_it
+        let is_match = self.peek() == name && self.peek_second() == "(";
+        self.next += if is_match { 2 } else { 0 };
+        is_match
     }
 
     /// Consumes a name, number or keyword. Otherwise reports that `what` was expected.
@@ -160,8 +163,8 @@ impl<'t> Lexer<'t> {
         Ok(group.to_string())
     }
 
-    /// Consumes the next token if it is `word`, which not every cluster has, and records its
-    /// location.
+    /// Consumes the next token if it is `word`, a keyword that is only valid on some clusters, and
+    /// records its location for later validation.
     pub fn take_keyword(&mut self, word: &str) -> bool {
         if self.peek() == word {
             self.cx.mention(word, &self.span_since(self.next));
@@ -181,8 +184,8 @@ impl<'t> Lexer<'t> {
         self.span_of(start..last.map_or(start, |token| token.range.end).max(start))
     }
 
-    /// The location of a part of the string. If the string contains escapes, the location of the
-    /// whole string.
+    /// The location of a part of the string. If the string contains escape sequences, returns the
+    /// location of the whole string.
     fn span_of(&self, part: Span) -> Span {
         let whole = &self.text.span;
         if self.is_verbatim {
@@ -197,7 +200,9 @@ impl<'t> Lexer<'t> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
             let span = self.span_since(self.next);
-            self.cx.error("E0207", &span, "too many nested parentheses");
+            self.cx
+                .error("E0207", &span, "too many nested parentheses")
+                .help(format!("simplify the expression to fewer than {DEPTH_MAX} levels"));
             return Err(SyntaxError);
         }
         let value = read(self)?;
@@ -216,7 +221,7 @@ impl<'t> Lexer<'t> {
         if self.peek().is_empty() {
             let end = self.text.value.len();
             let span = self.span_of(end.saturating_sub(1)..end);
-            let message = format!("{label}, but the text ends");
+            let message = format!("{label}, found the end of the expression");
             self.cx.error(code, &span, message).label(format!("{label} after this"));
         } else {
             let message = format!("{label}, found `{}`", self.peek());
@@ -231,7 +236,10 @@ impl<'t> Lexer<'t> {
             return Ok(());
         }
         let message = format!("unexpected `{}` after a complete expression", self.peek());
-        self.cx.error(code, &self.span_since(self.next), message).label("unexpected");
+        self.cx.error(code, &self.span_since(self.next), message).label("unexpected token").help(
+            "separate selectors with `,`, combine conditions with `and` or `or`, or remove the \
+             extra text",
+        );
         Err(SyntaxError)
     }
 }

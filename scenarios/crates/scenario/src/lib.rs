@@ -3,7 +3,7 @@
 //!
 //! ```toml
 //! name = "lose-the-leader-broker"
-//! about = "The broker that leads the partition dies; another takes over."
+//! description = "The broker that leads the partition dies; another takes over."
 //! duration = "90s"
 //!
 //! [cluster]
@@ -19,17 +19,19 @@
 //! [timeline]
 //! steps = [
 //!   { id = "down", at = "20s", do = "kill", nodes = "leader(orders-0)" },
-//!   { id = "up", at = "60s", do = "restart", nodes = "victims(down)" },
+//!   { id = "up", at = "60s", do = "start", nodes = "victims(down)" },
 //! ]
 //!
 //! [expect]
-//! outage     = [{ operation = "produce(orders)", begins = "down..down + 1s", ends = "<= down + 25s" }]
+//! outage = [
+//!   { operation = "produce(orders)", begins = "down..down + 1s", ends = "<= down + 25s" },
+//! ]
 //! eventually = [{ condition = "isr(orders-0).size >= 2", within = "25s after down" }]
 //! ```
 //!
-//! Text exists only where a scenario is loaded ([`parse`]) or saved ([`Scenario::to_toml`]).
-//! Analyses construct values with [`build`] and edit their fields. [`Scenario::check`]
-//! validates any value against a cluster, with the diagnostics of the parser.
+//! A scenario is text only when it is loaded ([`parse`]) or saved ([`Scenario::to_toml`]). Other
+//! code constructs scenarios with [`build`] and edits their fields. [`Scenario::check`] validates
+//! any scenario against a cluster, and reports the same diagnostics as the parser.
 
 pub mod action;
 pub mod admin;
@@ -49,7 +51,8 @@ mod file_context;
 mod formatter;
 mod generated_nodes;
 mod group_members;
-pub mod known_behaviour;
+pub mod kafka_variant;
+pub mod known_issue;
 mod lexer;
 mod limits;
 mod lint;
@@ -59,7 +62,6 @@ mod names;
 pub mod node_change;
 mod parser;
 pub mod plan;
-pub mod platform;
 mod print;
 pub mod record;
 mod references;
@@ -71,12 +73,14 @@ mod seeds;
 pub mod selector;
 pub mod step;
 mod step_times;
+mod synonyms;
 mod table_reader;
 pub mod target_cluster;
 pub mod time;
 mod time_checks;
 mod topic;
 mod validation;
+pub mod versions;
 
 pub use action::VERBS;
 pub use client_properties::ClientProperties;
@@ -89,6 +93,6 @@ pub use parser::{parse, parse_with_application, parse_with_patches, read_cluster
 pub use scenario_error::{ScenarioError, render_diagnostics};
 pub use seeds::parse_seeds;
 pub use table_reader::toml_string;
-pub use target_cluster::{TargetCluster, move_to_platform};
+pub use target_cluster::{TargetCluster, move_to_variant};
 
 pub use validation::ParsedSelector;

@@ -1,4 +1,5 @@
-//! Overrides of the mechanisms of a version (`zookeeper-mechanisms`, `kafka-mechanisms`).
+//! Overrides of version-specific behaviours, called mechanisms (`zookeeper-mechanisms`,
+//! `kafka-mechanisms`).
 //!
 //! The keywords are the serde names of [`zookeeper::mechanism`] and [`broker::mechanism`], in lower
 //! case and with hyphens.
@@ -23,7 +24,7 @@ fn scenario_word(name: &str) -> String {
 /// The serde name of a mechanism, its default, and the serde names of its values.
 type Mechanism = (String, Json, &'static [&'static str]);
 
-/// A deserialization error that keeps the variants of the enum that has rejected a name.
+/// A deserialization error that captures the variant names of the enum that rejected a value.
 #[derive(Debug)]
 struct Rejection(&'static [&'static str]);
 
@@ -45,14 +46,18 @@ impl de::Error for Rejection {
     }
 }
 
-/// The variants of the enum in the field `key` of `M`, found by giving it a name that it lacks.
+/// Returns the variant names of the enum in field `key` of `M`. They are found by deserializing an
+/// unknown variant and inspecting the error.
 fn variants<'de, M: DeserializeOwned>(
     key: &'de str,
     unknown: impl IntoDeserializer<'de, Rejection>,
 ) -> &'static [&'static str] {
     let rejected = M::deserialize(MapDeserializer::new(std::iter::once((key, unknown)))).err();
     let variants = rejected.map_or(&[][..], |Rejection(variants)| variants);
-    assert!(!variants.is_empty(), "`{key}` is an enum, and the lists beside it have defaults");
+    assert!(
+        !variants.is_empty(),
+        "`{key}` must be an enum, and the other list fields must have defaults"
+    );
     variants
 }
 
@@ -72,10 +77,10 @@ impl<M> Default for MechanismOverrides<M> {
 }
 
 impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
-    /// Overrides that replace every mechanism of a version by that of `mechanisms`.
+    /// Overrides that set every mechanism to its value in `mechanisms`.
     pub fn all_of(mechanisms: &M) -> Self {
-        let all = serde_json::to_value(mechanisms).expect("mechanisms are words");
-        let Json::Object(all) = all else { unreachable!("mechanisms have names") };
+        let all = serde_json::to_value(mechanisms).expect("mechanisms serialise to strings");
+        let Json::Object(all) = all else { unreachable!("mechanisms serialise to an object") };
         Self { values: all.into_iter().collect(), mechanisms: PhantomData }
     }
 
@@ -88,20 +93,22 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
         if self.values.is_empty() {
             return base;
         }
-        let mut all = serde_json::to_value(base).expect("mechanisms are words");
+        let mut all = serde_json::to_value(base).expect("mechanisms serialise to strings");
         for (key, value) in &self.values {
             match (&mut all[key], value) {
                 (Json::Array(there), Json::Array(more)) => there.extend(more.iter().cloned()),
                 (there, value) => *there = value.clone(),
             }
         }
-        serde_json::from_value(all).expect("every word was checked when it was read")
+        serde_json::from_value(all).expect("every override was validated when it was read")
     }
 
     /// All keys, each with its default and its possible values.
     fn known() -> Vec<Mechanism> {
-        let defaults = serde_json::to_value(M::default()).expect("mechanisms are words");
-        let Json::Object(defaults) = defaults else { unreachable!("mechanisms have names") };
+        let defaults = serde_json::to_value(M::default()).expect("mechanisms serialise to strings");
+        let Json::Object(defaults) = defaults else {
+            unreachable!("mechanisms serialise to an object")
+        };
         let with_words = |(key, default): (String, Json)| {
             let words = if default.is_array() {
                 variants::<M>(&key, vec![""])
@@ -126,9 +133,9 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
     }
 
     /// Reads the overrides in the table at `key`.
-    pub fn read(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Self {
+    pub fn read(fields: &mut TableReader<'_>, key: &'static str, description: &str) -> Self {
         let mut overrides = Self::default();
-        let Some(value) = fields.value(key, about, Self::schema) else { return overrides };
+        let Some(value) = fields.value(key, description, Self::schema) else { return overrides };
         let cx = fields.cx;
         let known = Self::known();
         for (key, value) in entries(value, &format!("`{key}`"), cx) {
@@ -159,7 +166,7 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
         let word = find_word(&word.to_owned().into(), key, words, cx)?;
         if default.is_array() {
             let list = self.values.entry(name.clone()).or_insert_with(|| json!([]));
-            list.as_array_mut().expect("its default is a list").push(word);
+            list.as_array_mut().expect("the mechanism is a list").push(word);
         } else {
             self.values.insert(name.clone(), word);
         }
@@ -171,7 +178,9 @@ impl<M: Serialize + DeserializeOwned + Default> MechanismOverrides<M> {
         fn keywords(value: &Json) -> Json {
             match value {
                 Json::Array(words) => words.iter().map(keywords).collect(),
-                word => scenario_word(word.as_str().expect("mechanisms are words")).into(),
+                word => {
+                    scenario_word(word.as_str().expect("mechanisms serialise to strings")).into()
+                }
             }
         }
         self.values.iter().map(|(key, value)| (scenario_word(key), keywords(value)))
@@ -185,7 +194,7 @@ fn find_mechanism<'k>(
 ) -> Option<&'k Mechanism> {
     let found = known.iter().find(|(name, ..)| scenario_word(name) == key.value);
     if found.is_none() {
-        let message = format!("there is no mechanism `{}`", key.value);
+        let message = format!("unknown mechanism `{}`", key.value);
         let report = cx.error("E0101", &key.span, message).label("unknown key");
         let names: Vec<_> = known.iter().map(|(name, ..)| scenario_word(name)).collect();
         report.suggest(key, names.iter().map(String::as_str));
@@ -193,11 +202,11 @@ fn find_mechanism<'k>(
     found
 }
 
-/// The keys of a table of mechanisms, each with the words that differ from `baseline`.
+/// Returns each mechanism key, with the keywords that differ from its value in `baseline`.
 pub fn deviations<M: Serialize + DeserializeOwned + Default>(
     baseline: &M,
 ) -> Vec<(String, Vec<String>)> {
-    let baseline = serde_json::to_value(baseline).expect("mechanisms are words");
+    let baseline = serde_json::to_value(baseline).expect("mechanisms serialise to strings");
     let known = MechanismOverrides::<M>::known().into_iter();
     let deviations = known.map(|(key, _, words)| {
         let words =

@@ -1,4 +1,4 @@
-//! A scenario as a value.
+//! The in-memory representation of a scenario.
 
 use cluster::Cluster;
 use kafka_wire::topic_names;
@@ -16,28 +16,28 @@ use crate::step::StepEntry;
 
 /// A cluster, its clients, a timeline and expectations.
 ///
-/// It is loaded by [`crate::parse`], built by [`crate::build`], edited through its fields, and
-/// saved by [`Self::to_toml`]. Loading a saved scenario gives an equal one. After an edit,
-/// [`Self::check`] tells whether it is still valid.
+/// Load a scenario with [`crate::parse`] or construct one with [`crate::build`], edit its fields,
+/// and save it with [`Self::to_toml`]. Saving and loading round-trips. After an edit, call
+/// [`Self::check`] to validate the scenario again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scenario {
     pub source: Source,
     /// The name of the scenario: lower-case words joined by `-`.
     pub name: Located<String>,
-    /// What the scenario is about.
-    pub about: String,
+    /// A free-text description of the scenario.
+    pub description: String,
     /// The length of a run in simulated time.
     pub duration: Located<Duration>,
     pub cluster_section: ClusterSection,
     /// `[hosts]`: machines that host several nodes (names or patterns), which lose power together.
     /// Each node keeps its own address, as containers do.
     pub hosts: SortedMap<String, Vec<Located<String>>>,
-    /// As declared: see [`Self::with_members`] for the members of groups.
+    /// The clients as declared. [`Self::with_members`] expands consumer groups into their members.
     pub clients: Vec<ClientEntry>,
-    /// The names of guest programs that a test adds (`rehearsal::Scenario::guest`), and of their
-    /// nodes.
+    /// The names of the guest programs that a test adds (`rehearsal::Scenario::guest`). Each guest
+    /// runs as a node with the same name.
     pub guests: Vec<Located<String>>,
-    /// Located at its name.
+    /// The `[application]` table, with the source location of its name.
     pub application: Option<Located<Application>>,
     pub steps: Vec<StepEntry>,
     pub expect: Expectations,
@@ -48,9 +48,9 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// The cluster to run on: the imported one if there is one, otherwise the inline one, with the
-    /// versions and settings of this scenario. `None` if the scenario names files but none were
-    /// imported.
+    /// Builds the cluster to run on: the imported cluster if given, otherwise the inline one, with
+    /// this scenario's versions and settings applied. Returns `None` if the scenario names cluster
+    /// files but `imported` is `None`.
     pub fn build_cluster(&self, imported: Option<Cluster>) -> Option<Cluster> {
         let mut cluster = self.cluster_section.build_cluster(imported)?;
         for nodes in self.hosts.values() {

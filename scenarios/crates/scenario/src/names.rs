@@ -21,7 +21,7 @@ use crate::references::{self, NameReference, Owner, ReferenceKind};
 use crate::selector::{NameKind, NodeState, Selector, is_pattern, is_zone, matches_pattern};
 use crate::step::StepTime;
 
-const MIGRATE_TO: &str = "write `migrate-to = { controllers = 3 }` in [cluster]";
+const MIGRATE_TO: &str = "add `migrate-to = { controllers = 3 }` to [cluster]";
 
 /// All names that a scenario can use on a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,23 +29,26 @@ pub struct ScenarioNames {
     /// The ZooKeeper servers or KRaft controllers, in the order of the cluster. Combined nodes are
     /// also brokers.
     pub servers: Vec<String>,
-    /// Only in a migration, where `servers` are those of ZooKeeper.
+    /// The KRaft controllers of a migrating cluster, in which `servers` are the ZooKeeper servers.
+    /// Otherwise empty.
     pub migration_controllers: Vec<String>,
-    /// The brokers, in the order of the cluster.
+    /// The brokers, in the order in which the cluster defines them.
     pub brokers: Vec<String>,
     /// The clients, in the order of the file.
     pub clients: Vec<String>,
     /// The guest programs of a test.
     pub guests: Vec<String>,
     /// The nodes of the application.
-    pub copies: Vec<String>,
+    pub instances: Vec<String>,
     /// The topics, each with the maximum number of partitions it can have; `None` if unknown.
-    /// Includes topics of the cluster, topics created by steps and, if `auto.create.topics.enable`
-    /// is set explicitly, topics created automatically by clients. Consumer groups have theirs.
+    /// Includes the cluster's topics, topics created by steps, the internal topics that consumer
+    /// groups and transactions need and, if `auto.create.topics.enable` is set explicitly, topics
+    /// that clients auto-create.
     pub topics: SortedMap<String, Option<i32>>,
     /// The topic of each producer and consumer, by client.
     client_topics: Vec<(String, String)>,
-    /// The members of consumer groups, by the name of the group and by their common `id`.
+    /// Consumer group members, keyed both by group name and by the `id` of the entry that declares
+    /// them.
     members: SortedMap<String, Vec<String>>,
     /// The nodes on each host: the hosts of the cluster, those in `[hosts]`, and one per client.
     pub hosts: SortedMap<String, Vec<String>>,
@@ -56,7 +59,7 @@ pub struct ScenarioNames {
 }
 
 impl ScenarioNames {
-    /// Only those of the servers and the brokers.
+    /// Collects only the names of the cluster's servers and brokers.
     pub fn of_cluster(cluster: &Cluster) -> Self {
         let servers = cluster.voters().into_iter().map(str::to_owned).collect();
         let brokers = cluster.brokers.iter().map(|broker| broker.name.clone()).collect();
@@ -73,29 +76,29 @@ impl ScenarioNames {
         }
     }
 
-    pub fn new(script: &Scenario, cluster: &Cluster) -> Self {
-        let script = &*script.with_members();
+    pub fn new(scenario: &Scenario, cluster: &Cluster) -> Self {
+        let scenario = &*scenario.with_members();
         let topic_of = |client: &ClientEntry| {
             Some((client.id.value.clone(), client.work.topic()?.to_string()))
         };
         let mut names = Self {
-            clients: script.clients.iter().map(|client| client.id.value.clone()).collect(),
-            guests: script.guests.iter().map(|guest| guest.value.clone()).collect(),
-            topics: topics(script, cluster),
-            client_topics: script.clients.iter().filter_map(topic_of).collect(),
-            declared_hosts: script.hosts.keys().cloned().collect(),
+            clients: scenario.clients.iter().map(|client| client.id.value.clone()).collect(),
+            guests: scenario.guests.iter().map(|guest| guest.value.clone()).collect(),
+            topics: topics(scenario, cluster),
+            client_topics: scenario.clients.iter().filter_map(topic_of).collect(),
+            declared_hosts: scenario.hosts.keys().cloned().collect(),
             ..Self::of_cluster(cluster)
         };
-        for client in &script.clients {
+        for client in &scenario.clients {
             for name in client.member_of.as_deref().into_iter().chain(client.work.group()) {
                 names.members.entry(name.to_owned()).or_insert_with(|| {
-                    let members = script.clients.iter().filter(|one| one.belongs_to(name));
-                    members.map(|one| one.id.value.clone()).collect()
+                    let members = scenario.clients.iter().filter(|member| member.belongs_to(name));
+                    members.map(|member| member.id.value.clone()).collect()
                 });
             }
         }
-        if let Some(application) = &script.application {
-            names.copies = application.nodes();
+        if let Some(application) = &scenario.application {
+            names.instances = application.nodes();
             names.members.insert(application.name.clone(), application.nodes());
         }
         for (zone, nodes) in cluster.nodes_by_zone() {
@@ -111,12 +114,12 @@ impl ScenarioNames {
             .clients
             .iter()
             .chain(&names.guests)
-            .chain(&names.copies)
+            .chain(&names.instances)
             .map(|program| (&**program, program));
         for (host, node) in nodes.chain(programs) {
             names.hosts.entry(host.to_owned()).or_default().push(node.clone());
         }
-        for (host, patterns) in &script.hosts {
+        for (host, patterns) in &scenario.hosts {
             let nodes = patterns.iter().flat_map(|pattern| names.nodes(pattern)).collect();
             names.hosts.insert(host.clone(), nodes);
         }
@@ -125,11 +128,11 @@ impl ScenarioNames {
 
     /// All nodes: servers, brokers, clients, guests and the application.
     pub fn all(&self) -> Vec<String> {
-        let programs = self.clients.iter().chain(&self.guests).chain(&self.copies);
+        let programs = self.clients.iter().chain(&self.guests).chain(&self.instances);
         self.cluster_nodes().chain(programs).cloned().collect()
     }
 
-    /// Servers and brokers, each once.
+    /// All servers and brokers, without duplicates.
     pub fn cluster_nodes(&self) -> impl Iterator<Item = &String> {
         self.servers
             .iter()
@@ -138,9 +141,9 @@ impl ScenarioNames {
             .chain(&self.brokers)
     }
 
-    /// The nodes that match a name or pattern. `zk-n` and `controller-n` are aliases of the n-th
-    /// server, `kafka-n` of the n-th broker, and a group of its members. Aliases are only used if
-    /// no node matches by its own name.
+    /// The nodes that match a name or pattern. `zk-n` and `controller-n` are aliases for the nth
+    /// server, `kafka-n` for the nth broker, and a group name for the group's members. Aliases are
+    /// only used if no node matches by its own name.
     pub fn nodes(&self, pattern: &str) -> Vec<String> {
         let own: Vec<_> =
             self.all().into_iter().filter(|name| matches_pattern(pattern, name)).collect();
@@ -160,11 +163,11 @@ impl ScenarioNames {
         fit.filter(|(_, node)| seen.insert(*node)).map(|(_, node)| node.clone()).collect()
     }
 
-    /// The Kafka clients and the copies of the application among [`Self::nodes`].
+    /// The Kafka clients and application instances among [`Self::nodes`].
     pub fn senders(&self, pattern: &str) -> Vec<String> {
         let mut nodes = self.nodes(pattern);
         nodes.retain(|node| {
-            self.copies.contains(node) || self.client_topics.iter().any(|(id, _)| id == node)
+            self.instances.contains(node) || self.client_topics.iter().any(|(id, _)| id == node)
         });
         nodes
     }
@@ -235,7 +238,9 @@ impl ScenarioNames {
             return declared;
         }
         let is_of_client = |host: &String| {
-            self.clients.contains(host) || self.guests.contains(host) || self.copies.contains(host)
+            self.clients.contains(host)
+                || self.guests.contains(host)
+                || self.instances.contains(host)
         };
         let others = self.hosts.keys().filter(fit);
         others.filter(|host| !is_pattern(pattern) || !is_of_client(host)).cloned().collect()
@@ -253,7 +258,7 @@ impl ScenarioNames {
 }
 
 /// The topics of a scenario on this cluster, each with the maximum number of partitions.
-fn topics(script: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i32>> {
+fn topics(scenario: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i32>> {
     let mut topics: SortedMap<String, Option<i32>> = SortedMap::new();
     let mut grow = |topic: &str, partitions: i32| {
         let known = topics.entry(topic.to_string()).or_default();
@@ -262,7 +267,7 @@ fn topics(script: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i32>
     for topic in &cluster.topics {
         grow(&topic.name, topic.partitions);
     }
-    for (_, admin) in script.admin_steps() {
+    for (_, admin) in scenario.admin_steps() {
         match &admin.command {
             AdminToolCommand::CreateTopic(topic) => grow(&topic.name, topic.partitions),
             AdminToolCommand::AddPartitions { topic, partitions } => grow(topic, *partitions),
@@ -270,19 +275,20 @@ fn topics(script: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i32>
         }
     }
     // Kafka creates topics automatically by default. Here the setting must be explicit, because an
-    // unknown topic is more likely to be a typing mistake.
-    let config = &script.cluster_section.kafka_config;
+    // unknown topic is more likely to be a typo.
+    let config = &scenario.cluster_section.kafka_config;
     if config.get("auto.create.topics.enable").is_some_and(|text| text.value == "true") {
-        let written = script.clients.iter().flat_map(|client| client.work.written_topics());
-        for topic in written.chain(script.clients.iter().filter_map(|client| client.work.topic())) {
+        let written = scenario.clients.iter().flat_map(|client| client.work.written_topics());
+        for topic in written.chain(scenario.clients.iter().filter_map(|client| client.work.topic()))
+        {
             topics.entry(topic.to_string()).or_insert(None);
         }
     }
-    if script.clients.iter().any(|client| client.work.has_setting("transactional")) {
+    if scenario.clients.iter().any(|client| client.work.has_setting("transactional")) {
         topics.insert(broker::topic_names::TRANSACTION_STATE.to_owned(), None);
     }
     // The first member of a group makes a broker create this topic.
-    if script.clients.iter().any(|client| client.work.group().is_some()) {
+    if scenario.clients.iter().any(|client| client.work.group().is_some()) {
         topics.insert("__consumer_offsets".to_owned(), None);
     }
     topics
@@ -303,8 +309,8 @@ pub(crate) const RESERVED: [&str; 11] = [
     "nobody",
 ];
 
-/// Reports an invalid `id`. Valid ones consist of letters and digits, joined by `-` or `_`. A step
-/// begins with a letter, because `10s` is a time.
+/// Reports an invalid `id`. A valid id consists of letters, digits, `-` and `_`. A step id must
+/// start with a letter, because `10s` would be parsed as a time.
 pub fn check_id(what: &str, id: &str, span: &Span, cx: &FileContext) {
     let is_step = what == "step";
     let is_first = |letter: char| {
@@ -313,41 +319,55 @@ pub fn check_id(what: &str, id: &str, span: &Span, cx: &FileContext) {
     let good = id.starts_with(is_first)
         && id.chars().all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_'));
     if !good || RESERVED.contains(&id) {
-        let report = cx.error("E0305", span, format!("`{id}` cannot be the name of a {what}"));
+        let report = cx.error("E0305", span, format!("invalid {what} name `{id}`"));
         let first = if is_step { "a letter" } else { "a letter or a digit" };
-        report.help(format!("a name begins with {first} and has letters, digits, `-` and `_`"));
+        report.help(if good {
+            format!("`{id}` is a reserved word; choose another name")
+        } else {
+            format!("a name must start with {first} and contain only letters, digits, `-` and `_`")
+        });
     }
 }
 
-/// Checks all names used in the scenario. Names of nodes are only checked if the cluster is known.
+/// Checks all names used in the scenario. Node names are only checked if the cluster is known.
 ///
-/// `script` is the result of `declared.with_members()`.
-pub fn check(declared: &Scenario, script: &Scenario, cluster: Option<&Cluster>, cx: &FileContext) {
-    let mut programs = script.guests.clone();
-    if let Some(application) = &script.application {
-        for client in &script.clients {
-            if let Some(topic) =
-                client.work.written_topics().find(|it| application.topics().any(|own| own == *it))
+/// `scenario` is the result of `declared.with_members()`.
+pub fn check(
+    declared: &Scenario,
+    scenario: &Scenario,
+    cluster: Option<&Cluster>,
+    cx: &FileContext,
+) {
+    let mut programs = scenario.guests.clone();
+    if let Some(application) = &scenario.application {
+        for client in &scenario.clients {
+            if let Some(topic) = client
+                .work
+                .written_topics()
+                .find(|written| application.topics().any(|own| own == *written))
             {
-                let message =
-                    format!("`{topic}` is a topic of the application, so no client may write it");
-                cx.error("E0314", &client.id.span, message)
-                    .help("its `input` is fed by the run itself");
+                let message = format!(
+                    "a client cannot write to `{topic}`, which is one of the application's topics"
+                );
+                cx.error("E0314", &client.id.span, message).help(
+                    "use another topic; the simulator itself produces the application's `input`",
+                );
             }
         }
         let names = [application.name.clone()].into_iter().chain(application.nodes());
         programs.extend(names.map(|value| Located { value, span: application.span.clone() }));
     }
-    let clients: Vec<_> = script.clients.iter().map(|client| &client.id).chain(&programs).collect();
+    let clients: Vec<_> =
+        scenario.clients.iter().map(|client| &client.id).chain(&programs).collect();
     check_ids("client", &clients, cx);
-    check_ids("step", &script.steps.iter().map(|step| &step.id).collect::<Vec<_>>(), cx);
-    let names = cluster.map(|cluster| ScenarioNames::new(script, cluster));
+    check_ids("step", &scenario.steps.iter().map(|step| &step.id).collect::<Vec<_>>(), cx);
+    let names = cluster.map(|cluster| ScenarioNames::new(scenario, cluster));
     if let (Some(names), Some(cluster)) = (&names, cluster) {
-        let checker = NameChecker { script, names, cx };
+        let checker = NameChecker { scenario, names, cx };
         checker.check_hosts();
-        check_zones(script, cluster, cx);
-        check_protocols(script, cluster, cx);
-        check_client_defaults(script, cluster, cx);
+        check_zones(scenario, cluster, cx);
+        check_protocols(scenario, cluster, cx);
+        check_client_defaults(scenario, cluster, cx);
         if cluster.is_kraft() {
             checker.check_fits_kraft();
         }
@@ -360,11 +380,12 @@ pub fn check(declared: &Scenario, script: &Scenario, cluster: Option<&Cluster>, 
                 id if names.is_broker(id) => "broker",
                 _ => continue,
             };
-            cx.error("E0309", &id.span, format!("`{}` is already the name of a {what}", id.value));
+            cx.error("E0309", &id.span, format!("`{}` is already the name of a {what}", id.value))
+                .help("choose another name");
         }
     }
     let names = names.unwrap_or_default();
-    let checker = NameChecker { script, names: &names, cx };
+    let checker = NameChecker { scenario, names: &names, cx };
     for reference in references::of_scenario(declared) {
         let check = || match cluster {
             Some(cluster) => checker.check(&reference, cluster),
@@ -382,81 +403,95 @@ pub fn check(declared: &Scenario, script: &Scenario, cluster: Option<&Cluster>, 
     }
 }
 
-/// Checks references that are not part of the scenario, such as those of a command-line option.
+/// Checks references from outside the scenario, such as those in a command-line option.
 pub fn check_references(
     references: &[NameReference],
-    script: &Scenario,
+    scenario: &Scenario,
     cluster: &Cluster,
     cx: &FileContext,
 ) {
-    let script = &*script.with_members();
-    let checker = NameChecker { script, names: &ScenarioNames::new(script, cluster), cx };
+    let scenario = &*scenario.with_members();
+    let checker = NameChecker { scenario, names: &ScenarioNames::new(scenario, cluster), cx };
     references.iter().for_each(|reference| checker.check(reference, cluster));
 }
 
-/// Kafka's client fails with `UnsupportedVersionException`, or has no such assignor.
-fn check_protocols(script: &Scenario, cluster: &Cluster, cx: &FileContext) {
-    for client in &script.clients {
-        let transactions = client.work.producer().and_then(|it| it.transactions.as_ref());
+/// Reports clients that need a protocol that the cluster's Kafka version lacks. A real client would
+/// fail with `UnsupportedVersionException`, or would not have the assignor.
+fn check_protocols(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
+    for client in &scenario.clients {
+        let transactions =
+            client.work.producer().and_then(|producer| producer.transactions.as_ref());
         let protocol = match &client.work {
             ClientWorkload::Consume(consume) => consume.protocol.as_ref(),
             _ => None,
         };
-        let (what, since, has_it): (_, _, fn(&KafkaRelease) -> bool) = match protocol {
-            _ if transactions.is_some_and(|it| it.version == Some(2)) => {
-                ("transactions of version 2 (KIP-890)", "4.0", |it| it.has_api(Api::EndTxn, 5))
+        let (what, since, is_supported): (_, _, fn(&KafkaRelease) -> bool) = match protocol {
+            _ if transactions.is_some_and(|config| config.version == Some(2)) => {
+                ("transaction protocol version 2 (KIP-890)", "4.0", |release| {
+                    release.has_api(Api::EndTxn, 5)
+                })
             }
             Some(GroupProtocol::Consumer { .. }) => {
-                ("the consumer protocol (KIP-848)", "4.0", |it| {
-                    it.coordinators.is_new_group_coordinator
+                ("the consumer protocol (KIP-848)", "4.0", |release| {
+                    release.coordinators.is_new_group_coordinator
                 })
             }
             Some(GroupProtocol::Cooperative) => {
-                ("cooperative rebalancing (KIP-429)", "2.5", |it| {
-                    it.clients.reads_without_coordinator
+                ("cooperative rebalancing (KIP-429)", "2.5", |release| {
+                    release.clients.reads_without_coordinator
                 })
             }
             _ => continue,
         };
-        if let Some(broker) = cluster.brokers.iter().find(|broker| !has_it(broker.release)) {
-            let message = format!("Kafka {} does not have {what}", broker.release.name());
-            let report = cx.error("E0408", &client.id.span, message).label("this client needs it");
-            report.help(format!("it is simulated since Kafka {since}"));
+        if let Some(broker) = cluster.brokers.iter().find(|broker| !is_supported(broker.release)) {
+            let message = format!("Kafka {} does not support {what}", broker.release.name());
+            let report =
+                cx.error("E0408", &client.id.span, message).label("required by this client");
+            report.help(format!("set `kafka-version` to {since} or later"));
             return;
         }
     }
 }
 
-/// Settings that Kafka's clients refuse together with the defaults of their release.
-fn check_client_defaults(script: &Scenario, cluster: &Cluster, cx: &FileContext) {
+/// Reports client settings that Kafka rejects in combination with the defaults of its release.
+fn check_client_defaults(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
     let Some(broker) = cluster.brokers.first() else { return };
     let defaults = &broker.release.client_defaults;
-    for client in &script.clients {
+    for client in &scenario.clients {
         if let Some(produce) = client.work.producer()
             && defaults.limits_in_flight
             && produce.idempotent.is_none()
             && produce.in_flight > Some(5)
         {
-            cx.error("E0114", &client.id.span, "an idempotent producer cannot work like this")
-                .label("the producer would not start")
-                .help("allow at most 5 requests in flight, or set `idempotent = false`");
+            cx.error(
+                "E0114",
+                &client.id.span,
+                "an idempotent producer allows at most 5 requests in flight",
+            )
+            .label("the producer would not start")
+            .help("set `in-flight` to at most 5, or set `idempotent = false`");
         }
         if let ClientWorkload::Consume(consume) = &client.work
             && let Some(between) = consume.heartbeat_interval
             && consume.session_timeout.is_none()
             && defaults.session_timeout <= between
         {
-            let message = format!("a session must be longer than the {between} between heartbeats");
-            cx.error("E0105", &client.id.span, message)
-                .label("the consumer would not start")
-                .help(format!("`session-timeout` is {} by default", defaults.session_timeout));
+            let message = format!(
+                "`session-timeout` must be greater than the heartbeat interval ({between})"
+            );
+            cx.error("E0105", &client.id.span, message).label("the consumer would not start").help(
+                format!(
+                    "lower `heartbeat-interval`, or raise `session-timeout` (default: {})",
+                    defaults.session_timeout
+                ),
+            );
         }
     }
 }
 
-fn check_zones(script: &Scenario, cluster: &Cluster, cx: &FileContext) {
+fn check_zones(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
     let mut placed: SortedSet<String> = SortedSet::new();
-    for pattern in script.cluster_section.zones.values().flatten() {
+    for pattern in scenario.cluster_section.zones.values().flatten() {
         let nodes = nodes_matching(cluster, std::iter::once(pattern.as_str()));
         if nodes.is_empty() {
             let report = cx.error(
@@ -466,7 +501,8 @@ fn check_zones(script: &Scenario, cluster: &Cluster, cx: &FileContext) {
             );
             report.suggest(pattern, cluster.nodes().map(|(name, _)| name));
         } else if let Some(node) = nodes.iter().find(|node| placed.contains(*node)) {
-            cx.error("E0309", &pattern.span, format!("`{node}` is already in a zone"));
+            cx.error("E0309", &pattern.span, format!("`{node}` is already in a zone"))
+                .help("list each node in only one zone");
         }
         placed.extend(nodes);
     }
@@ -477,8 +513,11 @@ fn check_ids(what: &str, ids: &[&Located<String>], cx: &FileContext) {
     for Located { value, span } in ids {
         check_id(what, value, span, cx);
         if let Some(first) = seen.get(value.as_str()) {
-            let report = cx.error("E0309", span, format!("there is already a {what} `{value}`"));
-            report.label("the second of that name").also(first, "the first");
+            let report = cx.error("E0309", span, format!("duplicate {what} name `{value}`"));
+            report
+                .label("defined again here")
+                .also(first, "first defined here")
+                .help("rename one of them");
         } else {
             seen.insert(value, span);
         }
@@ -487,7 +526,7 @@ fn check_ids(what: &str, ids: &[&Located<String>], cx: &FileContext) {
 
 /// Validates the references of a scenario and reports errors.
 struct NameChecker<'s> {
-    script: &'s Scenario,
+    scenario: &'s Scenario,
     names: &'s ScenarioNames,
     cx: &'s FileContext,
 }
@@ -526,10 +565,12 @@ impl NameChecker<'_> {
                 }
             }
             ReferenceKind::Host if is_zone(name) && names.hosts(name).is_empty() => {
-                let report = self.cx.error("E0304", span, format!("there is no `{name}`"));
+                let report = self.cx.error("E0304", span, format!("`{name}` matches no zone"));
                 let report = report.label("unknown zone");
                 if names.zones.is_empty() {
-                    report.help("no node has a `broker.rack`, and [cluster] has no `zones`")
+                    report.help(
+                        "define zones with `zones` or `racks` in [cluster], or set `broker.rack`",
+                    )
                 } else {
                     report.suggest(name, names.zones.keys().map(String::as_str))
                 };
@@ -546,19 +587,30 @@ impl NameChecker<'_> {
                 self.check_count(wanted, &names.hosts(name), reference);
             }
             ReferenceKind::MigrationWord if !cluster.is_migrating() => {
-                let message = format!("only a migration has `{name}`");
+                let message = format!("`{name}` is only valid in a migration");
                 self.cx.error("E0319", span, message).help(MIGRATE_TO);
             }
             ReferenceKind::QuorumSynonym if cluster.is_migrating() => {
-                let report = self.cx.error("E0319", span, format!("a migration has no `{name}`"));
-                report.help("it has `controllers`, `controller.leader` and `kraft-epoch`");
+                let report = self.cx.error(
+                    "E0319",
+                    span,
+                    format!("`{name}` is not valid in a migration, which has two quorums"),
+                );
+                report.help(
+                    "for the KRaft quorum, use `controllers`, `controller.leader` or `kraft-epoch`",
+                );
             }
             ReferenceKind::KRaftWord if !cluster.is_kraft() => {
-                // A scenario that was written for KRaft may still expect it.
-                let is_moved = self.script.cluster_section.is_moved_to(cluster);
+                // A KRaft scenario that runs in ZooKeeper mode may keep the keyword in its
+                // expectations.
+                let is_moved = self.scenario.cluster_section.is_moved_to(cluster);
                 if !is_moved || reference.owner.step().is_some() {
-                    let report = self.cx.error("E0319", span, format!("only KRaft has `{name}`"));
-                    report.help("`controllers = 3` in [cluster] makes a KRaft cluster");
+                    let report = self.cx.error(
+                        "E0319",
+                        span,
+                        format!("`{name}` is only valid in KRaft mode"),
+                    );
+                    report.help("define a KRaft cluster with `controllers = 3` in [cluster]");
                 }
             }
             _ => {}
@@ -572,15 +624,15 @@ impl NameChecker<'_> {
             ReferenceKind::Step
             | ReferenceKind::StepWithVictims
             | ReferenceKind::StepWithPeers
-            | ReferenceKind::StepWithMark => {
+            | ReferenceKind::StepWithPoint => {
                 self.check_step(reference);
             }
             ReferenceKind::Client
             | ReferenceKind::ClientWithWorkload(_)
             | ReferenceKind::ClientWithSetting(_)
             | ReferenceKind::ClientWithSession => self.check_client(reference),
-            // Its groups are only known when it runs.
-            ReferenceKind::Group if self.script.application.is_some() => {}
+            // An application's consumer groups are only known at run time.
+            ReferenceKind::Group if self.scenario.application.is_some() => {}
             ReferenceKind::Group => self.check_group(reference),
             _ => return false,
         }
@@ -590,35 +642,42 @@ impl NameChecker<'_> {
     fn check_step(&self, reference: &NameReference) {
         let name = reference.name.as_str();
         let span = &reference.span;
-        let steps = &self.script.steps;
+        let steps = &self.scenario.steps;
         let Some(step) = steps.iter().find(|step| *step.id == name) else {
             let report = self.cx.error("E0302", span, format!("no step `{name}` in this scenario"));
             report.label("unknown step").suggest(name, steps.iter().map(|step| step.id.as_str()));
             return;
         };
-        if reference.kind == ReferenceKind::StepWithMark
-            && !matches!(step.when, StepTime::Mark { .. } | StepTime::Request { .. })
+        if reference.kind == ReferenceKind::StepWithPoint
+            && !matches!(step.when, StepTime::CoveragePoint { .. } | StepTime::Request { .. })
         {
-            let report = self.cx.error("E0313", span, format!("step `{name}` waits for no mark"));
-            report.also(&step.span, "it has no `on`");
+            let report = self.cx.error("E0313", span, format!("step `{name}` has no trigger node"));
+            report
+                .also(&step.span, "defined here")
+                .help("`trigger-node` needs a step with `on`, `request` or `response`");
             return;
         }
         let has_no_nodes = !step.action.kind.has_targets();
         let what = match reference.kind {
-            ReferenceKind::StepWithVictims if has_no_nodes => "victims",
-            ReferenceKind::StepWithPeers if step.action.peers.is_none() => "other side",
+            ReferenceKind::StepWithVictims if has_no_nodes => "target nodes",
+            ReferenceKind::StepWithPeers if step.action.peers.is_none() => "peers",
             _ => return,
         };
         let report = self.cx.error("E0313", span, format!("step `{name}` has no {what}"));
         report
-            .also(&step.span, if has_no_nodes { "it picks no nodes" } else { "it picks one side" });
+            .also(&step.span, if has_no_nodes { "selects no nodes" } else { "has no `to`" })
+            .help("refer to another step, or name the nodes directly");
     }
 
     fn check_group(&self, NameReference { name, span, .. }: &NameReference) {
         let groups: SortedSet<_> =
-            self.script.clients.iter().filter_map(|one| one.work.group()).collect();
+            self.scenario.clients.iter().filter_map(|client| client.work.group()).collect();
         if !groups.contains(&name.as_str()) {
-            let report = self.cx.error("E0303", span, format!("no client is in a group `{name}`"));
+            let report = self.cx.error(
+                "E0303",
+                span,
+                format!("no consumer group `{name}` in this scenario"),
+            );
             report.label("unknown group").suggest(name, groups);
         }
     }
@@ -626,7 +685,7 @@ impl NameChecker<'_> {
     fn check_client(&self, reference: &NameReference) {
         let name = reference.name.as_str();
         let span = &reference.span;
-        let clients = &self.script.clients;
+        let clients = &self.scenario.clients;
         let mut fit: Vec<_> =
             clients.iter().filter(|client| matches_pattern(name, &client.id)).collect();
         if fit.is_empty() {
@@ -639,33 +698,41 @@ impl NameChecker<'_> {
             let report =
                 self.cx.error("E0303", span, format!("no client `{name}` in this scenario"));
             let ids = clients.iter().map(|client| client.id.as_str());
-            let topics: SortedSet<_> = clients.iter().filter_map(|one| one.work.topic()).collect();
+            let topics: SortedSet<_> =
+                clients.iter().filter_map(|client| client.work.topic()).collect();
             report.label("unknown client").suggest(name, ids.chain(topics));
             return;
         };
-        let any = |does: &dyn Fn(&ClientWorkload) -> bool| fit.iter().any(|one| does(&one.work));
+        let any =
+            |does: &dyn Fn(&ClientWorkload) -> bool| fit.iter().any(|client| does(&client.work));
         let id = &first.id;
         let does = first.work.keyword();
-        let (code, message, help) = match reference.kind {
-            ReferenceKind::ClientWithWorkload(work) if !any(&|one| one.keyword() == work) => {
-                ("E0314", format!("client `{}` does not `{work}`", id.value), "")
+        let (code, message) = match reference.kind {
+            ReferenceKind::ClientWithWorkload(work)
+                if !any(&|workload| workload.keyword() == work) =>
+            {
+                ("E0314", format!("client `{}` does not have a `{work}` workload", id.value))
             }
-            ReferenceKind::ClientWithSetting(key) if !any(&|one| one.has_setting(key)) => {
-                ("E0314", format!("client `{}` has no `{key}`", id.value), "")
+            ReferenceKind::ClientWithSetting(key)
+                if !any(&|workload| workload.has_setting(key)) =>
+            {
+                ("E0314", format!("client `{}` does not set `{key}`", id.value))
             }
-            ReferenceKind::ClientWithSession if !any(&|one| one.topic().is_none()) => {
-                ("E0315", format!("client `{}` has no session", id.value), ", with brokers")
+            ReferenceKind::ClientWithSession if !any(&|workload| workload.topic().is_none()) => {
+                ("E0315", format!("client `{}` has no ZooKeeper session", id.value))
             }
             _ => return,
         };
-        let report = self.cx.error(code, span, message).also(&id.span, "this one");
-        report.help(format!("it does `{does}`{help}"));
+        let report = self.cx.error(code, span, message).also(&id.span, "defined here");
+        report.help(format!(
+            "this is a `{does}` client; name another client, or change its workload"
+        ));
     }
 
     fn check_node(&self, name: &str, span: &Span) {
         if self.names.nodes(name).is_empty() {
             let message = if is_pattern(name) {
-                format!("no node fits `{name}`")
+                format!("no node matches `{name}`")
             } else {
                 format!("no node `{name}` in this scenario")
             };
@@ -683,9 +750,9 @@ impl NameChecker<'_> {
             _ => reference.name.clone(),
         };
         if !found.is_empty() && wanted > count as u64 {
-            let message = format!("there are only {count} of `{name}`, not {wanted}");
+            let message = format!("cannot choose {wanted} of `{name}`, which matches only {count}");
             let report = self.cx.error("E0306", &reference.span, message).label("too few");
-            report.help(format!("`{name}` stands for {}", found.join(", ")));
+            report.help(format!("choose at most {count}; `{name}` matches {}", found.join(", ")));
         }
     }
 
@@ -699,7 +766,7 @@ impl NameChecker<'_> {
         let message = if !nodes.is_empty() {
             format!("`{name}` is not a broker")
         } else if is_pattern(name) {
-            format!("no broker fits `{name}`")
+            format!("no broker matches `{name}`")
         } else {
             format!("no broker `{name}` in this scenario")
         };
@@ -726,8 +793,8 @@ impl NameChecker<'_> {
                 let message = format!("topic `{topic}` has no partition {partition}");
                 let report = self.cx.error("E0310", span, message).label("unknown partition");
                 report.help(match partitions {
-                    1 => format!("it has one partition: `{topic}-0`"),
-                    _ => format!("it has `{topic}-0` to `{topic}-{}`", partitions - 1),
+                    1 => format!("the only partition is `{topic}-0`"),
+                    _ => format!("the partitions are `{topic}-0` to `{topic}-{}`", partitions - 1),
                 });
             }
             Some(_) => {}
@@ -738,38 +805,48 @@ impl NameChecker<'_> {
     fn reports_no_brokers(&self, span: &Span) -> bool {
         if self.names.brokers.is_empty() {
             let report = self.cx.error("E0311", span, "there are no brokers in this cluster");
-            report.help("write `brokers = 3` in [cluster]");
+            report.help("add `brokers = 3` to [cluster]");
         }
         self.names.brokers.is_empty()
     }
 
-    /// Reports what needs ZooKeeper, and changes of the voters that are not about one controller.
+    /// Reports features that need ZooKeeper, and voter changes that do not target exactly one
+    /// controller.
     fn check_fits_kraft(&self) {
-        let section = &self.script.cluster_section;
-        for client in self.script.clients.iter().filter(|client| client.work.topic().is_none()) {
-            let message = format!("client `{}` uses znodes, and KRaft has none", client.id);
+        let section = &self.scenario.cluster_section;
+        for client in self.scenario.clients.iter().filter(|client| client.work.topic().is_none()) {
+            let message = format!(
+                "client `{}` uses ZooKeeper, which a KRaft cluster does not have",
+                client.id
+            );
             let report = self.cx.error("E0319", &client.id.span, message);
-            report.help("clients of a KRaft cluster `produce` or `consume`");
+            report.help("use a `produce` or `consume` workload, or a cluster in ZooKeeper mode");
         }
         if let Some(connect) = section.kafka_config.get("zookeeper.connect") {
             let message = "the scenario sets `zookeeper.connect`, which KRaft does not use";
-            self.cx.error("E0319", &connect.span, message);
+            self.cx.error("E0319", &connect.span, message).help("remove `zookeeper.connect`");
         }
         if let ServerSource::Inline { lists, .. } = section.source
             && lists != ServerLists::Correct
         {
-            let message = "the scenario is about `server.N` lines, which KRaft does not have";
-            self.cx.error("E0319", &self.script.name.span, message);
+            let message = "the scenario sets `server-entries`, which only applies to ZooKeeper";
+            self.cx
+                .error("E0319", &self.scenario.name.span, message)
+                .help("remove `server-entries`, or run the scenario in ZooKeeper mode");
         }
-        for (step, admin) in self.script.admin_steps() {
+        for (step, admin) in self.scenario.admin_steps() {
             let nodes = self.names.static_nodes(&step.action.targets).unwrap_or_default();
             if admin.command == AdminToolCommand::UnregisterBroker
-                && (nodes.len() > 1 || nodes.iter().any(|it| !self.names.is_broker(it)))
+                && (nodes.len() > 1 || nodes.iter().any(|node| !self.names.is_broker(node)))
             {
-                self.cx.error("E0319", &step.span, "this step needs one broker");
+                self.cx.error(
+                    "E0319",
+                    &step.span,
+                    "`nodes` must select exactly one broker in this step",
+                );
             }
         }
-        for step in self.script.steps.iter().filter(|step| step.action.kind.changes_voters()) {
+        for step in self.scenario.steps.iter().filter(|step| step.action.kind.changes_voters()) {
             let is_wrong =
                 match (&step.action.targets, self.names.static_nodes(&step.action.targets)) {
                     (_, Some(nodes)) => {
@@ -779,70 +856,98 @@ impl NameChecker<'_> {
                     (targets, None) => matches!(targets, Selector::Any { count: 2.., .. }),
                 };
             if is_wrong {
-                let report = self.cx.error("E0319", &step.span, "this step needs one controller");
+                let report = self.cx.error(
+                    "E0319",
+                    &step.span,
+                    "`nodes` must select exactly one controller in this step",
+                );
                 report.help(format!("the controllers are {}", self.names.servers.join(", ")));
             }
         }
     }
 
-    /// A wrong value is no error here: a node that does not come back is worth a rehearsal.
+    /// Checks the node changes in `start`, `restart` and `roll` steps. An invalid config value is
+    /// allowed here, because a node that fails to restart is a case worth testing.
     fn check_node_changes(&self, cluster: &Cluster) {
-        for step in &self.script.steps {
+        for step in &self.scenario.steps {
             let Some(change) = &step.action.change else { continue };
             if change.kafka_version.is_some()
-                && cluster.brokers.iter().any(|it| !it.release.broker.has_topic_ids)
+                && cluster.brokers.iter().any(|broker| !broker.release.broker.has_topic_ids)
             {
                 let message = "an upgrade from a release before 2.8 is not simulated";
-                self.cx.error("E0319", &step.span, message).help("leave `kafka-version` out");
+                self.cx.error("E0319", &step.span, message).help(
+                    "remove `kafka-version` from this step, or start the cluster on Kafka 2.8 or \
+                     later",
+                );
+            }
+            // For a release without a model of its own, the supported upgrades and downgrades are
+            // unknown.
+            if change.kafka_version.is_some()
+                && let Some((version, model)) = self.scenario.source.approximated_kafka()
+            {
+                let message = format!("an upgrade from or to Kafka {version} is not simulated");
+                self.cx.error("E0319", &step.span, message).help(format!(
+                    "use the closest modelled version, {model}, and check in Kafka's upgrade notes \
+                     that {version} supports this upgrade"
+                ));
             }
             let is_pinned = change.kafka_config.contains_key(PROTOCOL_VERSION)
-                || cluster.brokers.iter().all(|it| it.property(PROTOCOL_VERSION).is_some());
+                || cluster.brokers.iter().all(|broker| broker.property(PROTOCOL_VERSION).is_some());
             if change.kafka_version.is_some()
                 && cluster.controllers.is_empty()
                 && !cluster.is_kraft()
                 && !is_pinned
             {
                 let message = format!("an upgrade without {PROTOCOL_VERSION} is not simulated");
-                self.cx
-                    .error("E0319", &step.span, message)
-                    .help("set it in this step: otherwise new brokers cannot follow old ones");
+                self.cx.error("E0319", &step.span, message).help(
+                    "set it in this step's `kafka-config`; otherwise upgraded brokers cannot \
+                         replicate from old ones",
+                );
             }
             if change.mode.is_some() && !cluster.is_migrating() {
-                self.cx.error("E0319", &step.span, "only a migration has `mode`").help(MIGRATE_TO);
+                self.cx
+                    .error("E0319", &step.span, "`mode` is only valid in a migration")
+                    .help(MIGRATE_TO);
             }
             let is_kafka = |name: &String| {
-                cluster.brokers.iter().chain(&cluster.controllers).any(|it| it.name == *name)
+                cluster.brokers.iter().chain(&cluster.controllers).any(|node| node.name == *name)
             };
             let targets = self.names.static_nodes(&step.action.targets).unwrap_or_default();
             if change.needs_kafka()
-                && let Some(other) = targets.iter().find(|it| !is_kafka(it))
+                && let Some(other) = targets.iter().find(|node| !is_kafka(node))
             {
                 let message = format!("`{other}` is neither a broker nor a controller");
-                self.cx.error("E0319", &step.span, message).help("start it in a step of its own");
+                self.cx
+                    .error("E0319", &step.span, message)
+                    .help("start it in a separate step, without a Kafka version, mode or config");
             }
         }
     }
 
     fn check_migration(&self, cluster: &Cluster) {
-        if let Some(target) = &self.script.cluster_section.migrate_to
-            && (!cluster.is_migrating() || cluster.brokers.iter().any(|it| !it.release.has_kraft()))
+        if let Some(target) = &self.scenario.cluster_section.migrate_to
+            && (!cluster.is_migrating()
+                || cluster.brokers.iter().any(|broker| !broker.release.has_kraft()))
         {
-            let message = "only brokers of Kafka 3.9 with ZooKeeper can migrate";
-            self.cx.error("E0319", &target.span, message).help("write `kafka-version = \"3.9\"`");
+            let message = "`migrate-to` requires Kafka 3.9 brokers in ZooKeeper mode";
+            self.cx.error("E0319", &target.span, message).help("set `kafka-version = \"3.9\"`");
         }
     }
 
     /// Checks that every node in `[hosts]` exists and is on a single host.
     fn check_hosts(&self) {
         let mut on: SortedMap<String, (&str, &Span)> = SortedMap::new();
-        for (host, patterns) in &self.script.hosts {
+        for (host, patterns) in &self.scenario.hosts {
             for Located { value: pattern, span } in patterns {
                 self.check_node(pattern, span);
                 for node in self.names.nodes(pattern) {
                     if let Some((before, first)) = on.insert(node.clone(), (host, span)) {
                         let message = format!("`{node}` is already on host `{before}`");
                         let report = self.cx.error("E0316", span, message);
-                        report.label("a second time").also(first, "the first");
+                        report
+                            .label("listed again here")
+                            .also(first, "first listed here")
+                            .help("list each node on only one host");
                     }
                 }
             }
@@ -852,7 +957,7 @@ impl NameChecker<'_> {
     /// Checks the Kafka settings in `[cluster]`, and the topics and names of admin steps.
     fn check_cluster(&self, cluster: &Cluster) {
         self.check_settings(cluster);
-        for topic in &self.script.cluster_section.topics {
+        for topic in &self.scenario.cluster_section.topics {
             if self.reports_no_brokers(&topic.span) {
                 continue;
             }
@@ -860,22 +965,28 @@ impl NameChecker<'_> {
             let wanted = topic.replication_factor;
             let brokers = cluster.brokers.len();
             if usize::try_from(wanted).is_ok_and(|wanted| wanted > brokers) {
-                let message =
-                    format!("topic `{}` wants {wanted} replicas of {brokers} brokers", topic.name);
+                let message = format!(
+                    "the replication factor of topic `{}` ({wanted}) exceeds the number of \
+                     brokers ({brokers})",
+                    topic.name
+                );
                 let report = self.cx.error("E0318", &topic.span, message);
-                report.label("it could not be created").help(
-                    "lower `replication-factor`, or create it in a step with `expect-exit = 1`",
+                report.label("Kafka would reject this topic").help(
+                    "lower `replication-factor`, or create the topic in a step with `expect-exit \
+                     = 1`",
                 );
             }
         }
-        for (step, admin) in self.script.admin_steps() {
-            // The clients that create the topics of the cluster are also nodes.
+        for (step, admin) in self.scenario.admin_steps() {
+            // The admin clients that create the cluster's topics are also nodes.
             let mut topics = cluster.topics.iter();
             let creates = topics.any(|topic| *step.id == format!("create-{}", topic.name));
             if creates || self.names.all().contains(&step.id) {
                 let message = format!("`{}` is already the name of a node", step.id.value);
                 let report = self.cx.error("E0309", &step.id.span, message);
-                report.help("the admin tool of a step is a node named after the step");
+                report.help(
+                    "rename the step; its admin tool runs as a node named after the step's id",
+                );
             }
             let fails = admin.is_expected_to_fail();
             match &admin.command {
@@ -892,11 +1003,17 @@ impl NameChecker<'_> {
                 }
                 AdminToolCommand::ReassignPartitions { .. }
                 | AdminToolCommand::VerifyReassignment { .. }
-                    if cluster.brokers.iter().any(|it| !it.release.has_reassignment_api()) =>
+                    if cluster
+                        .brokers
+                        .iter()
+                        .any(|broker| !broker.release.has_reassignment_api()) =>
                 {
                     let message = "reassignment is not simulated for Kafka 2.3";
                     let report = self.cx.error("E0109", &step.span, message);
-                    report.help("2.3 reassigns through ZooKeeper; set `kafka-version` to 2.5");
+                    report.help(
+                        "Kafka 2.3 reassigns through ZooKeeper; set `kafka-version` to 2.5 or \
+                         later",
+                    );
                 }
                 AdminToolCommand::ReassignPartitions { topic, replicas, .. } if !fails => {
                     self.check_replicas(topic, replicas.values().flatten(), cluster, &step.span);
@@ -906,8 +1023,9 @@ impl NameChecker<'_> {
                 {
                     let message = format!("adding partitions to `{topic}` is not simulated");
                     self.cx.error("E0109", &step.span, message).help(
-                        "Kafka does not support it: brokers keep the old number until they \
-                         restart, and then look for groups and transactions in other partitions",
+                        "remove this step; Kafka does not support it, because brokers keep the \
+                         old partition count until they restart, and then look for groups and \
+                         transactions in different partitions",
                     );
                 }
                 AdminToolCommand::DescribeTopic { topic: None }
@@ -923,7 +1041,7 @@ impl NameChecker<'_> {
 
     /// Checks that brokers start with the settings of the scenario, and accept its topic configs.
     fn check_settings(&self, cluster: &Cluster) {
-        let section = &self.script.cluster_section;
+        let section = &self.scenario.cluster_section;
         let mut settings = None;
         for node in cluster.controllers.first().into_iter().chain(cluster.brokers.first()) {
             match node.config(section.kafka_mechanisms.apply_to(Mechanisms::of(node.release))) {
@@ -946,7 +1064,7 @@ impl NameChecker<'_> {
                 && let Err(why) = settings.topic_defaults.with_overrides(&topic.config)
             {
                 let report = self.cx.error("E0109", &topic.span, why);
-                report.label("it would not be created");
+                report.label("Kafka would reject this topic");
             }
         }
     }
@@ -964,7 +1082,7 @@ impl NameChecker<'_> {
             let message = format!("topic `{topic}` has a replica on broker {unknown}");
             let report = self.cx.error("E0317", span, message).label("no broker has this id");
             let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
-            report.help(format!("broker ids are {}", ids.join(", ")));
+            report.help(format!("the broker ids are {}", ids.join(", ")));
         }
     }
 }

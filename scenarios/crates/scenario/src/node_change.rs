@@ -1,8 +1,9 @@
-//! What is different about a node when a `restart` starts it: its release, settings or address.
+//! Changes to a node's Kafka version, settings or address that take effect when `start`, `restart`
+//! or `roll` starts the node.
 
 use broker::config::{PROTOCOL_VERSION, ProtocolVersion, broker_keys_of, is_broker_key};
 use cluster::migration::MetadataMode;
-use cluster::{Broker, Cluster, Origin, is_key_of_one_node};
+use cluster::{Broker, Cluster, Origin, is_node_specific_key};
 use kafka_wire::release::KafkaRelease;
 use locales::{Message, message, verbatim};
 use machine::SortedMap;
@@ -13,8 +14,10 @@ use crate::file_context::{FileContext, Span};
 use crate::generated_nodes::set_property;
 use crate::table_reader::{TableReader, look_up};
 use crate::topic::SettingsOf;
+use crate::versions;
 
-/// They decide to which cluster a node belongs, which the history takes as fixed.
+/// The settings that determine which cluster a node belongs to. The run's history assumes that they
+/// never change.
 const KEYS_OF_MEMBERSHIP: [&str; 4] = [
     "zookeeper.connect",
     "controller.quorum.voters",
@@ -22,26 +25,27 @@ const KEYS_OF_MEMBERSHIP: [&str; 4] = [
     "controller.listener.names",
 ];
 
-/// It lasts for all later processes of the node.
+/// A change to a node. The change persists across later restarts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct NodeChange {
-    /// The name of a release.
+    /// The name of the Kafka release that the node runs from now on.
     pub kafka_version: Option<String>,
-    /// `None` removes the line from `server.properties`.
+    /// Changes to `server.properties`. A `None` value removes the property.
     pub kafka_config: SortedMap<String, Option<String>>,
     pub has_new_address: bool,
-    /// The edits of a migration. They come before the others.
+    /// The migration phase whose configuration is applied, before the changes in `kafka_config`.
     pub mode: Option<MetadataMode>,
 }
 
 impl NodeChange {
-    /// Whether only brokers and controllers can have it.
+    /// Whether the change only applies to brokers and controllers.
     pub fn needs_kafka(&self) -> bool {
         self.kafka_version.is_some() || self.mode.is_some() || !self.kafka_config.is_empty()
     }
 
-    /// `step` is the id of its step, which reports name as the origin of a setting.
+    /// Applies the change to `node`. `step` is the id of the step, which reports show as the origin
+    /// of the changed settings.
     pub fn apply_to(&self, node: &mut Broker, cluster: &Cluster, step: &str) {
         if let Some(mode) = self.mode {
             mode.apply_to(node, cluster, &Origin::Derived(format!("step `{step}`")));
@@ -53,63 +57,75 @@ impl NodeChange {
                 Some(value) => {
                     set_property(&mut node.properties, key, value, &format!("step `{step}`"))
                 }
-                None => node.properties.retain(|it| it.key != *key),
+                None => node.properties.retain(|property| property.key != *key),
             }
         }
     }
 }
 
 impl NodeChange {
-    /// `Kafka 4.0, min.insync.replicas=2, a new address`
-    pub fn message(&self) -> Message {
+    /// Appends the change to the description of an action: `start kafka-1 in KRaft mode with
+    /// Kafka 4.0, a new address`.
+    pub fn describe(&self, action: Message) -> Message {
+        let mode = self.mode.map(|mode| {
+            let mode = match mode {
+                MetadataMode::ZooKeeper => "ZooKeeper",
+                MetadataMode::Migration => "migration",
+                MetadataMode::KRaft => "KRaft",
+            };
+            message!("change-mode", "in {mode} mode")
+        });
+        let text = Message::join(std::iter::once(action).chain(mode), " ");
         let mut parts =
             Vec::from_iter(self.kafka_version.iter().map(|version| verbatim!("Kafka {version}")));
-        parts.extend(
-            self.mode.map(|mode| message!("change-mode", "mode {mode}", mode = mode.name())),
-        );
         parts.extend(self.kafka_config.iter().map(|(key, value)| match value {
             Some(value) => verbatim!("{key}={value}"),
-            None => message!("change-to-default", "the default of {key}"),
+            None => message!("change-to-default", "the default value of {key}"),
         }));
         parts.extend(self.has_new_address.then(|| message!("change-address", "a new address")));
-        Message::join(parts, ", ")
+        if parts.is_empty() {
+            return text;
+        }
+        message!("step-with-change", "{@text} with {@change}", change = Message::join(parts, ", "))
     }
 }
 
-/// Reads the name of a release.
+/// Reads a Kafka version, and returns the name of the release that models it.
 pub(crate) fn read_release(
     fields: &mut TableReader<'_>,
     key: &'static str,
-    about: &str,
+    description: &str,
     is_possible: fn(&KafkaRelease) -> bool,
 ) -> Option<String> {
-    let releases = KafkaRelease::all().filter(|it| is_possible(it));
-    let names: Vec<_> = releases.map(|it| (it.name(), it.name())).collect();
-    fields.one_of(key, about, "E0107", &names).map(str::to_owned)
+    versions::read_kafka(fields, key, description, false, is_possible)
+        .map(|release| release.name().to_owned())
 }
 
-/// `None` if the step changes nothing.
+/// Reads the node change of a step; `None` if the step changes nothing.
 pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
     let cx = fields.cx;
     let mut change = NodeChange {
         kafka_version: read_release(
             fields,
             "kafka-version",
-            "The release from now on",
+            "The Kafka version that the node runs from now on",
             is_upgrade_target,
         ),
         mode: fields.word(
             "mode",
-            "Its file in that phase of a migration",
-            &MetadataMode::ALL.map(|it| (it.name(), it)),
+            "The migration phase for which the node is configured",
+            &MetadataMode::ALL.map(|mode| (mode.name(), mode)),
         ),
         kafka_config: SortedMap::new(),
-        has_new_address: fields.flag("new-address", "Another IP address, as a new pod has"),
+        has_new_address: fields
+            .flag("new-address", "Give the node a new IP address, like a replacement pod"),
     };
-    let removed = fields.texts("remove-config", "Keys of server.properties that are left out");
+    let removed = fields.texts("remove-config", "Properties to remove from server.properties");
     let mut lines: Vec<_> = removed.into_iter().map(|key| (key.value, None, key.span)).collect();
     let schema = || json!({ "$ref": "#/$defs/broker-settings" });
-    if let Some(value) = fields.value("kafka-config", "Keys of server.properties to set", schema) {
+    if let Some(value) =
+        fields.value("kafka-config", "Properties to set in server.properties", schema)
+    {
         let settings = SettingsOf::Brokers.read(value, "`kafka-config`", cx);
         let known = settings.into_iter().filter(|(key, _)| is_broker_key(key));
         lines.extend(known.map(|(key, value)| (key, Some(value.value), value.span)));
@@ -154,18 +170,20 @@ pub(crate) fn check_release(
 
 /// Reports a setting that cannot be changed. `value` is `None` if it is removed.
 fn check_setting(key: &str, value: Option<&str>, span: &Span, cx: &FileContext) {
-    let message = format!("a change of `{key}` is not simulated");
+    let message = format!("changing `{key}` is not simulated");
     if key == PROTOCOL_VERSION {
-        if value.is_some_and(|it| {
-            ProtocolVersion::parse(it).and_then(ProtocolVersion::release).is_none()
+        if value.is_some_and(|version| {
+            ProtocolVersion::parse(version).and_then(ProtocolVersion::release).is_none()
         }) {
-            cx.error("E0108", span, message).help("only versions from 2.8 on are simulated");
+            cx.error("E0108", span, message).help("use version 2.8 or later");
         }
-    } else if is_key_of_one_node(key) || KEYS_OF_MEMBERSHIP.contains(&key) {
+    } else if is_node_specific_key(key) || KEYS_OF_MEMBERSHIP.contains(&key) {
+        cx.error("E0108", span, message).help(
+            "a node's id, rack, listeners and directories are fixed; remove this key, or use \
+                 `mode` to migrate the node",
+        );
+    } else if KafkaRelease::all().flat_map(broker_keys_of).all(|known| known != key) {
         cx.error("E0108", span, message)
-            .help("a node keeps its id, rack, listeners and folders; `mode` migrates it");
-    } else if KafkaRelease::all().flat_map(broker_keys_of).all(|it| it != key) {
-        cx.error("E0108", span, message)
-            .help("simulated nodes do not read this key; leave it out to rehearse the restart");
+            .help("simulated nodes ignore this property; remove it to test only the restart");
     }
 }

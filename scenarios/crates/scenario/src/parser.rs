@@ -1,4 +1,4 @@
-//! Reads the text of a scenario file into a [`Scenario`], and reports its mistakes by position.
+//! Parses a scenario file into a [`Scenario`], and reports errors with their source locations.
 
 use cluster::diagnostic::Diagnostic;
 use machine::SortedMap;
@@ -14,13 +14,13 @@ use crate::{application, chaos, client_reader, expect, names, step, validation};
 
 /// Parses and validates a scenario. Returns all errors, ordered by location.
 ///
-/// Names of nodes are only checked if the cluster is defined in the file itself. Otherwise use
+/// Node names are only checked if the cluster is defined in the file itself. Otherwise use
 /// [`Scenario::check`].
 pub fn parse(source: &str, file: &str) -> Result<Scenario, Vec<Diagnostic>> {
     parse_changed(source, file, &[], None)
 }
 
-/// As [`parse`], with the keys of each patch in the place of the file's own. Tables are merged, and
+/// Like [`parse`], but the keys in each patch override those in the file. Tables are merged, and
 /// all other values are replaced.
 pub fn parse_with_patches(
     source: &str,
@@ -30,7 +30,8 @@ pub fn parse_with_patches(
     parse_changed(source, file, patches, None)
 }
 
-/// As [`parse`], for a scenario that gets an application whether or not the file has one.
+/// Like [`parse`], but applies `overrides` to the `[application]` table, which is created if the
+/// file has none.
 pub fn parse_with_application(
     source: &str,
     file: &str,
@@ -48,15 +49,15 @@ fn parse_changed(
     let cx = FileContext::new(file, source);
     let mut document = cx.parse_toml(source);
     patches.iter().for_each(|patch| merge(document.get_mut(), patch));
-    let mut script = None;
+    let mut scenario = None;
     if !cx.has_errors() {
         let read = |fields: &mut TableReader<'_>| read(fields, overrides);
-        script = TableReader::read_document(&cx, &document, "a scenario", read);
+        scenario = TableReader::read_document(&cx, &document, "the scenario", read);
     }
-    if let Some(script) = &script {
-        validation::check_relations(script, script.build_cluster(None).as_ref(), &cx);
+    if let Some(scenario) = &scenario {
+        validation::check_relations(scenario, scenario.build_cluster(None).as_ref(), &cx);
     }
-    cx.finish(script)
+    cx.finish(scenario)
 }
 
 fn merge<'a>(table: &mut DeTable<'a>, patch: &DeTable<'a>) {
@@ -70,7 +71,7 @@ fn merge<'a>(table: &mut DeTable<'a>, patch: &DeTable<'a>) {
     }
 }
 
-/// The locations of a patch refer to another file.
+/// Strips the source locations from a patch value, because they refer to another file.
 fn without_locations<'a>(value: &Spanned<DeValue<'a>>) -> Spanned<DeValue<'a>> {
     let value = match value.get_ref() {
         DeValue::Array(items) => DeValue::Array(items.iter().map(without_locations).collect()),
@@ -92,7 +93,7 @@ fn without_locations<'a>(value: &Spanned<DeValue<'a>>) -> Spanned<DeValue<'a>> {
 pub fn read_cluster(source: &str, file: &str) -> Result<Scenario, Vec<Diagnostic>> {
     let cx = FileContext::new(file, source);
     let document = cx.parse_toml(source);
-    let script = TableReader::read_document(&cx, &document, "the file", |fields| {
+    let scenario = TableReader::read_document(&cx, &document, "the file", |fields| {
         fields.ignore_others();
         Some(Scenario {
             cluster_section: read_cluster_section(fields)?,
@@ -101,14 +102,13 @@ pub fn read_cluster(source: &str, file: &str) -> Result<Scenario, Vec<Diagnostic
             ..Scenario::default()
         })
     });
-    cx.finish(script)
+    cx.finish(scenario)
 }
 
 fn read_cluster_section(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
-    fields.require("cluster", "as in `cluster = { zookeeper = 3 }`");
-    let about =
-        "The cluster: a few words for one that is made here, or the names of one's own files";
-    fields.table("cluster", about, cluster_section::read)
+    fields.require("cluster", "add a cluster, such as `cluster = { zookeeper = 3 }`");
+    let description = "The cluster: either defined here, or imported from your configuration files";
+    fields.table("cluster", description, cluster_section::read)
 }
 
 /// Reads all tables of a scenario. References to names are checked later.
@@ -117,48 +117,62 @@ pub(crate) fn read(
     overrides: Option<ApplicationOverrides<'_>>,
 ) -> Option<Scenario> {
     let cx = fields.cx;
-    let name =
-        fields.required_text("name", "Lower-case words joined by `-`, as the file is called");
-    let about = fields.text("about", "What the scenario is about");
-    fields.require("duration", "as in `duration = \"60s\"`");
-    let duration = fields.duration("duration", "How long it runs, in simulated time");
+    let name = fields.required_text(
+        "name",
+        "The scenario name, usually the file name: lower-case words joined by `-`",
+    );
+    let description = fields.text("description", "A free-text description of the scenario");
+    fields.require("duration", "add the length of the run, such as `duration = \"60s\"`");
+    let duration = fields.duration("duration", "The length of the run, in simulated time");
     duration.iter().for_each(|duration| validation::check_duration(duration, cx));
     let cluster_section = read_cluster_section(fields);
     let hosts = read_hosts(fields);
-    let client = |value| TableReader::read(value, "a client", cx, client_reader::read);
-    let clients =
-        fields.list("clients", "Clients, each with a workload", client_reader::schema, client);
-    let guests = fields.texts("guests", "Programs that a test brings along");
-    let about_application = "A program of your own. Running the scenario executes it";
+    let client = |value| TableReader::read(value, "this client", cx, client_reader::read);
+    let clients = fields.list(
+        "clients",
+        "The simulated clients, each with one workload",
+        client_reader::schema,
+        client,
+    );
+    let guests = fields.texts(
+        "guests",
+        "The names of the custom programs (guests) that a Rust test adds to the cluster",
+    );
+    let about_application = "Your own program under test. Running the scenario executes it";
     let application = match overrides {
         Some(overrides) if !fields.has("application") => Some(overrides.alone(cx)),
         _ => fields
             .table("application", about_application, |fields| application::read(fields, overrides)),
     };
-    let steps = fields.table("timeline", "What happens", |fields| {
-        let values = fields.list("steps", "What happens, in any order", step::schema, Some);
+    let steps = fields.table("timeline", "The faults and operations of the run", |fields| {
+        let values = fields.list("steps", "The steps, listed in any order", step::schema, Some);
         let steps = (1..).zip(values.into_iter().flatten()).map(|(number, value)| {
-            TableReader::read(value, "a step", fields.cx, |fields| step::read(fields, number))
+            TableReader::read(value, "this step", fields.cx, |fields| step::read(fields, number))
         });
         steps.collect::<Option<Vec<_>>>()
     });
     let has_steps = !fields.has("timeline") || steps.is_some();
-    let about_expect = "What is expected. Safety checks are always on";
+    let about_expect = "The expected results. Safety invariants are always checked";
     let expect = fields.table("expect", about_expect, expect::read);
-    let chaos = fields.table("chaos", "The random faults of `run --chaos`", chaos::read);
-    let about_seed = "The seed of the run that was saved here: the default for `run`";
+    let chaos = fields.table(
+        "chaos",
+        "Limits on the random faults that `run --chaos` injects",
+        chaos::read,
+    );
+    let about_seed = "The seed of a saved run, which `rehearsal run` uses by default";
     let seed = fields.number("seed", about_seed, 0..=u64::MAX);
-    let about_fingerprint = "The fingerprint of that run, verified by `rehearsal run`";
+    let about_fingerprint = "The fingerprint of a saved run, which `rehearsal run` verifies";
     let fingerprint = fields.text("fingerprint", about_fingerprint);
     if let Some(name) = &name {
         names::check_id("scenario", name, &name.span, cx);
     }
-    // Only check names if everything could be parsed. Otherwise one mistake would cause many
-    // errors.
+    // Names are only checked if everything could be parsed. Otherwise one error would cause many
+    // follow-on errors.
     Some(Scenario {
         source: cx.to_source(),
         name: name?,
-        about: about.map_or_else(String::new, |about| about.trim().to_string()),
+        description: description
+            .map_or_else(String::new, |description| description.trim().to_string()),
         duration: duration?,
         cluster_section: cluster_section?,
         hosts,
@@ -175,11 +189,11 @@ pub(crate) fn read(
 
 fn read_hosts(fields: &mut TableReader<'_>) -> SortedMap<String, Vec<Located<String>>> {
     let cx = fields.cx;
-    let about =
-        "Machines that lose power as a whole, with the names or patterns of the nodes on them";
+    let description = "Machines, each with the names or patterns of its nodes. Nodes on one \
+         machine lose power together";
     let host = |(name, nodes): (Located<String>, _)| {
         names::check_id("host", &name, &name.span, cx);
         (name.value, nodes)
     };
-    fields.node_lists("hosts", "host", about).into_iter().map(host).collect()
+    fields.node_lists("hosts", "host", description).into_iter().map(host).collect()
 }

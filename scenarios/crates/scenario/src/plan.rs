@@ -1,9 +1,11 @@
-//! Plans: all actions of a run, with their times or triggers and without any random choices left.
+//! Plans: all actions of a run with their times or triggers, after every random choice has been
+//! resolved.
 //!
 //! A plan can be printed, saved as JSON, minimised and replayed. It can be run without parsing any
-//! text; the original text is only kept for reports. [`make_plan`] replaces patterns by names,
-//! windows by times, and choices by rankings. Every choice has its own random stream, derived from
-//! the step and the purpose, so removing a step does not change the others.
+//! text; the original text is only kept for reports. [`make_plan`] replaces patterns with names,
+//! time windows with times, and random choices (`any 2 of`) with a random ranking of the nodes.
+//! Every choice has its own random stream, derived from the step and the purpose, so removing a
+//! step does not change the choices of other steps.
 
 use cluster::{Broker, Cluster, Topic};
 use kafka_client::{ClientConfig, ClientKind};
@@ -31,12 +33,12 @@ use crate::time::{Anchor, TimePoint};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
     pub scenario: String,
-    /// What the scenario is about.
-    pub about: String,
+    /// The scenario's description.
+    pub description: String,
     pub seed: u64,
     pub duration: Duration,
     pub is_kraft: bool,
-    /// Whether the scenario is written for another platform.
+    /// Whether the scenario was written for another Kafka version or mode.
     pub is_moved: bool,
     /// The ZooKeeper servers or KRaft controllers, in the order of the cluster. Combined nodes are
     /// also brokers.
@@ -45,7 +47,7 @@ pub struct Plan {
     pub brokers: Vec<String>,
     /// The topics that are created before the clients start.
     pub topics: Vec<Topic>,
-    /// Those of them whose creation may fail.
+    /// The names of the topics whose creation may fail.
     pub best_effort_topics: Vec<String>,
     /// The nodes on each host. They lose power together.
     pub hosts: SortedMap<String, Vec<String>>,
@@ -61,8 +63,8 @@ pub struct Plan {
     pub application: Option<Application>,
     /// All steps. The repetitions of a step share its id.
     pub steps: Vec<Step>,
-    /// The ids of steps that fire and do nothing, to see what the run is without them. Other steps
-    /// can still refer to their times and nodes.
+    /// The ids of disabled steps, which fire but have no effect. They are used to compare the run
+    /// with and without a step. Other steps can still refer to their times and nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,
     pub expectations: Expectations,
@@ -80,7 +82,7 @@ pub struct Client {
     pub connect: String,
     /// `bootstrap.servers`. Empty for ZooKeeper clients.
     pub bootstrap: Vec<String>,
-    /// `None` if a step starts it.
+    /// The start time; `None` if a step starts the client.
     pub start: Option<Instant>,
 }
 
@@ -100,8 +102,8 @@ impl Client {
         let id = self.id.clone();
         let bootstrap = self.bootstrap.clone();
         let start_delay = Duration::ZERO;
-        let injected_defects = Default::default();
-        Some(ClientConfig { id, bootstrap, release, start_delay, kind, injected_defects })
+        let injected_bugs = Default::default();
+        Some(ClientConfig { id, bootstrap, release, start_delay, kind, injected_bugs })
     }
 }
 
@@ -109,13 +111,13 @@ impl Client {
 pub struct Step {
     /// The id of the step in the scenario.
     pub id: String,
-    /// The number of the repetition, from 1.
+    /// The repetition number, starting at 1.
     pub repetition: u64,
     pub trigger: Trigger,
     pub action: Action,
     /// The action that undoes the step, and the delay before it.
     pub undo: Option<(Duration, Action)>,
-    /// Whether it may have no effect.
+    /// Whether the step is allowed to have no effect.
     pub is_best_effort: bool,
 }
 
@@ -138,14 +140,16 @@ pub enum Trigger {
         /// again.
         times: u64,
     },
-    /// `after` the first time from `from` to `to` at which a node reaches this coverage mark.
-    OnMark {
+    /// Fires when a node first reaches this coverage point between `from` and `to`, delayed by
+    /// `after`.
+    OnPoint {
         name: String,
         from: Instant,
         to: Instant,
         after: Duration,
     },
-    /// `after` one of these clients has sent this request, or is about to get its response.
+    /// Fires when one of these clients sends a matching request or is about to receive its
+    /// response, delayed by `after`.
     OnRequest {
         pattern: RequestPattern,
         clients: Vec<String>,
@@ -154,7 +158,7 @@ pub enum Trigger {
 }
 
 impl Plan {
-    /// Servers and brokers, each once.
+    /// All servers and brokers, without duplicates.
     pub fn cluster_nodes(&self) -> impl Iterator<Item = &String> {
         self.servers.iter().filter(|server| !self.brokers.contains(server)).chain(&self.brokers)
     }
@@ -165,14 +169,14 @@ impl Plan {
         self.hosts.values().filter(hit).flatten().cloned().collect()
     }
 
-    /// Whether all nodes have the mechanisms of their versions, and no injected defects.
+    /// Whether all nodes behave as their versions do, without mechanism overrides or injected bugs.
     pub fn is_faithful(&self) -> bool {
         self.mechanisms.is_empty()
             && self.kafka_mechanisms.is_empty()
             && self.kraft_mechanisms.is_empty()
     }
 
-    /// The mechanisms of a ZooKeeper server with these overrides. `base` are those of its version.
+    /// Applies the plan's overrides to `base`, the mechanisms of a ZooKeeper server's version.
     pub fn mechanisms(
         &self,
         base: zookeeper::mechanism::Mechanisms,
@@ -180,7 +184,7 @@ impl Plan {
         self.mechanisms.apply_to(base)
     }
 
-    /// The mechanisms of a broker with these overrides. `base` are those of its version.
+    /// Applies the plan's overrides to `base`, the mechanisms of a broker's version.
     pub fn kafka_mechanisms(
         &self,
         base: broker::mechanism::Mechanisms,
@@ -209,13 +213,13 @@ const REPETITIONS_MAX: u64 = 10_000;
 
 /// Makes the plan of a scenario on a cluster. The scenario must have passed
 /// [`Scenario::check`]. The result is deterministic.
-pub fn make_plan(script: &Scenario, cluster: &Cluster, seed: u64) -> Plan {
-    let not_simulated = script.not_simulated(cluster);
-    let script = &*script.with_members();
-    let names = ScenarioNames::new(script, cluster);
+pub fn make_plan(scenario: &Scenario, cluster: &Cluster, seed: u64) -> Plan {
+    let not_simulated = scenario.not_simulated(cluster);
+    let scenario = &*scenario.with_members();
+    let names = ScenarioNames::new(scenario, cluster);
 
     let mut planner = Planner {
-        script,
+        scenario,
         names: &names,
         broker_addresses: cluster.brokers.iter().map(Broker::client_address).collect(),
         controller_addresses: cluster
@@ -228,37 +232,38 @@ pub fn make_plan(script: &Scenario, cluster: &Cluster, seed: u64) -> Plan {
     planner.find_step_times();
     let client = |client: &ClientEntry| planner.client(client, cluster);
     Plan {
-        scenario: script.name.value.clone(),
-        about: script.about.clone(),
+        scenario: scenario.name.value.clone(),
+        description: scenario.description.clone(),
         seed,
-        duration: script.duration.value,
+        duration: scenario.duration.value,
         is_kraft: cluster.is_kraft(),
-        is_moved: script.cluster_section.is_moved_to(cluster),
+        is_moved: scenario.cluster_section.is_moved_to(cluster),
         servers: names.servers.clone(),
         brokers: names.brokers.clone(),
         topics: cluster.topics.clone(),
-        best_effort_topics: script.cluster_section.best_effort_topics.clone(),
-        hosts: power_groups(script, &names),
-        mechanisms: script.cluster_section.zookeeper_mechanisms.clone(),
-        kafka_mechanisms: script.cluster_section.kafka_mechanisms.clone(),
-        kraft_mechanisms: script.cluster_section.kraft_mechanisms.clone(),
-        clients: script.clients.iter().map(client).collect(),
+        best_effort_topics: scenario.cluster_section.best_effort_topics.clone(),
+        hosts: power_groups(scenario, &names),
+        mechanisms: scenario.cluster_section.zookeeper_mechanisms.clone(),
+        kafka_mechanisms: scenario.cluster_section.kafka_mechanisms.clone(),
+        kraft_mechanisms: scenario.cluster_section.kraft_mechanisms.clone(),
+        clients: scenario.clients.iter().map(client).collect(),
         guests: names.guests.clone(),
-        application: script.application.as_deref().cloned(),
-        steps: script.steps.iter().flat_map(|step| planner.step(step)).collect(),
+        application: scenario.application.as_deref().cloned(),
+        steps: scenario.steps.iter().flat_map(|step| planner.step(step)).collect(),
         left_out: Vec::new(),
         expectations: planner.expectations(),
         not_simulated,
     }
 }
 
-/// Groups nodes by host: first as defined in `[hosts]`, all other nodes as in the cluster.
-fn power_groups(script: &Scenario, names: &ScenarioNames) -> SortedMap<String, Vec<String>> {
-    let placed = script.hosts.values().flatten().flat_map(|pattern| names.nodes(pattern));
+/// Groups nodes by host. `[hosts]` takes precedence, and all other nodes keep their hosts from the
+/// cluster.
+fn power_groups(scenario: &Scenario, names: &ScenarioNames) -> SortedMap<String, Vec<String>> {
+    let placed = scenario.hosts.values().flatten().flat_map(|pattern| names.nodes(pattern));
     let placed: Vec<_> = placed.collect();
     let mut hosts = names.hosts.clone();
     for (host, nodes) in &mut hosts {
-        if !script.hosts.contains_key(host) {
+        if !scenario.hosts.contains_key(host) {
             nodes.retain(|node| !placed.contains(node));
         }
     }
@@ -267,11 +272,11 @@ fn power_groups(script: &Scenario, names: &ScenarioNames) -> SortedMap<String, V
 }
 
 struct Planner<'n> {
-    script: &'n Scenario,
+    scenario: &'n Scenario,
     names: &'n ScenarioNames,
     /// The addresses of all brokers.
     broker_addresses: Vec<String>,
-    /// For `--bootstrap-controller`.
+    /// The addresses of all controllers, for `--bootstrap-controller`.
     controller_addresses: Vec<String>,
     seed: u64,
     /// The first firing of each step in µs, except for steps that depend on a condition.
@@ -279,8 +284,8 @@ struct Planner<'n> {
 }
 
 impl<'n> Planner<'n> {
-    fn rng(&self, whose: &str, purpose: &'static str) -> Rng {
-        let component = twox_hash::XxHash3_64::oneshot(whose.as_bytes());
+    fn rng(&self, owner: &str, purpose: &'static str) -> Rng {
+        let component = twox_hash::XxHash3_64::oneshot(owner.as_bytes());
         Rng::for_key(self.seed, "plan", 0, RngKey { component, purpose })
     }
 
@@ -296,7 +301,8 @@ impl<'n> Planner<'n> {
             KnownServers::ConnectString(written) => connect.clone_from(written),
             KnownServers::Selected(servers) => {
                 let chosen = self.resolve_names(servers, &client.id).resolve_names();
-                let known = cluster.zookeepers.iter().filter(|one| chosen.contains(&one.name));
+                let known =
+                    cluster.zookeepers.iter().filter(|server| chosen.contains(&server.name));
                 connect = known.map(client_address).collect::<Vec<_>>().join(",");
             }
         }
@@ -309,7 +315,7 @@ impl<'n> Planner<'n> {
         if let Some(produce) = producer
             && cluster.is_compacted(&produce.topic)
         {
-            // Brokers would refuse records without keys.
+            // Brokers reject records without keys on a compacted topic.
             produce.keys.get_or_insert(100);
         }
         Client {
@@ -322,11 +328,12 @@ impl<'n> Planner<'n> {
         }
     }
 
-    /// Determines when steps first fire. Steps relative to others are resolved after those.
+    /// Determines when each step first fires. A step with a relative time is resolved after the
+    /// step that it refers to.
     fn find_step_times(&mut self) {
         loop {
             let before = self.step_times.len();
-            for step in &self.script.steps {
+            for step in &self.scenario.steps {
                 if !self.step_times.contains_key(step.id.as_str())
                     && let Some(at) = self.first_time(step)
                 {
@@ -347,14 +354,16 @@ impl<'n> Planner<'n> {
                 Some(self.rng(&step.id, "when").between(from, to.max(from)))
             }
             StepTime::Every { first, .. } => self.time_of(first),
-            StepTime::Condition { .. } | StepTime::Mark { .. } | StepTime::Request { .. } => None,
+            StepTime::Condition { .. }
+            | StepTime::CoveragePoint { .. }
+            | StepTime::Request { .. } => None,
         }
     }
 
     fn time_of(&self, point: &TimePoint) -> Option<u64> {
         let anchor = match &point.anchor {
             Anchor::Start => 0,
-            Anchor::End => self.script.duration.as_micros(),
+            Anchor::End => self.scenario.duration.as_micros(),
             Anchor::Step(step) => *self.step_times.get(step.as_str())?,
         };
         Some(point.at(anchor))
@@ -374,17 +383,17 @@ impl<'n> Planner<'n> {
                 vec![planned(1, self.trigger(id, &window.from, &window.to, 0))]
             }
             StepTime::Every { period, first, times } => {
-                let one = |repetition: u64| {
+                let plan_repetition = |repetition: u64| {
                     let later = period.saturating_mul(repetition - 1).as_micros();
                     planned(repetition, self.trigger(id, first, first, later))
                 };
-                (1..=self.repetitions(first, period.value, *times)).map(one).collect()
+                (1..=self.repetitions(first, period.value, *times)).map(plan_repetition).collect()
             }
-            StepTime::Mark { name, window, after } => {
+            StepTime::CoveragePoint { name, window, after } => {
                 let name = name.value.clone();
                 vec![planned(
                     1,
-                    Trigger::OnMark { name, from: window.start, to: window.end, after: *after },
+                    Trigger::OnPoint { name, from: window.start, to: window.end, after: *after },
                 )]
             }
             StepTime::Request { request, after } => {
@@ -403,7 +412,7 @@ impl<'n> Planner<'n> {
     fn repetitions(&self, first: &TimePoint, period: Duration, times: Option<u64>) -> u64 {
         // If the first time depends on a condition, the step may fire right from the start.
         let first = self.time_of(first).unwrap_or(0);
-        let left = self.script.duration.as_micros().saturating_sub(first);
+        let left = self.scenario.duration.as_micros().saturating_sub(first);
         let fit = left.div_ceil(period.as_micros().max(1));
         times.unwrap_or(u64::MAX).min(fit).min(REPETITIONS_MAX)
     }
@@ -413,7 +422,7 @@ impl<'n> Planner<'n> {
             return Trigger::At(Instant::from_micros(at.saturating_add(later)));
         }
         let Anchor::Step(step) = &from.anchor else {
-            unreachable!("what is relative to no step has a time")
+            unreachable!("a step with an absolute time is in `step_times`")
         };
         let low = u64::try_from(from.offset).unwrap_or(0);
         let high = if to.anchor == from.anchor { u64::try_from(to.offset).unwrap_or(0) } else { 0 };
@@ -421,16 +430,16 @@ impl<'n> Planner<'n> {
         Trigger::After { step: step.clone(), offset }
     }
 
-    fn action(&self, action: &Action, whose: &str) -> Action {
+    fn action(&self, action: &Action, owner: &str) -> Action {
         let mut kind = action.kind.clone();
         if let ActionKind::Admin(admin) = &mut kind {
             self.expand_admin(admin);
         }
         let peers = action.peers.as_ref();
-        let peers = peers.map(|peers| self.resolve_names(peers, &format!("{whose}/to")));
+        let peers = peers.map(|peers| self.resolve_names(peers, &format!("{owner}/to")));
         Action {
             kind,
-            targets: self.resolve_names(&action.targets, whose),
+            targets: self.resolve_names(&action.targets, owner),
             peers,
             change: action.change.clone(),
         }
@@ -461,21 +470,21 @@ impl<'n> Planner<'n> {
         }
     }
 
-    /// Replaces patterns in a selector by names, and choices by rankings.
-    fn resolve_names(&self, selector: &Selector, whose: &str) -> Selector {
-        self.resolve_names_in(selector, whose, &mut 0)
+    /// Replaces the patterns in a selector with names, and its random choices with node rankings.
+    fn resolve_names(&self, selector: &Selector, owner: &str) -> Selector {
+        self.resolve_names_in(selector, owner, &mut 0)
     }
 
-    fn resolve_names_in(&self, selector: &Selector, whose: &str, choices: &mut u32) -> Selector {
+    fn resolve_names_in(&self, selector: &Selector, owner: &str, choices: &mut u32) -> Selector {
         let starts_late = |name: &String| {
-            self.script
+            self.scenario
                 .clients
                 .iter()
-                .any(|one| *one.id == *name && one.start != Some(Duration::ZERO))
+                .any(|client| *client.id == *name && client.start != Some(Duration::ZERO))
         };
         let shuffled = |all: Vec<String>, choices: &mut u32| {
             *choices += 1;
-            let mut rng = self.rng(&format!("{whose}/{choices}"), "which");
+            let mut rng = self.rng(&format!("{owner}/{choices}"), "which");
             // Adding a client that starts later must not change what is chosen among the others.
             let (late, mut these): (Vec<_>, Vec<_>) = all.into_iter().partition(starts_late);
             rng.shuffle(&mut these);
@@ -492,21 +501,21 @@ impl<'n> Planner<'n> {
             }
             Selector::Any { count, selector, .. } => {
                 let ranking = shuffled(self.names.all(), choices);
-                let selector = Box::new(self.resolve_names_in(selector, whose, choices));
+                let selector = Box::new(self.resolve_names_in(selector, owner, choices));
                 Some(Selector::Any { count: *count, selector, ranking })
             }
             part => self.names.named(part).map(Selector::Nodes),
         })
     }
 
-    fn condition(&self, stated: &PlannedCondition, whose: &str) -> PlannedCondition {
+    fn condition(&self, stated: &PlannedCondition, owner: &str) -> PlannedCondition {
         let mut stated = stated.clone();
-        stated.condition.visit_selectors(&mut |one| *one = self.resolve_names(one, whose));
+        stated.condition.visit_selectors(&mut |part| *part = self.resolve_names(part, owner));
         stated
     }
 
     fn expectations(&self) -> Expectations {
-        let mut expect = self.script.expect.clone();
+        let mut expect = self.scenario.expect.clone();
         let windows =
             expect.eventually.iter_mut().chain(&mut expect.never).chain(&mut expect.always);
         for stated in windows.map(|(stated, _)| stated).chain(&mut expect.finally) {
@@ -521,14 +530,15 @@ impl<'n> Planner<'n> {
         expect
     }
 
-    /// The clients of an outage that have its workload. For `session`, all clients with a session.
+    /// The clients that an expected outage names and that run its workload. For `session`, all
+    /// clients with a session.
     fn clients_with_workload(&self, outage: &ExpectedOutage) -> Vec<String> {
         let does = |client: &ClientEntry| match outage.work.as_str() {
             "session" => client.work.topic().is_none(),
             work => client.work.keyword() == work,
         };
         let does_it = |id: &String| {
-            self.script.clients.iter().any(|client| client.id.value == *id && does(client))
+            self.scenario.clients.iter().any(|client| client.id.value == *id && does(client))
         };
         let all = outage.clients.iter().flat_map(|pattern| self.names.clients(pattern));
         let mut chosen: Vec<String> = Vec::new();

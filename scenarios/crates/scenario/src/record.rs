@@ -1,4 +1,4 @@
-//! Saved runs: scenario files that repeat one run exactly, with its seed and its fingerprint.
+//! Saved runs: scenario files that replay one run exactly, using its seed and fingerprint.
 
 use std::path::PathBuf;
 
@@ -9,75 +9,88 @@ use report::run::Run;
 use crate::application_secrets::{RedactedCommands, Secrets};
 use crate::cluster_section::{ServerLists, ServerSource};
 use crate::file_context::Located;
-use crate::platform::Platform;
+use crate::kafka_variant::KafkaVariant;
 use crate::table_reader::toml_string;
 use crate::target_cluster::cluster_files;
 use crate::{Scenario, ScenarioError};
 
-/// The scenario that replays `run`, a run of `script`. It imports its cluster from the same files,
-/// or from `imported` if the run was on those instead.
-pub fn record(script: &Scenario, cluster: &Cluster, run: &Run, imported: &[PathBuf]) -> Scenario {
-    let fingerprint = run.is_repeatable().then(|| run.fingerprint.clone());
-    Scenario { seed: Some(run.seed), fingerprint, ..standalone(script, cluster, imported) }
+/// The scenario that replays `run`, a run of `scenario`. It imports its cluster from the same files
+/// as `scenario`, or from `imported` if the run used those instead.
+pub fn record(scenario: &Scenario, cluster: &Cluster, run: &Run, imported: &[PathBuf]) -> Scenario {
+    let fingerprint = run.is_reproducible().then(|| run.fingerprint.clone());
+    Scenario { seed: Some(run.seed), fingerprint, ..standalone(scenario, cluster, imported) }
 }
 
-/// The text of a scenario that is written to a file. The secrets in the `command` and `reset` of
-/// its application are replaced by references to environment variables.
-pub fn saved_text(script: &Scenario) -> String {
-    let mut script = script.clone();
-    let Some(Located { value: application, .. }) = &mut script.application else {
-        return script.to_toml();
+/// The text to write when a scenario is saved. Secrets in the application's `command` and `reset`
+/// are replaced by references to environment variables. Settings that the saved scenario omits
+/// because they are not simulated are listed in comments.
+pub fn saved_text(scenario: &Scenario) -> String {
+    let approximations = scenario.source.approximations();
+    let comments: String =
+        approximations.map(|setting| format!("# Not simulated: {setting}.\n")).collect();
+    comments + &redacted_text(scenario)
+}
+
+fn redacted_text(scenario: &Scenario) -> String {
+    let mut scenario = scenario.clone();
+    let Some(Located { value: application, .. }) = &mut scenario.application else {
+        return scenario.to_toml();
     };
     let RedactedCommands { command, reset, variables } =
         Secrets::of(application).redact(&application.command, application.reset.as_ref());
     if variables.is_empty() {
-        return script.to_toml();
+        return scenario.to_toml();
     }
     application.command = command;
     application.reset = reset;
     format!(
-        "# Secrets were left out of [application]. To replay this run, set these environment\n\
-         # variables to them: {}\n{}",
+        "# Secrets were removed from [application]. To replay this run, supply them in these\n\
+         # environment variables: {}\n{}",
         variables.join(", "),
-        script.to_toml()
+        scenario.to_toml()
     )
 }
 
-/// The scenario with its cluster imported from these files, so that it may name their nodes.
+/// Returns the scenario with its cluster imported from `files`, so that it can refer to their nodes
+/// by name.
 ///
 /// # Errors
 /// The scenario has keys that an imported cluster cannot have.
 pub fn importing(
-    script: &Scenario,
+    scenario: &Scenario,
     cluster: &Cluster,
     files: &[PathBuf],
 ) -> Result<Scenario, ScenarioError> {
-    if let ServerSource::Inline { lists, .. } = script.cluster_section.source
+    if let ServerSource::Inline { lists, .. } = scenario.cluster_section.source
         && lists != ServerLists::Correct
     {
         let message = "the scenario sets `server-entries`, which an imported cluster cannot have";
-        return Err(ScenarioError::new(&script.source.file, message, "leave --cluster out"));
+        return Err(ScenarioError::new(
+            &scenario.source.file,
+            message,
+            "remove --cluster, or remove `server-entries`",
+        ));
     }
-    Ok(portable(script, cluster, files))
+    Ok(portable(scenario, cluster, files))
 }
 
-/// As [`portable`], and on the platform of `cluster`.
-pub fn standalone(script: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> Scenario {
-    let mut scenario = portable(script, cluster, imported);
-    if let Some(platform) = Platform::of(cluster)
-        && script.cluster_section.is_moved_to(cluster)
+/// Like [`portable`], but also pins the Kafka version and mode of `cluster`.
+pub fn standalone(original: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> Scenario {
+    let mut scenario = portable(original, cluster, imported);
+    if let Some(kafka_variant) = KafkaVariant::of(cluster)
+        && original.cluster_section.is_moved_to(cluster)
     {
-        // The expectations are still those of another platform.
-        scenario.cluster_section.platform = Some(platform);
+        // The expectations were written for another Kafka version or mode.
+        scenario.cluster_section.kafka_variant = Some(kafka_variant);
     }
     scenario
 }
 
-/// The scenario without its seed and fingerprint. It names the cluster on which it runs by absolute
-/// paths and has the options of its import, so it can be saved anywhere.
-pub fn portable(script: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> Scenario {
-    let mut scenario = Scenario { seed: None, fingerprint: None, ..script.clone() };
-    let own = cluster_files(&script.cluster_section, &script.source.file);
+/// Returns a copy of the scenario that can be saved anywhere: it refers to its cluster files by
+/// absolute path and includes their import options. The seed and fingerprint are removed.
+pub fn portable(original: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> Scenario {
+    let mut scenario = Scenario { seed: None, fingerprint: None, ..original.clone() };
+    let own = cluster_files(&original.cluster_section, &original.source.file);
     let files = if imported.is_empty() { own.as_slice() } else { imported };
     if !files.is_empty() {
         let absolute = |file: &PathBuf| std::path::absolute(file).unwrap_or_else(|_| file.clone());
@@ -89,19 +102,22 @@ pub fn portable(script: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> S
 }
 
 /// The scenario without its description and the settings that are not simulated.
-pub fn without_secrets(script: &Scenario, cluster: &Cluster) -> Scenario {
+pub fn without_secrets(original: &Scenario, cluster: &Cluster) -> Scenario {
     let keys = modelled_keys(cluster);
-    let mut scenario = Scenario { about: String::new(), ..script.clone() };
+    let mut scenario = Scenario { description: String::new(), ..original.clone() };
     for settings in scenario.cluster_section.settings_mut() {
         settings.retain(|key, _| keys.contains(key.as_str()));
     }
     scenario
 }
 
-/// A Rust test that runs a saved run. The prefix makes an identifier of `3-zones` and of `loop`.
+/// Generates a Rust test that replays a saved run. The `replay_` prefix makes names such as
+/// `3-zones` and `loop` valid identifiers.
 pub fn rust_test(name: &str, text: &str) -> String {
-    let name: String =
-        name.chars().map(|one| if one.is_ascii_alphanumeric() { one } else { '_' }).collect();
+    let name: String = name
+        .chars()
+        .map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '_' })
+        .collect();
     let quoted = if text.contains("\"#") { toml_string(text) } else { format!("r#\"\n{text}\"#") };
     format!(
         "#[test]\nfn replay_{}() {{\n    let scenario = rehearsal::Scenario::parse({quoted});\n    \

@@ -1,5 +1,6 @@
-//! The names that a scenario refers to. They are derived from its value, so a scenario that was
-//! built or edited is checked like one that was loaded.
+//! Collects the names that a scenario refers to. They are derived from the [`Scenario`] rather than
+//! from its text, so a scenario that was built or edited in code is validated like one that was
+//! loaded.
 
 use kafka_wire::id::TopicPartition;
 use machine::SortedSet;
@@ -32,11 +33,11 @@ pub struct NameReference {
 pub enum Owner {
     /// The client with this index, before groups are expanded.
     Client(usize),
-    /// The time of the step with this index.
+    /// The trigger of the step with this index.
     Trigger(usize),
     /// The action of the step with this index.
     Action(usize),
-    /// The condition with this index in `eventually`, followed by `always`.
+    /// The condition with this index in the concatenation of `eventually` and `always`.
     Expected(usize),
     Other,
 }
@@ -64,35 +65,37 @@ pub enum ReferenceKind {
     Topic,
     /// A partition of a topic (`orders-0`).
     Partition,
-    /// A partition of a topic that is checked separately.
+    /// A partition number. Its topic is checked separately.
     PartitionNumber,
-    /// The group of a consumer.
+    /// A consumer group.
     Group,
     /// A client, or a topic used by clients.
     Client,
-    /// A client with this workload, or a topic that selects all clients with this workload on it.
+    /// A client with this workload, or a topic, which selects all clients that run this workload on
+    /// it.
     ClientWithWorkload(&'static str),
     /// A client with `output`, or one that is `transactional`.
     ClientWithSetting(&'static str),
-    /// Kafka clients, or copies of the application.
+    /// Kafka clients, or application instances.
     Sender,
     /// A client with a ZooKeeper session.
     ClientWithSession,
-    /// A word that only has a meaning on KRaft.
+    /// A keyword that is only valid in KRaft mode.
     KRaftWord,
-    /// A word that needs both ZooKeeper and controllers.
+    /// A keyword that is only valid in a migration.
     MigrationWord,
-    /// Another word for one about ZooKeeper, so it needs a cluster with only one quorum.
+    /// A `controller.` alias for a `zk.` keyword. It is only valid on a cluster with a single
+    /// quorum.
     QuorumSynonym,
-    /// One of [`crate::expect::COVERAGE_MARKS`].
-    Mark,
+    /// One of [`crate::expect::COVERAGE_POINTS`].
+    CoveragePoint,
     Step,
     /// A step with target nodes.
     StepWithVictims,
-    /// A step with two sides.
+    /// A step with `from` and `to`.
     StepWithPeers,
     /// A step with `on`.
-    StepWithMark,
+    StepWithPoint,
     /// An entry of `[hosts]`.
     Host,
     /// `any N of` this pattern, which must match at least N nodes.
@@ -102,32 +105,32 @@ pub enum ReferenceKind {
 }
 
 /// All references of a scenario, in the order in which the parser reads them.
-pub fn of_scenario(script: &Scenario) -> Vec<NameReference> {
-    let mut collector = Collector::new(&script.source);
-    for node in &script.cluster_section.new_nodes {
+pub fn of_scenario(scenario: &Scenario) -> Vec<NameReference> {
+    let mut collector = Collector::new(&scenario.source);
+    for node in &scenario.cluster_section.new_nodes {
         collector.enter(Owner::Other, &node.span);
         collector.add(ReferenceKind::Node, node);
     }
-    for (index, client) in script.clients.iter().enumerate() {
+    for (index, client) in scenario.clients.iter().enumerate() {
         collector.enter_anywhere(Owner::Client(index), &client.id.span);
         collector.client(client);
     }
-    if let Some(application) = &script.application {
+    if let Some(application) = &scenario.application {
         collector.enter_anywhere(Owner::Other, &application.span);
         application.topics().for_each(|topic| collector.add(ReferenceKind::Topic, topic));
     }
-    for (index, step) in script.steps.iter().enumerate() {
+    for (index, step) in scenario.steps.iter().enumerate() {
         collector.step(index, step);
     }
-    collector.expectations(&script.expect);
-    if let Some(nodes) = script.chaos.as_ref().and_then(|chaos| chaos.nodes.as_ref()) {
-        collector.enter_anywhere(Owner::Other, &script.name.span);
+    collector.expectations(&scenario.expect);
+    if let Some(nodes) = scenario.chaos.as_ref().and_then(|chaos| chaos.nodes.as_ref()) {
+        collector.enter_anywhere(Owner::Other, &scenario.name.span);
         collector.selector(nodes);
     }
     collector.found
 }
 
-/// The references of a selector that is all of `source`.
+/// The references in a standalone selector, whose text is `source`.
 pub fn of_selector(selector: &Selector, source: &Source) -> Vec<NameReference> {
     let mut collector = Collector::new(source);
     collector.enter(Owner::Other, &(0..source.text.len()));
@@ -135,7 +138,7 @@ pub fn of_selector(selector: &Selector, source: &Source) -> Vec<NameReference> {
     collector.found
 }
 
-/// The references of a condition that is all of `source`.
+/// The references in a standalone condition, whose text is `source`.
 pub fn of_condition(condition: &Condition, source: &Source) -> Vec<NameReference> {
     let mut collector = Collector::new(source);
     collector.enter(Owner::Other, &(0..source.text.len()));
@@ -143,15 +146,15 @@ pub fn of_condition(condition: &Condition, source: &Source) -> Vec<NameReference
     collector.found
 }
 
-/// Walks a value, and gives each reference the next location of its name in the source.
+/// Walks a scenario, and assigns each reference the next unused location of its name in the source.
 struct Collector<'s> {
     source: &'s Source,
     owner: Owner,
-    /// The location of the owner. It stands in for a name that is not found.
+    /// The location of the owner, used as a fallback for a name that is not found in the source.
     owner_span: Span,
     /// The offset in the source at which the names of the owner begin.
     start: usize,
-    /// The mentions that were given to a reference: name and index.
+    /// The mentions already assigned to a reference, as name and index.
     used: SortedSet<(&'s str, usize)>,
     found: Vec<NameReference>,
 }
@@ -168,14 +171,15 @@ impl<'s> Collector<'s> {
         }
     }
 
-    /// The following references are written within `span`.
+    /// Attributes subsequent references to `owner`, whose source text is at `span`.
     fn enter(&mut self, owner: Owner, span: &Span) {
         self.owner = owner;
         self.owner_span = span.clone();
         self.start = span.start;
     }
 
-    /// As [`Self::enter`], for an owner of which only one key has a location.
+    /// Like [`Self::enter`], but `span` covers only one of the owner's keys, so names are searched
+    /// for in the whole file.
     fn enter_anywhere(&mut self, owner: Owner, span: &Span) {
         self.enter(owner, span);
         if *span != NOWHERE {
@@ -234,7 +238,7 @@ impl<'s> Collector<'s> {
             StepTime::At(window) => self.window(window),
             StepTime::Every { first, .. } => self.time_point(first),
             StepTime::Condition { condition, .. } => self.condition(&condition.condition),
-            StepTime::Mark { .. } => {}
+            StepTime::CoveragePoint { .. } => {}
             StepTime::Request { request, .. } => {
                 if let Some(sender) = &request.from {
                     self.add(ReferenceKind::Sender, sender);
@@ -310,10 +314,13 @@ impl<'s> Collector<'s> {
         if let Some(recovery) = &expect.recovery {
             self.located_window(&recovery.within);
         }
-        // These have no location of their own.
+        // The remaining expectations have no source location of their own.
         self.enter(Owner::Other, &NOWHERE);
         self.start = 0;
-        expect.sometimes.iter().for_each(|mark| self.add(ReferenceKind::Mark, mark));
+        expect
+            .sometimes
+            .iter()
+            .for_each(|coverage_point| self.add(ReferenceKind::CoveragePoint, coverage_point));
         expect.allowed_losses.iter().for_each(|loss| self.add(ReferenceKind::Topic, &loss.topic));
         if let Some(recovery) = &expect.recovery {
             self.selector(&recovery.nodes);
@@ -421,7 +428,8 @@ impl<'s> Collector<'s> {
         observer.into_iter().for_each(|observer| self.selector_as(kind.clone(), observer));
     }
 
-    /// `kind` applies if the whole selector is one name.
+    /// Collects the references in `selector`. If the whole selector is one name, its reference has
+    /// the given `kind`.
     fn selector_as(&mut self, kind: ReferenceKind, selector: &Selector) {
         match selector {
             Selector::Named(NameKind::Node, name) => self.add(kind, name),
@@ -448,7 +456,7 @@ impl<'s> Collector<'s> {
             }
             Selector::Victims { step } => self.add(ReferenceKind::StepWithVictims, step),
             Selector::Peers { step } => self.add(ReferenceKind::StepWithPeers, step),
-            Selector::Marked { step } => self.add(ReferenceKind::StepWithMark, step),
+            Selector::TriggerNode { step } => self.add(ReferenceKind::StepWithPoint, step),
             Selector::Replicas { partition } => self.partition(partition),
             Selector::ServerOf(clients) => self.selector(clients),
             Selector::Union(parts) => parts.iter().for_each(|part| self.selector(part)),

@@ -1,26 +1,27 @@
-//! The verb `roll`: a tool restarts one node after the other. All tools are the same loop, with
-//! other values: choose a node, pass a gate, stop it, start it, wait.
+//! The `roll` action: a rolling restart. Every tool is modelled as the same loop with different
+//! parameters: choose a node, wait for a gate, stop the node, start it, and wait again.
 
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::table_reader::{TableReader, keyword_of, look_up};
 
-/// What a tool waits for, before a stop or after a start. Ready is not in sync.
+/// A condition that a tool waits for before stopping a node or after starting it. A ready node is
+/// not necessarily in sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Gate {
     /// The tool does not wait.
     Nothing,
-    /// A port is open. On a combined node it is that of the controller.
+    /// The node's port is open. On a combined node, this is the controller port.
     Port,
-    /// The broker runs. A controller is ready with or without a quorum.
+    /// The broker is running. A controller is ready with or without a quorum.
     Ready,
     /// No partition would fall below `min.insync.replicas`, and the quorum would keep its majority.
     MinIsr,
     /// No partition is under-replicated.
     Replicated,
-    /// The same, all nodes are ready, and all voters have caught up.
+    /// No partition is under-replicated, all nodes are ready, and all voters have caught up.
     InSync,
 }
 
@@ -32,8 +33,8 @@ pub enum RollOrder {
     Listed,
     /// The reverse order of the selector.
     Reverse,
-    /// Voters before brokers. Among each, nodes that are not ready first, and the active controller
-    /// last. If the gate is closed for one node, it tries the next.
+    /// Voters first, then brokers. Within each group, nodes that are not ready come first and the
+    /// active controller comes last. If the gate blocks one node, the tool tries the next.
     ControllerLast,
 }
 
@@ -43,23 +44,25 @@ pub struct Roll {
     pub tool: String,
     pub order: RollOrder,
     pub gate: Gate,
-    /// From SIGTERM to SIGKILL. `None` for that of the node's container, or else the default.
+    /// The time from SIGTERM to SIGKILL. `None` uses the grace period of the node's container, or
+    /// else `default_grace_period`.
     pub grace_period: Option<Duration>,
     pub default_grace_period: Duration,
     pub wipes: bool,
-    /// From a start to the first look.
+    /// The delay between starting a node and first polling `wait_for`.
     pub sleep: Duration,
     pub wait_for: Gate,
-    /// Between two looks.
+    /// The polling interval.
     pub interval: Duration,
-    /// From the first look on. Then the tool gives up, unless it ignores errors.
+    /// The maximum wait, measured from the first poll. The tool then aborts the roll, unless
+    /// `ignores_errors` is set.
     pub timeout: Option<Duration>,
     pub ignores_errors: bool,
     /// Whether a process that exits is started again during the wait.
     pub restarts_crashed: bool,
 }
 
-/// The first one is the default: an operator who does everything right.
+/// The modelled tools. The default is the first, `runbook`: an operator who follows best practice.
 pub const TOOLS: [&str; 6] = ["runbook", "shell", "statefulset", "strimzi", "cp-ansible", "drain"];
 
 pub(crate) const GATES: [(&str, Gate); 6] = [
@@ -81,8 +84,9 @@ pub(crate) const ORDERS: [(&str, RollOrder); 3] = [
 ];
 
 impl Roll {
-    /// The values of Strimzi 1.2 (`KafkaRoller`), Bitnami's chart 32, cp-ansible 7.9
-    /// (`restart_and_wait.yml`), `kubectl drain` with a budget of one pod, and systemd.
+    /// The default parameters of `tool`. They are taken from Strimzi 1.2 (`KafkaRoller`), version
+    /// 32 of the Bitnami chart, cp-ansible 7.9 (`restart_and_wait.yml`), `kubectl drain` with a
+    /// disruption budget of one pod, and systemd.
     pub fn by(tool: &str) -> Self {
         let seconds = Duration::from_secs;
         let shell = Self {
@@ -111,7 +115,8 @@ impl Roll {
             "shell" => shell,
             "statefulset" => Self { order: RollOrder::Reverse, ..pods },
             "drain" => Self { gate: Gate::Port, ..pods },
-            // After its timeouts, the next reconciliation goes on at the same place.
+            // No timeout is modelled: after one, Strimzi's next reconciliation resumes at the same
+            // node.
             "strimzi" => Self {
                 order: RollOrder::ControllerLast,
                 gate: Gate::MinIsr,
@@ -139,21 +144,32 @@ impl Roll {
 }
 
 pub(crate) fn read(fields: &mut TableReader<'_>) -> Roll {
-    let about = "The tool, which gives the other keys their defaults";
-    let tool = Roll::by(fields.word("by", about, &TOOLS.map(|it| (it, it))).unwrap_or(TOOLS[0]));
-    let mut duration = |key, about| fields.duration(key, about).map(|it| it.value);
+    let description =
+        "The tool that performs the rolling restart. It sets the defaults of the other keys";
+    let tool = Roll::by(
+        fields.word("by", description, &TOOLS.map(|name| (name, name))).unwrap_or(TOOLS[0]),
+    );
+    let mut duration =
+        |key, description| fields.duration(key, description).map(|value| value.value);
     Roll {
-        grace_period: duration("grace-period", "From SIGTERM to SIGKILL").or(tool.grace_period),
-        sleep: duration("sleep", "After each start").unwrap_or(tool.sleep),
-        interval: duration("interval", "Between two looks at a gate").unwrap_or(tool.interval),
-        timeout: duration("timeout", "Gives up waiting for a node after this").or(tool.timeout),
-        order: fields.word("order", "Of the nodes", &ORDERS).unwrap_or(tool.order),
-        gate: fields.word("gate", "What must hold before each stop", &GATES).unwrap_or(tool.gate),
+        grace_period: duration("grace-period", "The time from SIGTERM to SIGKILL")
+            .or(tool.grace_period),
+        sleep: duration("sleep", "The pause after starting each node").unwrap_or(tool.sleep),
+        interval: duration("interval", "The polling interval for `gate` and `wait-for`")
+            .unwrap_or(tool.interval),
+        timeout: duration("timeout", "The maximum time to wait for a node").or(tool.timeout),
+        order: fields
+            .word("order", "The order in which the nodes are restarted", &ORDERS)
+            .unwrap_or(tool.order),
+        gate: fields
+            .word("gate", "The condition to wait for before stopping each node", &GATES)
+            .unwrap_or(tool.gate),
         wait_for: fields
-            .word("wait-for", "What must hold after each start", WAITS)
+            .word("wait-for", "The condition to wait for after starting each node", WAITS)
             .unwrap_or(tool.wait_for),
-        wipes: fields.flag("wipe", "Each node comes back with an empty disk"),
-        ignores_errors: fields.flag("ignore-errors", "Goes on after a `timeout`"),
+        wipes: fields.flag("wipe", "Restart each node with an empty disk"),
+        ignores_errors: fields
+            .flag("ignore-errors", "Continue with the next node after a `timeout`"),
         ..tool
     }
 }

@@ -1,11 +1,11 @@
-//! Errors in a scenario, in the files of a cluster, or in a question about a cluster.
+//! Errors in a scenario, in cluster configuration files, or in a what-if query.
 
 use std::fmt;
 
 use cluster::diagnostic::Diagnostic;
 use report::style::Style;
 
-/// All errors in a scenario, in the files of a cluster or in a question.
+/// All errors found in a scenario, in cluster configuration files or in a what-if query.
 ///
 /// `{}` and `{:?}` both show the full diagnostics, so a test that returns the error with `?` prints
 /// them.
@@ -28,13 +28,13 @@ impl ScenarioError {
     }
 }
 
-/// Formats diagnostics as text. Those about a whole file are shown without a source excerpt.
+/// Formats diagnostics as text. A diagnostic about a whole file is shown without a source excerpt.
 pub fn render_diagnostics(diagnostics: &[Diagnostic], style: &Style) -> String {
-    let render = |one: &Diagnostic| {
-        if one.source.is_empty() {
-            style.error(&one.message, one.help.as_deref())
+    let render = |diagnostic: &Diagnostic| {
+        if diagnostic.source.is_empty() {
+            style.error(&diagnostic.message, diagnostic.help.as_deref())
         } else {
-            crate::render(std::slice::from_ref(one), style.colour)
+            crate::render(std::slice::from_ref(diagnostic), style.colour)
         }
     };
     diagnostics.iter().map(render).collect()

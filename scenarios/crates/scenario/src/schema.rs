@@ -13,14 +13,15 @@ use crate::topic::settings_schema;
 
 /// The committed schema: indented JSON with a trailing newline.
 pub fn to_json_text() -> String {
-    serde_json::to_string_pretty(&schema()).expect("a value is JSON") + "\n"
+    serde_json::to_string_pretty(&schema()).expect("a JSON value can be serialised") + "\n"
 }
 
 pub fn schema() -> Value {
     let mut schema = describe("", |fields| crate::parser::read(fields, None));
     schema["$schema"] = "https://json-schema.org/draft/2020-12/schema".into();
-    schema["title"] = "rehearsal: a scenario".into();
-    schema["description"] = "A cluster, what happens to it, and what is expected".into();
+    schema["title"] = "rehearsal scenario".into();
+    schema["description"] =
+        "A cluster, its clients, a timeline of faults and the expected results".into();
     // Allow any key: real brokers have more settings than are modelled.
     let mut broker_settings = settings_schema(config::broker_keys());
     broker_settings["additionalProperties"] = json!({ "$ref": "#/$defs/setting" });

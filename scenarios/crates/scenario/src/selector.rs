@@ -2,9 +2,9 @@
 //! when a step fires.
 //!
 //! ```text
-//! selector = some { "," some }                      A, B      both
-//! some     = [ (["any"] N | "all") "of" ] these     any 2 of zk-*   a choice that the seed makes
-//! these    = one { "-" one }                        A - B     those of A that are not in B
+//! selector = some { "," some }                      A, B            union
+//! some     = [ (["any"] N | "all") "of" ] these     any 2 of zk-*   random choice, by seed
+//! these    = one { "-" one }                        A - B           set difference
 //! one      = name | pattern | clients | brokers
 //!          | zk.servers | zk.leader | zk.followers | zk.looking | zk.serving
 //!          | controllers | controller.leader | controller.followers | controller.voters
@@ -15,16 +15,16 @@
 //!          | node(name) | ( selector )
 //! ```
 //! `any 2 of host(*)`, or `any 2 of hosts`, chooses hosts and selects all nodes on them. `zone(a)`
-//! are the brokers with `broker.rack=a`; `any 1 of zones` chooses a whole zone.
+//! selects the brokers with `broker.rack=a`; `any 1 of zones` chooses a whole zone.
 //!
-//! `zk.leader as seen by zk-2` is the leader that this node believes in. The same works for
-//! `controller`, `leader(orders-0)` and `isr(orders-0)` `as seen by kafka-2` (or `leader(orders-0,
-//! as seen by kafka-2)`). Without it, the actual state is used. A partition is written as topic,
-//! `-` and number. `followers` are all replicas except the leader. `zk-1`, `zk-2`, … and `kafka-1`,
-//! `kafka-2`, … are aliases of the servers and brokers in the order of the cluster, so that a
-//! scenario can run on different clusters. For the same reason, the words for ZooKeeper servers and
-//! those for KRaft controllers (`controller-1`) select the members of whichever quorum there is.
-//! `node(controller)` is the node of that name, where the name alone would be a keyword.
+//! `zk.leader as seen by zk-2` is the leader according to zk-2. `as seen by` also works for
+//! `controller`, `leader(orders-0)` and `isr(orders-0)`, after or inside the parentheses. Without
+//! it, the actual state is used. A partition is written `topic-number`. `followers` selects all
+//! replicas except the leader. `zk-1`, `zk-2`, … and `kafka-1`, `kafka-2`, … are aliases for the
+//! servers and brokers in cluster order, so that a scenario can run on different clusters. For the
+//! same reason, the ZooKeeper selectors and the KRaft controller selectors (`controller-1`) both
+//! select the members of whichever quorum the cluster has. `node(controller)` selects a node whose
+//! name is also a keyword.
 
 use kafka_wire::id::TopicPartition;
 use serde::{Deserialize, Serialize};
@@ -48,12 +48,13 @@ pub enum Selector {
         pattern: String,
     },
     Servers,
-    /// The same, except in a migration.
+    /// The KRaft counterpart of [`Self::Servers`]. The two only differ during a migration.
     Controllers,
     Brokers,
     Clients,
     Nodes(Vec<String>),
-    /// The nodes with this role. With `seen_by`, the nodes that have it according to those nodes.
+    /// The nodes with this role: according to the `seen_by` nodes if set, otherwise in the actual
+    /// state.
     Role {
         role: Role,
         seen_by: Option<Box<Selector>>,
@@ -68,8 +69,8 @@ pub enum Selector {
     Peers {
         step: String,
     },
-    /// The node whose coverage mark has triggered a step.
-    Marked {
+    /// The node that triggered a step by reaching a coverage point.
+    TriggerNode {
         step: String,
     },
     /// The assigned replicas of this partition.
@@ -92,8 +93,8 @@ pub enum Selector {
     Difference(Box<Selector>, Box<Selector>),
 }
 
-/// The prefix of a word about the quorum. Both mean whichever quorum the cluster has. A migration
-/// has two, so it only allows `zk.`.
+/// The prefix of a quorum keyword, such as `zk.quorum`. Both prefixes refer to whichever quorum the
+/// cluster has. A migrating cluster has two quorums, so only `zk.` is allowed there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum QuorumName {
@@ -115,7 +116,7 @@ pub enum NameKind {
     Host,
 }
 
-/// Whether the name or pattern of a [`NameKind::Host`] is that of a zone.
+/// Whether a [`NameKind::Host`] name or pattern refers to a zone.
 pub fn is_zone(host: &str) -> bool {
     host.starts_with("zone(")
 }
@@ -126,7 +127,7 @@ pub fn is_zone(host: &str) -> bool {
 pub enum Role {
     /// The leader of the ZooKeeper servers or KRaft controllers, if it has a quorum.
     QuorumLeader,
-    /// The same, except in a migration.
+    /// The KRaft counterpart of [`Self::QuorumLeader`]. The two only differ during a migration.
     KRaftLeader,
     Controller,
     PartitionLeader(TopicPartition),
@@ -141,9 +142,9 @@ pub enum Role {
 }
 
 impl Role {
-    /// The nodes with this role, or those that have it according to `seen_by`.
+    /// The nodes with this role: according to `seen_by` if set, otherwise in the actual state.
     fn nodes(&self, seen_by: Option<&str>, cluster: &dyn ClusterQuery) -> Vec<String> {
-        let one = match (self, seen_by) {
+        let holder = match (self, seen_by) {
             (Self::QuorumLeader, None) => cluster.leader(),
             (Self::KRaftLeader, None) => cluster.kraft_leader(),
             (Self::QuorumLeader | Self::KRaftLeader, Some(node)) => cluster.leader_seen_by(node),
@@ -158,7 +159,7 @@ impl Role {
             (Self::Isr(partition), None) => return cluster.isr(partition),
             (Self::Isr(partition), Some(node)) => return cluster.isr_seen_by(partition, node),
         };
-        one.into_iter().collect()
+        holder.into_iter().collect()
     }
 }
 
@@ -197,9 +198,9 @@ impl Selector {
         Self::Victims { step: step.to_owned() }
     }
 
-    /// `marked(step)`
-    pub fn marked(step: &str) -> Self {
-        Self::Marked { step: step.to_owned() }
+    /// `trigger-node(step)`
+    pub fn trigger_node(step: &str) -> Self {
+        Self::TriggerNode { step: step.to_owned() }
     }
 
     /// `controller.observers`
@@ -228,7 +229,7 @@ impl Selector {
         }
     }
 
-    /// Whether any part of it selects by host or zone.
+    /// Whether any part of the selector selects by host or zone.
     pub fn names_hosts(&self) -> bool {
         let mut is_found = false;
         self.map(&mut |part| {
@@ -238,7 +239,7 @@ impl Selector {
         is_found
     }
 
-    /// The names in a list of clients, such as that of `acked(p1, p2)`.
+    /// The names in a client list, such as the arguments of `acked(p1, p2)`.
     pub(crate) fn client_names(&self) -> impl Iterator<Item = &str> {
         let parts = if let Self::Union(parts) = self { parts } else { std::slice::from_ref(self) };
         parts.iter().filter_map(|part| match part {
@@ -302,7 +303,9 @@ impl Selector {
             }
             (Self::Victims { step }, Some(cluster)) => cluster.victims(step),
             (Self::Peers { step }, Some(cluster)) => cluster.peers(step),
-            (Self::Marked { step }, Some(cluster)) => Vec::from_iter(cluster.marked(step)),
+            (Self::TriggerNode { step }, Some(cluster)) => {
+                Vec::from_iter(cluster.trigger_node(step))
+            }
             (Self::ServerOf(clients), Some(cluster)) => {
                 let clients = clients.resolve(cluster).into_iter();
                 clients.filter_map(|client| cluster.server_of(&client)).collect()
@@ -317,7 +320,7 @@ impl Selector {
         nodes
     }
 
-    /// Returns this selector with each part replaced for which `change` returns a selector.
+    /// Returns a copy of this selector, replacing each part for which `change` returns `Some`.
     pub fn map(&self, change: &mut dyn FnMut(&Self) -> Option<Self>) -> Self {
         if let Some(changed) = change(self) {
             return changed;
@@ -374,8 +377,12 @@ pub fn is_pattern(name: &str) -> bool {
 pub(crate) const CODE: &str = "E0201";
 
 /// Reads the selector at `key`.
-pub fn read(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> Option<Selector> {
-    fields.phrase(key, about, CODE, parse_union).map(|selector| selector.value)
+pub fn read(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    description: &str,
+) -> Option<Selector> {
+    fields.phrase(key, description, CODE, parse_union).map(|selector| selector.value)
 }
 
 /// Parses `A, B`.
@@ -401,7 +408,8 @@ fn parse_choice(lexer: &mut Lexer<'_>) -> Parse<Selector> {
         let count = match lexer.peek() {
             "of" => 1,
             number => {
-                let count = number.parse().map_err(|_| lexer.expected("how many", CODE))?;
+                let count =
+                    number.parse().map_err(|_| lexer.expected("a number of nodes", CODE))?;
                 lexer.take_if(number);
                 count
             }
@@ -432,19 +440,19 @@ fn parse_difference(lexer: &mut Lexer<'_>) -> Parse<Selector> {
     Ok(these)
 }
 
-/// Groups of nodes that fail together, after `any N of`, and their patterns.
+/// The keywords for failure domains that can follow `any N of`, with their host patterns.
 const GROUPS: [(&str, &str); 3] = [("hosts", "*"), ("machines", "*"), ("zones", "zone(*)")];
 
 /// The ZooKeeper roles and states that can be selected.
 const ZOOKEEPER_SELECTORS: [&str; 5] =
     ["zk.servers", "zk.leader", "zk.followers", "zk.looking", "zk.serving"];
 
-/// The same for KRaft controllers.
+/// The KRaft controller roles and states that can be selected.
 const CONTROLLER_SELECTORS: [&str; 4] =
     ["controller.leader", "controller.followers", "controller.voters", "controller.observers"];
 
 /// The selectors with an argument in parentheses.
-const SELECTOR_FUNCTIONS: [&str; 14] = [
+pub(crate) const SELECTOR_FUNCTIONS: [&str; 14] = [
     "node",
     "leader",
     "isr",
@@ -454,7 +462,7 @@ const SELECTOR_FUNCTIONS: [&str; 14] = [
     "followers",
     "victims",
     "peers",
-    "marked",
+    "trigger-node",
     "host",
     "zone",
     "server-of",
@@ -491,10 +499,14 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Selector> {
         "clients" => Selector::Clients,
         "brokers" => Selector::Brokers,
         "controller" => Selector::Role { role: Role::Controller, seen_by: parse_seen_by(lexer)? },
-        other if ["zk.", "controller.", "controllers."].iter().any(|it| other.starts_with(it)) => {
+        other
+            if ["zk.", "controller.", "controllers."]
+                .iter()
+                .any(|prefix| other.starts_with(prefix)) =>
+        {
             let known: &[&str] =
                 if other.starts_with("zk.") { &ZOOKEEPER_SELECTORS } else { &CONTROLLER_SELECTORS };
-            let message = format!("`{other}` cannot be selected");
+            let message = format!("unknown selector `{other}`");
             lexer.cx.error("E0205", &name.span, message).suggest(other, known.iter().copied());
             return Err(SyntaxError);
         }
@@ -508,7 +520,7 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Selector> {
 fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
     let selector = match name.value {
         "node" => {
-            let node = lexer.take_name("the name of a node", CODE)?;
+            let node = lexer.take_name("a node name", CODE)?;
             lexer.cx.mention(&node, &node.span);
             Selector::node(&node)
         }
@@ -524,13 +536,13 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
             lexer.cx.mention(&host, &of.span);
             Selector::Named(NameKind::Host, host)
         }
-        "victims" | "peers" | "marked" => {
+        "victims" | "peers" | "trigger-node" => {
             let of = lexer.take_word("a name", CODE)?;
             lexer.cx.mention(&of, &of.span);
             let step = of.to_string();
             match name.value {
                 "victims" => Selector::Victims { step },
-                "marked" => Selector::Marked { step },
+                "trigger-node" => Selector::TriggerNode { step },
                 _ => Selector::Peers { step },
             }
         }
@@ -553,7 +565,11 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
         "replicas" => Selector::Replicas { partition: parse_partition(lexer)? },
         "followers" => Selector::followers(parse_partition(lexer)?),
         other => {
-            let report = lexer.cx.error("E0205", &name.span, format!("there is no `{other}(…)`"));
+            let report = lexer.cx.error(
+                "E0205",
+                &name.span,
+                format!("unknown selector function `{other}(…)`"),
+            );
             report.suggest(other, SELECTOR_FUNCTIONS);
             return Err(SyntaxError);
         }
@@ -578,7 +594,8 @@ pub fn partition_named(name: &Located<&str>, cx: &FileContext) -> Option<TopicPa
         let report = cx.error("E0117", &name.span, format!("`{}` is not a partition", name.value));
         let topic = name.trim_end_matches('-');
         let report = report.label("not a partition");
-        report.help(format!("write the topic, `-` and the number, as in `{topic}-0`"));
+        report
+            .help(format!("write the topic name, `-` and the partition number, as in `{topic}-0`"));
     }
     partition
 }

@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 
 use crate::action::{self, Action, ActionKind, VERBS};
 use crate::condition::{self, StatedCondition};
-use crate::expect::COVERAGE_MARKS;
+use crate::expect::COVERAGE_POINTS;
 use crate::file_context::{Located, Span};
 use crate::request::{self, RequestEntry};
 use crate::table_reader::{TableReader, describe};
@@ -24,7 +24,7 @@ pub struct StepEntry {
     pub action: Action,
     /// The duration (`for`) after which the step is undone.
     pub undo_after: Option<Duration>,
-    /// `best-effort`: it does what it can at that moment, and that may be nothing.
+    /// `best-effort`: the step may have no effect without making the run inconclusive.
     pub is_best_effort: bool,
     pub span: Span,
 }
@@ -40,12 +40,12 @@ impl PartialEq for StepEntry {
     }
 }
 
-/// The id of the step at this position, from 1, unless it has another.
+/// The default id of the step at this position, counting from 1.
 pub fn default_id(number: usize) -> String {
     format!("step-{number}")
 }
 
-/// The time of a step.
+/// The trigger of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepTime {
     /// `at`: once, at a random time within the window. Usually the window is a single point.
@@ -68,9 +68,10 @@ pub enum StepTime {
         /// again.
         times: u64,
     },
-    /// `on`: once, when a node reaches a coverage mark.
-    Mark { name: Located<String>, window: Range<Instant>, after: Duration },
-    /// `request` or `response`: once, when a client sends or gets it.
+    /// `on`: once, when a node reaches a coverage point.
+    CoveragePoint { name: Located<String>, window: Range<Instant>, after: Duration },
+    /// `request` or `response`: once, when a client sends a matching request or is about to receive
+    /// its response.
     Request { request: Located<RequestEntry>, after: Duration },
 }
 
@@ -81,7 +82,7 @@ impl StepTime {
             Self::At(window) => &window.span,
             Self::Every { period, .. } => &period.span,
             Self::Condition { condition, .. } => &condition.text.span,
-            Self::Mark { name, .. } => &name.span,
+            Self::CoveragePoint { name, .. } => &name.span,
             Self::Request { request, .. } => &request.span,
         }
     }
@@ -91,7 +92,7 @@ impl StepTime {
         match self {
             Self::At(window) => Some((&window.from, &window.to)),
             Self::Every { first, .. } => Some((first, first)),
-            Self::Condition { .. } | Self::Mark { .. } | Self::Request { .. } => None,
+            Self::Condition { .. } | Self::CoveragePoint { .. } | Self::Request { .. } => None,
         }
     }
 }
@@ -112,7 +113,7 @@ pub fn schema() -> Json {
         match same {
             Some(group) => {
                 let verbs = group["properties"]["do"]["enum"].as_array_mut();
-                verbs.expect("it was set").push(verb.into());
+                verbs.expect("every group has a list of verbs").push(verb.into());
             }
             None => {
                 step["properties"]["do"]["enum"] = vec![verb].into();
@@ -125,7 +126,7 @@ pub fn schema() -> Json {
 
 /// Reads a step. `number` starts at 1.
 pub fn read(fields: &mut TableReader<'_>, number: usize) -> Option<StepEntry> {
-    let id = fields.text("id", "Its name, for other steps and for expectations");
+    let id = fields.text("id", "The name by which other steps and expectations refer to this step");
     let when = read_when(fields);
     let api = match &when {
         Some(StepTime::Request { request, .. }) => Some(request.api),
@@ -138,14 +139,14 @@ pub fn read(fields: &mut TableReader<'_>, number: usize) -> Option<StepEntry> {
     }
     let is_undone = action.as_ref().is_none_or(|action| action.undo("").is_some());
     let undo_after =
-        if is_undone { fields.duration("for", "Undone after this time") } else { None };
+        if is_undone { fields.duration("for", "Undo the step after this duration") } else { None };
     let ends_by_itself = matches!(action, Some(Action { kind: ActionKind::Request { .. }, .. }));
     if !is_undone && !ends_by_itself && fields.has("for") {
         report_no_undo(fields);
         fields.ignore("for");
     }
-    let about = "Does what it can at that moment; having no effect leaves the run conclusive";
-    let is_best_effort = fields.flag("best-effort", about);
+    let description = "Allow the step to have no effect without making the run inconclusive";
+    let is_best_effort = fields.flag("best-effort", description);
     let span = fields.span.clone();
     let unnamed = || Located { value: default_id(number), span: span.clone() };
     Some(StepEntry {
@@ -166,7 +167,7 @@ pub(crate) fn check(step: &StepEntry, fields: &TableReader<'_>) {
     }
     match &step.when {
         StepTime::Every { period, .. } => _ = check_period(period, fields),
-        StepTime::Mark { name, .. } => _ = known_mark(name.clone(), fields),
+        StepTime::CoveragePoint { name, .. } => _ = known_point(name.clone(), fields),
         StepTime::Request { request, .. } => request::check(request, fields),
         StepTime::At(_) | StepTime::Condition { .. } => {}
     }
@@ -176,44 +177,55 @@ pub(crate) fn check(step: &StepEntry, fields: &TableReader<'_>) {
             if *after > Duration::ZERO {
                 request::report_delay(fields);
             }
-            if let RequestFault::AnswerError(code) = fault {
+            if let RequestFault::ReturnError(code) = fault {
                 let name = fields.locate("error", error::name(code).into_owned());
                 request::error_code(&name, request.api, fields);
             }
         }
-        _ => _ = fields.report_missing("request"),
+        _ => _ = fields.report_missing("request").help("a request fault needs a `request` trigger"),
     }
 }
 
 fn report_no_undo(fields: &TableReader<'_>) {
-    let message = "this cannot be undone, so it has no `for`";
+    let message = "`for` cannot be used with an action that cannot be undone";
     let report = fields.cx.error("E0404", &fields.value_span("for"), message);
-    report.also(&fields.value_span("do"), "this").help("leave `for` out");
+    report.also(&fields.value_span("do"), "cannot be undone").help("remove `for`");
 }
 
-/// `None` if an error was reported.
+/// Checks the period of a repeated step. Returns `None` if an error was reported.
 fn check_period(period: &Located<Duration>, fields: &TableReader<'_>) -> Option<()> {
     if period.value < Duration::from_millis(1) {
-        fields.cx.error("E0105", &period.span, "a step is repeated every 1ms at most");
+        fields.cx.error("E0105", &period.span, "`every` must be at least 1ms");
         return None;
     }
     Some(())
 }
 
 fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
-    let at = fields.time("at", "When: a time, or a window to pick one from", time::window);
-    let every = fields.duration("every", "Repeatedly");
-    let when = fields.text("when", "As soon as this condition is true");
-    let on = fields.text("on", "As soon as a node reaches this coverage mark");
-    let about = "As soon as a client has sent this request";
-    let request = fields.table("request", about, |it| request::read(it, Moment::Request));
-    let about = "Just before a client gets the response to this request";
-    let response = fields.table("response", about, |it| request::read(it, Moment::Response));
-    let about = "The first time of a repeated step, or from when to wait for a mark or request";
-    let starting = fields.time("starting", about, time::time_point);
-    let within = fields.duration("within", "For how long to wait for the mark");
-    let times = fields.number("times", "How often at most", 0..=u64::MAX);
-    let after = fields.duration("after", "This long after the condition, mark or request");
+    let at = fields.time(
+        "at",
+        "Run once at this time, or at a random time in a window such as `15s..18s`",
+        time::window,
+    );
+    let every = fields.duration("every", "Run repeatedly, at this interval");
+    let when = fields.text("when", "Run as soon as this condition is true");
+    let on = fields.text("on", "Run as soon as a node reaches this coverage point");
+    let description = "Run as soon as a client sends a matching request";
+    let request =
+        fields.table("request", description, |table| request::read(table, Moment::Request));
+    let description = "Run just before a client receives the response to a matching request";
+    let response =
+        fields.table("response", description, |table| request::read(table, Moment::Response));
+    let description = "The time of the first repetition, or when to start waiting for a coverage \
+         point or request";
+    let starting = fields.time("starting", description, time::time_point);
+    let within = fields.duration("within", "How long to wait for the coverage point");
+    let times =
+        fields.number("times", "The maximum number of times that the step runs", 0..=u64::MAX);
+    let after = fields.duration(
+        "after",
+        "The delay between the condition, coverage point or request and the action",
+    );
     let first = trigger_key(|key| fields.has(key), fields)?;
     let keys = TimeKeys {
         at,
@@ -229,7 +241,7 @@ fn read_when(fields: &mut TableReader<'_>) -> Option<StepTime> {
     keys.resolve(first, fields)
 }
 
-/// The one key of a step that says when it fires. Reports keys that do not go with it.
+/// Returns the step's single trigger key. Reports keys that are not valid with that trigger.
 pub(crate) fn trigger_key(
     has: impl Fn(&str) -> bool,
     fields: &TableReader<'_>,
@@ -237,16 +249,20 @@ pub(crate) fn trigger_key(
     let keys = ["at", "every", "when", "on", "request", "response"];
     let mut written = keys.into_iter().filter(|key| has(key));
     let Some(first) = written.next() else {
-        let report = fields.cx.error("E0401", &fields.span, "a step needs a time");
-        let report = report.label("no `at`, `every`, `when` or `on` here");
-        report.help("write `at = \"10s\"`, `every = \"10s\"` or `when = \"not zk.quorum\"`");
+        let report = fields.cx.error("E0401", &fields.span, "this step has no trigger");
+        let report = report.label("missing `at`, `every`, `when`, `on`, `request` or `response`");
+        report.help(
+            "add a trigger, such as `at = \"10s\"`, `every = \"10s\"` or `when = \"not \
+             zk.quorum\"`",
+        );
         return None;
     };
     if let Some(second) = written.next() {
-        let message = format!("a step has one time, but this one has `{first}` and `{second}`");
+        let message =
+            format!("a step can only have one trigger, but this step has `{first}` and `{second}`");
         let report = fields.cx.error("E0405", &fields.key_span(second), message);
-        let report = report.label("a second time").also(&fields.key_span(first), "the first");
-        report.help("keep one of them; a repeated step begins at `starting`");
+        let report = report.label("second trigger").also(&fields.key_span(first), "first trigger");
+        report.help("remove one of them; use `starting` to set the first time of a repeated step");
         return None;
     }
     let allowed: &[&str] = match first {
@@ -258,14 +274,17 @@ pub(crate) fn trigger_key(
     };
     for key in ["starting", "times", "after", "within"] {
         if has(key) && !allowed.contains(&key) {
-            let message = format!("a step with `{first}` has no key `{key}`");
-            fields.cx.error("E0101", &fields.key_span(key), message).label("unknown key");
+            let message = format!("`{key}` cannot be used with the trigger `{first}`");
+            fields
+                .cx
+                .error("E0101", &fields.key_span(key), message)
+                .help(format!("remove `{key}`"));
         }
     }
     Some(first)
 }
 
-/// The keys of a step that say when it fires, as they are read or built.
+/// The trigger keys of a step, as parsed or as set by the builder.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TimeKeys {
     pub at: Option<Located<Window>>,
@@ -295,10 +314,10 @@ impl TimeKeys {
             "within" => self.within.is_some(),
             "times" => self.times.is_some(),
             "after" => self.after.is_some(),
-            other => unreachable!("`{other}` does not say when a step fires"),
+            other => unreachable!("`{other}` is not a trigger key"),
         }
     }
-    /// `key` is the result of [`trigger_key`].
+    /// Converts the keys to a trigger. `key` is the result of [`trigger_key`].
     pub fn resolve(self, key: &str, fields: &TableReader<'_>) -> Option<StepTime> {
         let after = self.after.unwrap_or_default();
         Some(match key {
@@ -313,7 +332,7 @@ impl TimeKeys {
             "on" => {
                 let from = fixed_start(self.starting, key, fields)?;
                 let window = from..self.within.map_or(Instant::NEVER, |within| from + within);
-                StepTime::Mark { name: known_mark(self.on?, fields)?, window, after }
+                StepTime::CoveragePoint { name: known_point(self.on?, fields)?, window, after }
             }
             "request" | "response" => {
                 let mut request = self.request?;
@@ -327,7 +346,7 @@ impl TimeKeys {
     }
 }
 
-/// From when a step with this key waits.
+/// The time at which a step with this trigger key starts waiting. It must be an absolute time.
 fn fixed_start(
     starting: Option<Located<TimePoint>>,
     key: &str,
@@ -335,18 +354,21 @@ fn fixed_start(
 ) -> Option<Instant> {
     let Some(point) = starting else { return Some(Instant::ZERO) };
     if point.anchor != Anchor::Start {
-        let message = format!("a step with `{key}` begins to wait at a fixed time");
-        fields.cx.error("E0405", &point.span, message).help("as in `starting = \"10s\"`");
+        let message = format!("with `{key}`, `starting` must be an absolute time");
+        fields
+            .cx
+            .error("E0405", &point.span, message)
+            .help("use a time since the start of the run, such as `starting = \"10s\"`");
         return None;
     }
     Some(Instant::from_micros(point.at(0)))
 }
 
-fn known_mark(name: Located<String>, fields: &TableReader<'_>) -> Option<Located<String>> {
-    if COVERAGE_MARKS.contains(&name.as_str()) {
+fn known_point(name: Located<String>, fields: &TableReader<'_>) -> Option<Located<String>> {
+    if COVERAGE_POINTS.contains(&name.as_str()) {
         return Some(name);
     }
-    let message = format!("`{}` is not a coverage mark", name.value);
-    fields.cx.error("E0106", &name.span, message).suggest(&name, COVERAGE_MARKS);
+    let message = format!("unknown coverage point `{}`", name.value);
+    fields.cx.error("E0106", &name.span, message).suggest(&name, COVERAGE_POINTS);
     None
 }

@@ -10,17 +10,18 @@ use machine::SortedMap;
 pub struct StepTimes<'s> {
     /// The end of the run, in µs.
     pub end: u64,
-    script: &'s Scenario,
+    scenario: &'s Scenario,
     steps: SortedMap<&'s str, (u64, u64)>,
 }
 
 impl<'s> StepTimes<'s> {
-    pub fn new(script: &'s Scenario) -> Self {
-        let mut times = Self { end: script.duration.as_micros(), script, steps: SortedMap::new() };
+    pub fn new(scenario: &'s Scenario) -> Self {
+        let mut times =
+            Self { end: scenario.duration.as_micros(), scenario, steps: SortedMap::new() };
         // Each iteration resolves steps that are relative to those resolved before.
         loop {
             let before = times.steps.len();
-            for step in &script.steps {
+            for step in &scenario.steps {
                 let Some((from, to)) = step.when.first_window() else { continue };
                 if let (Some(from), Some(to)) = (times.range(from), times.range(to)) {
                     times.steps.entry(&step.id).or_insert((from.0, to.1));
@@ -59,17 +60,17 @@ impl<'s> StepTimes<'s> {
         }
     }
 
-    /// Whether `one` never fires before the first firing of `other`: its time is later, or relative
-    /// to `other`.
-    pub fn is_later(&self, one: &StepEntry, other: &StepEntry) -> bool {
-        let times = self.first_firing(&one.id).zip(self.first_firing(&other.id));
-        times.is_some_and(|(one, other)| other.1 < one.0) || self.depends_on(one, other)
+    /// Whether `step` always fires after the first firing of `other`, because its time is later or
+    /// is relative to `other`.
+    pub fn is_later(&self, step: &StepEntry, other: &StepEntry) -> bool {
+        let times = self.first_firing(&step.id).zip(self.first_firing(&other.id));
+        times.is_some_and(|(own, earlier)| earlier.1 < own.0) || self.depends_on(step, other)
     }
 
-    /// Whether the time of `one` is relative to `other`, directly or through other steps.
-    fn depends_on(&self, one: &StepEntry, other: &StepEntry) -> bool {
-        let mut at = one;
-        for _ in 0..self.script.steps.len() {
+    /// Whether the time of `step` is relative to `other`, directly or through other steps.
+    fn depends_on(&self, step: &StepEntry, other: &StepEntry) -> bool {
+        let mut at = step;
+        for _ in 0..self.scenario.steps.len() {
             let Some((from, _)) = at.when.first_window() else { return false };
             let Anchor::Step(name) = &from.anchor else { return false };
             if from.offset <= 0 {
@@ -78,7 +79,7 @@ impl<'s> StepTimes<'s> {
             if *name == other.id.value {
                 return true;
             }
-            let Some(next) = self.script.step(name) else { return false };
+            let Some(next) = self.scenario.step(name) else { return false };
             at = next;
         }
         false
@@ -88,11 +89,11 @@ impl<'s> StepTimes<'s> {
     /// one, and that of the last to the first. Empty if there is no cycle.
     pub fn dependency_cycle(&self, step: &'s StepEntry) -> Vec<&'s StepEntry> {
         let mut cycle = vec![step];
-        while cycle.len() <= self.script.steps.len() {
-            let at = cycle.last().expect("it begins with the step itself");
+        while cycle.len() <= self.scenario.steps.len() {
+            let at = cycle.last().expect("the cycle starts with the step itself");
             let Some((from, to)) = at.when.first_window() else { return Vec::new() };
             let unknown = [from, to].into_iter().find_map(|point| match &point.anchor {
-                Anchor::Step(name) if self.first_firing(name).is_none() => self.script.step(name),
+                Anchor::Step(name) if self.first_firing(name).is_none() => self.scenario.step(name),
                 _ => None,
             });
             let Some(next) = unknown else { return Vec::new() };

@@ -37,8 +37,8 @@ pub struct TableReader<'a> {
     schema: Option<Json>,
 }
 
-/// Generates the JSON schema of a table from the keys that `read` requests. `source` is the table
-/// that it reads.
+/// Generates the JSON schema of a table from the keys that `read` requests. `source` is the TOML
+/// text that `read` is run on.
 pub fn describe<T>(source: &str, read: impl FnOnce(&mut TableReader<'_>) -> T) -> Json {
     let cx = FileContext::new("", source);
     let document = cx.parse_toml(source);
@@ -50,7 +50,7 @@ pub fn describe<T>(source: &str, read: impl FnOnce(&mut TableReader<'_>) -> T) -
         "properties": Map::new(),
     }));
     read(&mut reader);
-    reader.schema.expect("it was just set")
+    reader.schema.expect("the schema was set above")
 }
 
 /// Formats a TOML string.
@@ -59,7 +59,8 @@ pub fn toml_string(text: &str) -> String {
     serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007F")
 }
 
-/// The value of a keyword at `key`. Reports any other word with the error `code`.
+/// Looks up the keyword `text`, which is the value of `key`. Reports an unknown keyword with the
+/// error `code`.
 pub fn look_up<T: Clone>(
     text: &Located<String>,
     key: &str,
@@ -69,13 +70,13 @@ pub fn look_up<T: Clone>(
 ) -> Option<T> {
     let found = words.iter().find(|(word, _)| *word == text.as_str());
     if found.is_none() {
-        let message = format!("`{key}` cannot be `{}`", text.value);
+        let message = format!("invalid value `{}` for `{key}`", text.value);
         cx.error(code, &text.span, message).suggest(text, words.iter().map(|(word, _)| *word));
     }
     found.map(|(_, value)| value.clone())
 }
 
-/// The keyword of a value, in a table of keywords.
+/// Reverse lookup: returns the keyword for `value`.
 pub fn keyword_of<T: PartialEq>(words: &[(&'static str, T)], value: &T) -> &'static str {
     words.iter().find(|(_, known)| known == value).expect("every value has a keyword").0
 }
@@ -96,9 +97,9 @@ impl<'a> TableReader<'a> {
         Self { cx, table, span, name, keys, is_open: false, schema: None }
     }
 
-    /// Runs the checks of a table on a value that was built or edited instead of read. `span`
-    /// stands for all of its keys, and `subject` is its kind and name, for diagnostics without a
-    /// location. Without a subject, it is the cluster.
+    /// Runs a table's validation on a value that was built or edited in code rather than parsed.
+    /// `span` is used as the location of every key. `subject` is the value's kind and name, which
+    /// prefix diagnostics without a location; `None` means the `[cluster]` table.
     pub fn check_value(
         cx: &FileContext,
         span: &Span,
@@ -106,8 +107,9 @@ impl<'a> TableReader<'a> {
         check: impl FnOnce(&TableReader<'_>),
     ) {
         let no_keys = DeTable::new();
-        let name = if subject.is_some() { "it" } else { "[cluster]" };
-        let fields = TableReader::new(cx, &no_keys, span.clone(), name);
+        let name =
+            subject.map_or_else(|| "[cluster]".to_owned(), |(kind, _)| format!("this {kind}"));
+        let fields = TableReader::new(cx, &no_keys, span.clone(), &name);
         match subject {
             Some((kind, name)) => cx.about(|| format!("{kind} `{name}`"), || check(&fields)),
             None => check(&fields),
@@ -153,13 +155,13 @@ impl<'a> TableReader<'a> {
     pub fn value(
         &mut self,
         key: Key,
-        about: &str,
+        description: &str,
         schema: impl FnOnce() -> Json,
     ) -> Option<Value<'a>> {
         self.keys.push(key);
         if let Some(table) = &mut self.schema {
             let mut schema = schema();
-            schema["description"] = about.into();
+            schema["description"] = description.into();
             table["properties"][key] = schema;
         }
         self.table.get(key)
@@ -180,7 +182,7 @@ impl<'a> TableReader<'a> {
         self.table.contains_key(key)
     }
 
-    /// Whether `key` is the only key of the table.
+    /// Whether the table contains at least one of `keys`, and no other key.
     pub fn has_only(&self, keys: &[&str]) -> bool {
         let found = keys.iter().filter(|key| self.has(key)).count();
         found > 0 && self.table.len() == found
@@ -189,7 +191,7 @@ impl<'a> TableReader<'a> {
     /// Reports an error if `key` is missing. `help` describes what to write.
     pub fn require(&mut self, key: Key, help: &str) {
         if let Some(schema) = &mut self.schema {
-            schema["required"].as_array_mut().expect("it is a list").push(key.into());
+            schema["required"].as_array_mut().expect("`required` is an array").push(key.into());
         }
         if !self.has(key) {
             let report = self.report_missing(key);
@@ -201,44 +203,45 @@ impl<'a> TableReader<'a> {
 
     /// Reports that `key` is missing.
     pub fn report_missing(&self, key: &str) -> DiagnosticBuilder<'a> {
-        let message = format!("{} needs `{key}`", self.name);
-        self.cx.error("E0102", &self.span, message).label(format!("no `{key}` here"))
+        let message = format!("missing key `{key}` in {}", self.name);
+        self.cx.error("E0102", &self.span, message).label(format!("`{key}` is required"))
     }
 
-    /// Reports two keys that exclude each other.
-    pub fn not_both(&self, one: &str, other: &str) {
-        self.not_both_set((one, self.has(one)), (other, self.has(other)));
+    /// Reports an error if both of two mutually exclusive keys are present.
+    pub fn not_both(&self, key: &str, other: &str) {
+        self.not_both_set((key, self.has(key)), (other, self.has(other)));
     }
 
-    /// As [`Self::not_both`], for keys that come with whether they are set.
-    pub fn not_both_set(&self, (one, has_one): (&str, bool), (other, has_other): (&str, bool)) {
-        if has_one && has_other {
-            let message = format!("{} has `{one}` or `{other}`, not both", self.name);
+    /// Like [`Self::not_both`], but the caller says whether each key is set.
+    pub fn not_both_set(&self, (key, has_key): (&str, bool), (other, has_other): (&str, bool)) {
+        if has_key && has_other {
+            let message = format!("`{key}` and `{other}` cannot both be set in {}", self.name);
             let report = self.cx.error("E0403", &self.key_span(other), message);
-            report.also(&self.key_span(one), "the other one");
+            report.also(&self.key_span(key), "conflicts with this key").help("remove one of them");
         }
     }
 
-    /// Reports a key that this table cannot have, if a built value sets it.
+    /// Reports `key` as unknown if `is_set`. Used for values that were built in code.
     pub fn reject_key(&self, key: &str, is_set: bool) {
         if is_set {
             self.cx.error(
                 "E0101",
                 &self.key_span(key),
-                format!("{} has no key `{key}`", self.name),
+                format!("unknown key `{key}` in {}", self.name),
             );
         }
     }
 
-    /// Adds to the schema that one of these keys is required. The caller must report a missing one.
+    /// Marks in the schema that one of these keys is required. The caller must report an error if
+    /// none is present.
     pub fn needs_one_of(&mut self, keys: &[&str]) {
         if let Some(schema) = &mut self.schema {
             schema["anyOf"] = keys.iter().map(|key| json!({ "required": [key] })).collect();
         }
     }
 
-    pub fn text(&mut self, key: Key, about: &str) -> Option<Located<String>> {
-        let value = self.value(key, about, string)?;
+    pub fn text(&mut self, key: Key, description: &str) -> Option<Located<String>> {
+        let value = self.value(key, description, string)?;
         text(value, &format!("`{key}`"), self.cx)
     }
 
@@ -253,9 +256,9 @@ impl<'a> TableReader<'a> {
     }
 
     /// The string at `key`, which is required.
-    pub fn required_text(&mut self, key: Key, about: &str) -> Option<Located<String>> {
-        self.require(key, "");
-        self.text(key, about)
+    pub fn required_text(&mut self, key: Key, description: &str) -> Option<Located<String>> {
+        self.require(key, &format!("add `{key} = \"…\"`. {description}"));
+        self.text(key, description)
     }
 
     /// Parses an expression in a string. `code` is the error code for unexpected tokens after its
@@ -263,44 +266,51 @@ impl<'a> TableReader<'a> {
     pub fn phrase<T>(
         &mut self,
         key: Key,
-        about: &str,
+        description: &str,
         code: &'static str,
         read: Grammar<T>,
     ) -> Option<Located<T>> {
-        let text = self.text(key, about)?;
+        let text = self.text(key, description)?;
         let value = parse_text(&text, self.cx, code, read)?;
         Some(Located { value, span: text.span })
     }
 
     /// Parses a time expression.
-    pub fn time<T>(&mut self, key: Key, about: &str, read: Grammar<T>) -> Option<Located<T>> {
-        self.phrase(key, about, time::CODE, read)
+    pub fn time<T>(&mut self, key: Key, description: &str, read: Grammar<T>) -> Option<Located<T>> {
+        self.phrase(key, description, time::CODE, read)
     }
 
     /// Parses a duration such as `1500ms`.
-    pub fn duration(&mut self, key: Key, about: &str) -> Option<Located<Duration>> {
+    pub fn duration(&mut self, key: Key, description: &str) -> Option<Located<Duration>> {
         let pattern = r"^\s*[0-9]+(\.[0-9]{1,6})?(us|µs|ms|s|m|min|h)\s*$";
-        let value = self.value(key, about, || json!({ "type": "string", "pattern": pattern }))?;
+        let value =
+            self.value(key, description, || json!({ "type": "string", "pattern": pattern }))?;
         let text = text(value, &format!("`{key}`"), self.cx)?;
         let value = parse_text(&text, self.cx, time::CODE, time::duration)?;
         Some(Located { value, span: text.span })
     }
 
-    /// Reads one of these words.
-    pub fn word<T: Clone>(&mut self, key: Key, about: &str, words: &[(&str, T)]) -> Option<T> {
-        self.one_of(key, about, "E0106", words)
+    /// Reads one of the keywords in `words`.
+    pub fn word<T: Clone>(
+        &mut self,
+        key: Key,
+        description: &str,
+        words: &[(&str, T)],
+    ) -> Option<T> {
+        self.one_of(key, description, "E0106", words)
     }
 
-    /// Reads one of these words. `code` is the error code for any other value.
+    /// Reads one of the keywords in `words`. Reports any other value with the error `code`.
     pub fn one_of<T: Clone>(
         &mut self,
         key: Key,
-        about: &str,
+        description: &str,
         code: &'static str,
         words: &[(&str, T)],
     ) -> Option<T> {
         let names = || words.iter().map(|(word, _)| *word);
-        let value = self.value(key, about, || json!({ "enum": names().collect::<Vec<_>>() }))?;
+        let value =
+            self.value(key, description, || json!({ "enum": names().collect::<Vec<_>>() }))?;
         let text = text(value, &format!("`{key}`"), self.cx)?;
         look_up(&text, key, code, words, self.cx)
     }
@@ -309,18 +319,18 @@ impl<'a> TableReader<'a> {
     pub fn number<T: TryFrom<u64>>(
         &mut self,
         key: Key,
-        about: &str,
+        description: &str,
         range: RangeInclusive<u64>,
     ) -> Option<T> {
         let min = *range.start();
         let max = *range.end();
-        let value = self.value(key, about, || match max {
+        let value = self.value(key, description, || match max {
             u64::MAX => json!({ "type": "integer", "minimum": min }),
             max => json!({ "type": "integer", "minimum": min, "maximum": max }),
         })?;
         let found = number(value, &format!("`{key}`"), self.cx)?;
         if !range.contains(&found) {
-            self.report_out_of_range(key, &range).help(about);
+            self.report_out_of_range(key, &range).help(description);
             return None;
         }
         narrow(found, value, &format!("`{key}`"), self.cx)
@@ -347,21 +357,22 @@ impl<'a> TableReader<'a> {
         self.cx.error("E0105", &self.value_span(key), message)
     }
 
-    /// The location of the string at `key` without its quotes, or else as [`Self::value_span`].
+    /// The location of the string at `key`, without its quotes. Falls back to [`Self::value_span`]
+    /// if the value is not a string.
     pub fn text_span(&self, key: &str) -> Span {
         let string = self.table.get(key).filter(|value| value.get_ref().is_str());
         let text = string.and_then(|value| text(value, key, self.cx));
         text.map_or_else(|| self.value_span(key), |text| text.span)
     }
 
-    /// `value` with the location of `key`.
+    /// Attaches the location of `key` to `value`.
     pub fn locate<T>(&self, key: &str, value: T) -> Located<T> {
         Located { value, span: self.text_span(key) }
     }
 
     /// Reads a boolean; `false` if the key is missing.
-    pub fn flag(&mut self, key: Key, about: &str) -> bool {
-        let value = self.value(key, about, || json!({ "type": "boolean" }));
+    pub fn flag(&mut self, key: Key, description: &str) -> bool {
+        let value = self.value(key, description, || json!({ "type": "boolean" }));
         value.is_some_and(|value| match value.get_ref() {
             DeValue::Boolean(flag) => *flag,
             _ => {
@@ -371,17 +382,20 @@ impl<'a> TableReader<'a> {
         })
     }
 
-    /// A table of hosts or zones, each with the names or patterns of its nodes.
+    /// Reads a table that maps each host or zone to node names or patterns.
     pub fn node_lists(
         &mut self,
         key: Key,
         what: &str,
-        about: &str,
+        description: &str,
     ) -> Vec<(Located<String>, Vec<Located<String>>)> {
         let cx = self.cx;
         let nodes = json!({ "type": "array", "items": { "type": "string" } });
-        let lists =
-            self.value(key, about, || json!({ "type": "object", "additionalProperties": nodes }));
+        let lists = self.value(
+            key,
+            description,
+            || json!({ "type": "object", "additionalProperties": nodes }),
+        );
         let lists = lists.map(|value| entries(value, &format!("[{key}]"), cx)).unwrap_or_default();
         let read = |(name, value): (Located<&str>, Value<'_>)| {
             let nodes = list(value, &format!("{what} `{}`", name.value), cx).into_iter();
@@ -392,9 +406,9 @@ impl<'a> TableReader<'a> {
     }
 
     /// Reads an array of strings.
-    pub fn texts(&mut self, key: Key, about: &str) -> Vec<Located<String>> {
-        let each = |value| text(value, &format!("each of `{key}`"), self.cx);
-        self.list(key, about, string, each).into_iter().flatten().collect()
+    pub fn texts(&mut self, key: Key, description: &str) -> Vec<Located<String>> {
+        let each = |value| text(value, &format!("each entry of `{key}`"), self.cx);
+        self.list(key, description, string, each).into_iter().flatten().collect()
     }
 
     /// Reads the elements of an array; empty if the key is missing. Elements that `read` cannot
@@ -402,11 +416,11 @@ impl<'a> TableReader<'a> {
     pub fn list<T>(
         &mut self,
         key: Key,
-        about: &str,
+        description: &str,
         items: impl FnOnce() -> Json,
         read: impl Fn(Value<'a>) -> Option<T>,
     ) -> Vec<Option<T>> {
-        let value = self.value(key, about, || array(items()));
+        let value = self.value(key, description, || array(items()));
         let values = value.map(|value| list(value, &format!("`{key}`"), self.cx));
         values.unwrap_or_default().into_iter().map(read).collect()
     }
@@ -415,23 +429,23 @@ impl<'a> TableReader<'a> {
     pub fn tables<T>(
         &mut self,
         key: Key,
-        about: &str,
+        description: &str,
         read: impl Fn(&mut TableReader<'_>) -> Option<T>,
     ) -> Vec<Option<T>> {
         let cx = self.cx;
-        let name = format!("each of `{key}`");
+        let name = format!("this entry of `{key}`");
         let each = |value| TableReader::read(value, &name, cx, &read);
-        self.list(key, about, || describe("", &read), each)
+        self.list(key, description, || describe("", &read), each)
     }
 
     /// Reads the table at `key`.
     pub fn table<T>(
         &mut self,
         key: Key,
-        about: &str,
+        description: &str,
         read: impl Fn(&mut TableReader<'_>) -> Option<T>,
     ) -> Option<T> {
-        let value = self.value(key, about, || describe("", &read))?;
+        let value = self.value(key, description, || describe("", &read))?;
         TableReader::read(value, &format!("`{key}`"), self.cx, read)
     }
 
@@ -443,7 +457,7 @@ impl<'a> TableReader<'a> {
             if self.keys.iter().any(|read| key.get_ref() == *read) {
                 continue;
             }
-            let message = format!("{} has no key `{}`", self.name, key.get_ref());
+            let message = format!("unknown key `{}` in {}", key.get_ref(), self.name);
             let report = self.cx.error("E0101", &key.span(), message).label("unknown key");
             report.suggest(key.get_ref(), self.keys.iter().copied());
         }
@@ -453,7 +467,7 @@ impl<'a> TableReader<'a> {
 /// Returns a string with the location of its content. Reports any other type.
 pub fn text(value: Value<'_>, what: &str, cx: &FileContext) -> Option<Located<String>> {
     let Some(text) = value.get_ref().as_str() else {
-        report_wrong_type(cx, value, what, "a string");
+        report_wrong_type(cx, value, what, "a quoted string");
         return None;
     };
     let outer = value.span();
@@ -469,21 +483,21 @@ pub fn text(value: Value<'_>, what: &str, cx: &FileContext) -> Option<Located<St
 pub fn number(value: Value<'_>, what: &str, cx: &FileContext) -> Option<u64> {
     let found = integer(value).and_then(|number| u64::try_from(number).ok());
     if found.is_none() {
-        report_wrong_type(cx, value, what, "a whole number, 0 or more");
+        report_wrong_type(cx, value, what, "a non-negative integer");
     }
     found
 }
 
-/// As [`number`], for an id or an index of Kafka's protocol.
+/// Like [`number`], for an id or index that is an `int32` in the Kafka protocol.
 pub fn int32(value: Value<'_>, what: &str, cx: &FileContext) -> Option<i32> {
     narrow(number(value, what, cx)?, value, what, cx)
 }
 
-/// Reports a number that does not fit its type.
+/// Converts a number to `T`, and reports an error if it does not fit.
 fn narrow<T: TryFrom<u64>>(number: u64, at: Value<'_>, what: &str, cx: &FileContext) -> Option<T> {
     let narrowed = T::try_from(number).ok();
     if narrowed.is_none() {
-        let help = format!("it must fit into {} bits", 8 * size_of::<T>());
+        let help = format!("use a value that fits in {} bits", 8 * size_of::<T>());
         cx.error("E0105", &at.span(), format!("{what} is too large")).help(help);
     }
     narrowed
@@ -529,7 +543,7 @@ fn report_wrong_type(cx: &FileContext, value: Value<'_>, what: &str, wanted: &st
         DeValue::Integer(digits) if digits.as_str().starts_with('-') => "a negative number",
         DeValue::Integer(_) => "a number",
         DeValue::Float(_) => "a number with a decimal point",
-        DeValue::Boolean(_) => "true or false",
+        DeValue::Boolean(_) => "a boolean",
         DeValue::Datetime(_) => "a date",
         DeValue::Array(_) => "an array",
         DeValue::Table(_) => "a table",
@@ -560,6 +574,7 @@ pub fn settings(
                 }
                 DeValue::Boolean(flag) => Some(flags[usize::from(*flag)].to_string()),
                 DeValue::Integer(_) => integer(value).map(|number| number.to_string()),
+                DeValue::Float(number) => Some(number.as_str().to_owned()),
                 _ => text(value, &format!("`{}`", name.value), cx).map(|text| text.value),
             };
             check(&name, value);

@@ -7,7 +7,7 @@ use cluster::Cluster;
 use import::{ImportOptions, import_files_with};
 
 use crate::cluster_section::{ClusterSection, ServerSource};
-use crate::platform::Platform;
+use crate::kafka_variant::KafkaVariant;
 use crate::{Scenario, ScenarioError};
 
 /// The cluster a scenario runs on.
@@ -69,25 +69,26 @@ impl TargetCluster {
     ///
     /// # Errors
     /// The files are invalid, or the scenario refers to something that this cluster does not have.
-    pub fn resolve(&self, script: &Scenario) -> Result<Cluster, ScenarioError> {
-        self.resolve_with(script, &ImportOptions::default())
+    pub fn resolve(&self, scenario: &Scenario) -> Result<Cluster, ScenarioError> {
+        self.resolve_with(scenario, &ImportOptions::default())
     }
 
-    /// As [`TargetCluster::resolve`]. The options also apply to files that the scenario names.
+    /// Like [`TargetCluster::resolve`], with import options. The options also apply to files that
+    /// the scenario names.
     ///
     /// # Errors
     /// The errors of [`TargetCluster::resolve`], or there is no node with the requested name.
     pub fn resolve_with(
         &self,
-        script: &Scenario,
+        scenario: &Scenario,
         options: &ImportOptions,
     ) -> Result<Cluster, ScenarioError> {
         let imported = match self {
             Self::Cluster(cluster) => Some((**cluster).clone()),
             Self::Files(files) => Some(import_files_with(files, options)?),
             Self::FromScenario => {
-                let files = cluster_files(&script.cluster_section, &script.source.file);
-                let options = import_options(&script.cluster_section, options);
+                let files = cluster_files(&scenario.cluster_section, &scenario.source.file);
+                let options = import_options(&scenario.cluster_section, options);
                 match files.as_slice() {
                     [] => None,
                     files => Some(import_files_with(files, &options)?),
@@ -95,26 +96,27 @@ impl TargetCluster {
             }
         };
         let cluster =
-            script.build_cluster(imported).ok_or_else(|| no_files(&script.source.file))?;
-        let problems = script.check(&cluster);
+            scenario.build_cluster(imported).ok_or_else(|| no_files(&scenario.source.file))?;
+        let problems = scenario.check(&cluster);
         if problems.is_empty() { Ok(cluster) } else { Err(problems.into()) }
     }
 }
 
-/// The scenario with its cluster moved to `platform`. `cluster` is the one it would run on.
+/// Converts the scenario to run on `kafka_variant`. `cluster` is the cluster that the scenario
+/// would otherwise run on.
 ///
 /// # Errors
-/// The scenario needs something that the platform does not have.
-pub fn move_to_platform(
-    script: &Scenario,
+/// The scenario needs a feature that this Kafka version or mode does not have.
+pub fn move_to_variant(
+    scenario: &Scenario,
     cluster: &Cluster,
-    platform: Platform,
+    kafka_variant: KafkaVariant,
 ) -> Result<Scenario, ScenarioError> {
-    if Platform::of(cluster).map_or(!platform.is_kraft, |own| own == platform) {
-        return Ok(script.clone());
+    if KafkaVariant::of(cluster).map_or(!kafka_variant.is_kraft, |own| own == kafka_variant) {
+        return Ok(scenario.clone());
     }
-    let mut moved = Scenario { fingerprint: None, ..script.clone() };
-    moved.cluster_section.platform = Some(platform);
+    let mut moved = Scenario { fingerprint: None, ..scenario.clone() };
+    moved.cluster_section.kafka_variant = Some(kafka_variant);
     TargetCluster::from(cluster).resolve(&moved)?;
     Ok(moved)
 }
@@ -122,11 +124,11 @@ pub fn move_to_platform(
 /// The files from which the `[cluster]` table of `scenario` is imported.
 pub fn cluster_files(section: &ClusterSection, scenario: &str) -> Vec<PathBuf> {
     let ServerSource::Files(files) = &section.source else { return Vec::new() };
-    let folder = Path::new(scenario).parent().unwrap_or(Path::new(""));
-    files.iter().map(|file| folder.join(&file.value)).collect()
+    let directory = Path::new(scenario).parent().unwrap_or(Path::new(""));
+    files.iter().map(|file| directory.join(&file.value)).collect()
 }
 
-/// The options for the files of a `[cluster]` table. Those of the caller take precedence.
+/// The import options of a `[cluster]` table, overridden by the options in `given`.
 pub fn import_options(section: &ClusterSection, given: &ImportOptions) -> ImportOptions {
     let of_section = || section.only.as_ref().map(|node| node.value.clone());
     let variables = section.variables.iter().map(|(name, text)| (name.clone(), text.value.clone()));

@@ -35,7 +35,7 @@ impl From<Duration> for TimeSpan {
     }
 }
 
-/// The reference of a point in time.
+/// The event that a point in time is relative to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Anchor {
@@ -74,7 +74,8 @@ impl TimePoint {
         Self { anchor: self.anchor.clone(), offset: self.offset.saturating_add(micros(span)) }
     }
 
-    /// The time in µs if the anchor is at `anchor` µs, but not before the start.
+    /// The time in µs, given that the anchor is at `anchor` µs. The result is clamped to the start
+    /// of the run.
     pub fn at(&self, anchor: u64) -> u64 {
         anchor.saturating_add_signed(self.offset)
     }
@@ -154,7 +155,7 @@ impl fmt::Display for Window {
     }
 }
 
-/// The minimum and maximum length of a duration.
+/// A range of durations, with optional lower and upper bounds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DurationRange {
     pub min: Option<Duration>,
@@ -164,8 +165,10 @@ pub struct DurationRange {
 impl DurationRange {
     pub(crate) fn check(self, span: &Span, cx: &FileContext) {
         if self.min.zip(self.max).is_some_and(|(min, max)| min > max) {
-            let message = "the shortest duration is longer than the longest";
-            cx.error("E0507", span, message).label("upside down");
+            let message = "the minimum duration is greater than the maximum";
+            cx.error("E0507", span, message)
+                .label("reversed range")
+                .help("write the shorter duration first, as in `2s..5s`");
         }
     }
 }
@@ -257,12 +260,14 @@ fn duration_named(word: &Located<&str>, cx: &FileContext) -> Parse<Duration> {
 fn report_bad_duration(written: &str, span: &Span, cx: &FileContext) {
     let report = cx.error("E0104", span, format!("`{written}` is not a duration"));
     let report = report.label("not a duration");
-    report.help("write a number with its unit: `us`, `ms`, `s`, `m` or `h`, as in `1500ms`");
+    report.help(
+        "write a number directly followed by a unit (`us`, `ms`, `s`, `m` or `h`), as in `1500ms`",
+    );
 }
 
 /// Parses `10s`, `start + 3s`, `end`, `zk-down`, `zk-down + 2s` or `end - 5s`.
 pub fn time_point(lexer: &mut Lexer<'_>) -> Parse<TimePoint> {
-    let word = lexer.take_word("a time or a step", CODE)?;
+    let word = lexer.take_word("a time such as `10s`, or a step id", CODE)?;
     let anchor = match word.value {
         "start" => Anchor::Start,
         "end" => Anchor::End,

@@ -1,7 +1,7 @@
 //! Validates the times of a scenario: nothing after its end, no window that ends before it begins,
 //! and no quorum expected after the loss of a majority.
 //!
-//! Valid but unlikely times are reported by [`crate::lint`].
+//! Times that are valid but probably unintended are reported by [`crate::lint`].
 
 use crate::Scenario;
 use crate::action::ActionKind;
@@ -17,15 +17,15 @@ use crate::time::Window;
 use machine::SortedSet;
 
 /// Checks the times of all steps and expectations.
-pub fn check(script: &Scenario, cx: &FileContext) {
-    let checker = TimeChecker { script, times: &StepTimes::new(script), cx };
-    script.steps.iter().for_each(|step| checker.check_step(step));
+pub fn check(scenario: &Scenario, cx: &FileContext) {
+    let checker = TimeChecker { scenario, times: &StepTimes::new(scenario), cx };
+    scenario.steps.iter().for_each(|step| checker.check_step(step));
     checker.check_expectations();
     checker.check_lost_quorum();
 }
 
 struct TimeChecker<'s> {
-    script: &'s Scenario,
+    scenario: &'s Scenario,
     times: &'s StepTimes<'s>,
     cx: &'s FileContext,
 }
@@ -35,12 +35,15 @@ impl<'s> TimeChecker<'s> {
         // If the time of a step is unknown, it depends on a condition or on itself.
         let cycle = self.times.dependency_cycle(step);
         let is_in_cycle = |other: &&StepEntry| cycle.iter().any(|member| member.id == other.id);
-        if self.script.steps.iter().find(is_in_cycle).is_some_and(|first| first.id == step.id) {
+        if self.scenario.steps.iter().find(is_in_cycle).is_some_and(|first| first.id == step.id) {
             let message = format!("the time of step `{}` depends on itself", step.id.value);
-            let mut report =
-                self.cx.error("E0503", step.when.span(), message).label("depends on itself");
+            let mut report = self
+                .cx
+                .error("E0503", step.when.span(), message)
+                .label("circular reference")
+                .help("give one of these steps an absolute time, such as `10s`");
             for other in &cycle[1..] {
-                report = report.also(other.when.span(), "by way of this");
+                report = report.also(other.when.span(), "through this step");
             }
         }
         let mut span = step.when.span().clone();
@@ -49,21 +52,23 @@ impl<'s> TimeChecker<'s> {
             span = self.end_of(&span);
         }
         if self.times.first_firing(&step.id).is_some_and(|(_, latest)| latest >= self.times.end) {
-            let message = format!("step `{}` comes after the end", step.id.value);
+            let message =
+                format!("the time of step `{}` can fall after the end of the run", step.id.value);
             let report = self.cx.error("E0501", &span, message).label("too late");
-            self.label_end_of_run(report).help("raise `duration`, or let it happen earlier");
+            self.label_end_of_run(report).help("increase `duration`, or schedule the step earlier");
         }
     }
 
-    /// The location of the scenario's duration.
+    /// Adds the scenario's `duration` to a diagnostic as a related location.
     fn label_end_of_run<'c>(&self, report: DiagnosticBuilder<'c>) -> DiagnosticBuilder<'c> {
-        let end = &self.script.duration;
+        let end = &self.scenario.duration;
         report.also(&end.span, format!("the run ends at {}", end.value))
     }
 
     /// The location of a window's end.
     fn end_of(&self, span: &Span) -> Span {
-        let text = self.script.source.text.get(span.clone()).and_then(|text| text.split_once(".."));
+        let text =
+            self.scenario.source.text.get(span.clone()).and_then(|text| text.split_once(".."));
         let Some((_, end)) = text else { return span.clone() };
         span.end - end.trim_start().len()..span.end
     }
@@ -71,22 +76,26 @@ impl<'s> TimeChecker<'s> {
     fn check_order(&self, window: &Located<Window>) {
         if self.times.is_before(&window.to, &window.from) {
             let message = "this window ends before it begins";
-            self.cx.error("E0502", &window.span, message).label("upside down");
+            self.cx
+                .error("E0502", &window.span, message)
+                .label("reversed window")
+                .help("write the earlier time first");
         }
     }
 
     fn check_window(&self, window: &Located<Window>) {
         self.check_order(window);
         if self.times.range(&window.to).is_some_and(|(_, latest)| latest > self.times.end) {
-            let message = "this cannot be judged: the run ends before";
+            let message = "this expectation cannot be evaluated, because its window extends past \
+                 the end of the run";
             let report = self.cx.error("E0505", &self.end_of(&window.span), message);
-            let report = self.label_end_of_run(report.label("later than the end"));
-            report.help("raise `duration`, or expect it earlier");
+            let report = self.label_end_of_run(report.label("after the end of the run"));
+            report.help("increase `duration`, or use an earlier time");
         }
     }
 
     fn check_expectations(&self) {
-        let expect = &self.script.expect;
+        let expect = &self.scenario.expect;
         let conditions = expect.eventually.iter().chain(&expect.never).chain(&expect.always);
         conditions.for_each(|(_, window)| self.check_window(window));
         expect.recovery.iter().for_each(|recovery| self.check_window(&recovery.within));
@@ -96,21 +105,22 @@ impl<'s> TimeChecker<'s> {
             self.check_window(window);
             if self.times.is_before(&window.to, &opens.from) {
                 let message = "this outage ends before it begins";
-                let report = self.cx.error("E0506", &window.span, message).label("this is before");
-                report.also(&opens.span, "this");
+                let report = self.cx.error("E0506", &window.span, message).label("ends here");
+                report.also(&opens.span, "begins here").help("use a later time for `ends`");
             }
         }
     }
 
-    /// Reports a quorum that is expected after a majority was lost and never restored. Reports
-    /// nothing if any step could restore it, or if the scenario says itself which servers vote.
+    /// Reports an expectation that needs a quorum after a majority was permanently lost. Reports
+    /// nothing if any step could restore the majority, or if the scenario defines the voters
+    /// itself.
     fn check_lost_quorum(&self) {
-        let mut settings = self.script.cluster_section.zookeeper_config.keys();
+        let mut settings = self.scenario.cluster_section.zookeeper_config.keys();
         let voting = ["server.", "group.", "weight."];
         if settings.any(|key| voting.iter().any(|prefix| key.starts_with(prefix))) {
             return;
         }
-        if let ServerSource::Controllers { layout, .. } = self.script.cluster_section.source
+        if let ServerSource::Controllers { layout, .. } = self.scenario.cluster_section.source
             && layout.is_dynamic
         {
             return;
@@ -119,34 +129,37 @@ impl<'s> TimeChecker<'s> {
         let returns = |step: &StepEntry| {
             let kind = &step.action.kind;
             step.undo_after.is_some()
-                || matches!(kind, ActionKind::Restart | ActionKind::Resume | ActionKind::Rejoin)
+                || kind.starts_processes()
+                || matches!(kind, ActionKind::Resume | ActionKind::Reconnect)
                 || matches!(kind, ActionKind::Heal | ActionKind::HealAll)
                 || *kind == ActionKind::ForceStandalone
         };
-        if self.script.steps.iter().any(returns) {
+        if self.scenario.steps.iter().any(returns) {
             return;
         }
-        let Some(cluster) = self.script.build_cluster(None) else { return };
-        let names = ScenarioNames::new(self.script, &cluster);
+        let Some(cluster) = self.scenario.build_cluster(None) else { return };
+        let names = ScenarioNames::new(self.scenario, &cluster);
         let Some((lost_at, by)) = self.loss_of_quorum(&names) else { return };
-        let expect = &self.script.expect;
+        let expect = &self.scenario.expect;
         let is_late = |window: &Window| {
             self.times.range(&window.from).is_some_and(|(earliest, _)| earliest >= lost_at)
         };
         let late = expect.eventually.iter().filter(|(_, window)| is_late(window));
         for stated in late.map(|(stated, _)| stated).chain(&expect.finally) {
             if needs_quorum(&stated.condition) {
-                let message = "this needs a quorum, but a majority is gone and never comes back";
-                let report = self.cx.error("E0504", &stated.text.span, message).label("impossible");
-                let report = report.also(&by.span, "no quorum is left after this");
-                report.help("restart or heal some of them in a step");
+                let message = "this condition needs a quorum, but a majority of the voters is \
+                     permanently lost";
+                let report =
+                    self.cx.error("E0504", &stated.text.span, message).label("can never be true");
+                let report = report.also(&by.span, "the quorum is lost in this step");
+                report.help("add a `start`, `resume` or `reconnect` step that restores a majority");
             }
         }
     }
 
     /// The latest time at which the ensemble loses its quorum, and the step that causes it.
     fn loss_of_quorum(&self, names: &ScenarioNames) -> Option<(u64, &'s StepEntry)> {
-        let steps = self.script.steps.iter();
+        let steps = self.scenario.steps.iter();
         let taking = steps.filter(|step| step.action.kind.makes_nodes_unavailable());
         let timed = |step: &'s StepEntry| Some((self.times.first_firing(&step.id)?.1, step));
         let mut taking: Vec<_> = taking.filter_map(timed).collect();
@@ -161,7 +174,7 @@ impl<'s> TimeChecker<'s> {
                         most = usize::try_from(*count).unwrap_or(usize::MAX).min(from.len());
                     }
                 }
-                who => gone.extend(names.static_nodes(who).unwrap_or_default()),
+                targets => gone.extend(names.static_nodes(targets).unwrap_or_default()),
             }
             let lost = names.servers.iter().filter(|server| gone.contains(*server)).count();
             let left = names.servers.len().saturating_sub(lost.max(most));

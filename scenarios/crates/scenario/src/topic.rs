@@ -14,18 +14,18 @@ pub const MIN_INSYNC: &str = "min.insync.replicas";
 
 /// An entry of `topics`.
 pub struct TopicEntry {
-    /// The location is that of its name.
+    /// The topic, with the source location of its name.
     pub topic: Located<Topic>,
     pub is_best_effort: bool,
 }
 
 pub fn read(fields: &mut TableReader<'_>) -> Option<TopicEntry> {
-    let name = fields.required_text("name", "Its name");
+    let name = fields.required_text("name", "The topic name");
     if let Some(name) = &name {
         check_name(name, fields.cx);
     }
-    let about = "Its creation may fail; that leaves the run conclusive";
-    let is_best_effort = fields.flag("best-effort", about);
+    let description = "Allow topic creation to fail without making the run inconclusive";
+    let is_best_effort = fields.flag("best-effort", description);
     let size = read_size(fields);
     let mut topic = read_options(name.as_deref().cloned().unwrap_or_default(), fields)?;
     if let Some(size @ 1..) = size {
@@ -58,7 +58,7 @@ pub fn check_config(config: &SortedMap<String, String>, fields: &TableReader<'_>
     }
 }
 
-/// Checks broker ids by partition that were not read from a file.
+/// Checks a replica assignment that was not read from a file.
 pub fn check_assignment<'a>(
     is_new: bool,
     replicas: impl Iterator<Item = &'a Vec<i32>>,
@@ -73,13 +73,15 @@ pub fn check_assignment<'a>(
 
 /// Reads `size = "500MB"`, in bytes.
 fn read_size(fields: &mut TableReader<'_>) -> Option<u64> {
-    let text = fields.text("size", "The data with which each partition begins: `500MB`, `1GB`")?;
+    let text =
+        fields.text("size", "The initial size of each partition, such as `500MB` or `1GB`")?;
     let size = (0..).zip(SIZE_UNITS).find_map(|(power, unit)| {
         let number: i64 = text.strip_suffix(unit)?.parse().ok()?;
         u64::try_from(number.checked_mul(1_000_i64.pow(power))?).ok()
     });
     if size.is_none() {
-        let report = fields.cx.error("E0103", &text.span, format!("`{}` is no size", text.value));
+        let report =
+            fields.cx.error("E0103", &text.span, format!("`{}` is not a size", text.value));
         report.help("write a whole number with `B`, `KB`, `MB`, `GB` or `TB`, as in `500MB`");
     }
     size
@@ -88,10 +90,10 @@ fn read_size(fields: &mut TableReader<'_>) -> Option<u64> {
 /// Reads all keys of a topic except its name.
 pub fn read_options(name: String, fields: &mut TableReader<'_>) -> Option<Topic> {
     let partitions =
-        fields.number("partitions", "How many partitions: 1 by default", limits::PARTITIONS);
+        fields.number("partitions", "The number of partitions (default: 1)", limits::PARTITIONS);
     let factor = fields.number(
         "replication-factor",
-        "How many replicas of each: 1 by default",
+        "The number of replicas of each partition (default: 1)",
         limits::REPLICAS,
     );
     let min_insync: Option<u64> =
@@ -104,9 +106,11 @@ pub fn read_options(name: String, fields: &mut TableReader<'_>) -> Option<Topic>
     if let Some(min_insync) = min_insync
         && let Some(before) = config.insert(MIN_INSYNC.to_string(), min_insync.to_string())
     {
-        let message = format!("`{MIN_INSYNC}` is already {before} in `config`");
+        let message = format!("`{MIN_INSYNC}` is already set to {before} in `config`");
         let report = fields.cx.error("E0408", &fields.key_span("min-insync-replicas"), message);
-        report.also(&fields.key_span("config"), "in here");
+        report
+            .also(&fields.key_span("config"), "also set here")
+            .help("remove one of the two settings");
     }
     Some(Topic {
         name,
@@ -126,22 +130,26 @@ fn reconcile_count(
     fields: &TableReader<'_>,
 ) -> u64 {
     if let Some(written) = written.filter(|written| assigned > 0 && *written != assigned) {
-        let message = format!("`{key}` is {written}, but `replicas` has {assigned}");
+        let message = format!("`{key}` is {written}, but `replicas` implies {assigned}");
         let report = fields.cx.error("E0408", &fields.value_span(key), message);
-        report.also(&fields.value_span("replicas"), "this differs").help("leave it out");
+        report
+            .also(&fields.value_span("replicas"), "conflicts with this assignment")
+            .help(format!("remove `{key}`"));
     }
     written.unwrap_or(assigned.max(1))
 }
 
-/// Reads `replicas = [[1, 2, 3], [2, 3, 1]]`: broker ids by partition, of a new topic or not.
+/// Reads a replica assignment: `replicas = [[1, 2, 3], [2, 3, 1]]`. `is_new` says whether the topic
+/// is being created.
 pub fn read_replicas(
     is_new: bool,
     fields: &mut TableReader<'_>,
 ) -> Option<SortedMap<i32, Vec<i32>>> {
     let cx = fields.cx;
     let schema = || json!({ "type": "array", "items": { "type": "integer", "minimum": 0 } });
-    let about = "Broker ids by partition, the preferred leader first";
-    let partitions = fields.list("replicas", about, schema, |value| {
+    let description =
+        "The replica assignment: a list of broker ids for each partition, preferred leader first";
+    let partitions = fields.list("replicas", description, schema, |value| {
         let ids = table_reader::list(value, "the replicas of each partition", cx).into_iter();
         let id = |id| table_reader::int32(id, "a broker id", cx);
         Some((ids.map(id).collect::<Option<Vec<i32>>>()?, value.span()))
@@ -151,16 +159,16 @@ pub fn read_replicas(
     Some((0..).zip(partitions.into_iter().map(|(ids, _)| ids)).collect())
 }
 
-/// `None` if an error was reported.
+/// Checks a replica assignment. Returns `None` if an error was reported.
 fn check_replicas(is_new: bool, partitions: &[(Vec<i32>, Span)], cx: &FileContext) -> Option<()> {
     let count = partitions.first().map_or(0, |(ids, _)| ids.len());
     for (ids, span) in partitions {
         let message = if ids.is_empty() {
             "a partition needs at least one replica"
         } else if ids.iter().collect::<SortedSet<_>>().len() < ids.len() {
-            "a broker has at most one replica of a partition"
+            "a partition's replica list cannot contain the same broker twice"
         } else if is_new && ids.len() != count {
-            "a new topic has the same number of replicas for every partition"
+            "all partitions of a new topic must have the same number of replicas"
         } else {
             continue;
         };
@@ -174,16 +182,18 @@ fn check_replicas(is_new: bool, partitions: &[(Vec<i32>, Span)], cx: &FileContex
 pub fn check_name(name: &Located<String>, cx: &FileContext) {
     let legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-');
     if matches!(name.as_str(), "" | "." | "..") || name.len() > 249 || !name.chars().all(legal) {
-        let message = format!("`{}` cannot be the name of a topic", name.value);
+        let message = format!("invalid topic name `{}`", name.value);
         let report = cx.error("E0305", &name.span, message);
-        report.help("a topic name has at most 249 letters, digits, `.`, `_` and `-`");
+        report.help("use 1 to 249 characters: ASCII letters, digits, `.`, `_` and `-`");
     }
 }
 
 /// Reads `config`: the topic configs.
 pub fn read_config(fields: &mut TableReader<'_>) -> SortedMap<String, String> {
     let schema = || json!({ "$ref": "#/$defs/topic-settings" });
-    let Some(value) = fields.value("config", "Settings of the topic", schema) else {
+    let Some(value) =
+        fields.value("config", "Topic configs, such as `\"retention.ms\" = 60000`", schema)
+    else {
         return SortedMap::new();
     };
     let settings = SettingsOf::Topics.read(value, "`config`", fields.cx);
@@ -198,7 +208,7 @@ pub enum SettingsOf {
 }
 
 impl SettingsOf {
-    /// Reads a table of them, and reports names that Kafka does not know.
+    /// Reads a table of settings, and reports names that Kafka does not define.
     pub fn read(
         self,
         value: Value<'_>,
@@ -209,16 +219,16 @@ impl SettingsOf {
         table_reader::settings(value, what, cx, ["false", "true"], &check)
     }
 
-    /// Reports a name that Kafka does not know.
+    /// Reports a setting that Kafka does not define.
     pub fn check_key(self, name: &Located<String>, cx: &FileContext) {
         let (owner, names): (_, Vec<_>) = match self {
             Self::Topics if config::topic_keys().any(|known| known == name.value) => return,
             Self::Brokers if config::is_broker_key(name) => return,
-            Self::Topics => ("topics", config::topic_keys().collect()),
-            Self::Brokers => ("brokers", config::broker_keys().collect()),
+            Self::Topics => ("topic", config::topic_keys().collect()),
+            Self::Brokers => ("broker", config::broker_keys().collect()),
         };
-        let message = format!("{owner} have no setting `{}`", name.value);
-        cx.error("E0108", &name.span, message).label("unknown setting").suggest(name, names);
+        let message = format!("unknown {owner} config `{}`", name.value);
+        cx.error("E0108", &name.span, message).label("unknown config").suggest(name, names);
     }
 }
 

@@ -1,5 +1,5 @@
-//! Validates a scenario as a value, wherever it came from: each table on its own, then names and
-//! times. Also parses selectors and conditions that are given outside a scenario file.
+//! Validates a [`Scenario`], whether parsed or built in code: first each table on its own, then
+//! names and times. Also parses selectors and conditions that are given outside a scenario file.
 
 use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
@@ -25,7 +25,7 @@ impl Scenario {
     /// Reports what [`crate::parse`] would report for this scenario.
     ///
     /// # Errors
-    /// All diagnostics. Names of nodes are only checked if the cluster is not imported.
+    /// Returns all diagnostics. Node names are only checked if the cluster is defined inline.
     pub fn validate(&self) -> Result<(), Vec<Diagnostic>> {
         let problems = self.check_on(None);
         if problems.is_empty() { Ok(()) } else { Err(problems) }
@@ -34,7 +34,8 @@ impl Scenario {
     fn check_on(&self, cluster: Option<&Cluster>) -> Vec<Diagnostic> {
         let cx = FileContext::of(&self.source);
         check_tables(self, &cx);
-        // Numbers such as that of the brokers must be in range before anything is built of them.
+        // Counts, such as the number of brokers, must be in range before a cluster is built from
+        // them.
         if !cx.has_errors() {
             let own = if cluster.is_none() { self.build_cluster(None) } else { None };
             check_relations(self, cluster.or(own.as_ref()), &cx);
@@ -42,61 +43,63 @@ impl Scenario {
         cx.take_sorted()
     }
 
-    /// Returns this scenario with this condition as its only `finally`.
+    /// Returns a copy of this scenario whose only `finally` expectation is the given condition.
     ///
     /// # Errors
-    /// The condition is invalid, or does not fit the scenario. Locations refer to `text`.
+    /// The condition is invalid, or uses names that the scenario does not define. Locations refer
+    /// to `text`.
     pub fn with_condition(&self, text: &str, cluster: &Cluster) -> Result<Self, Vec<Diagnostic>> {
         let (stated, source) = parse_condition(text)?;
         let cx = FileContext::of(&source);
         let references = references::of_condition(&stated.condition, &source);
         names::check_references(&references, self, cluster, &cx);
-        let mut script = self.clone();
-        script.expect.finally = vec![stated];
-        cx.finish(Some(script))
+        let mut scenario = self.clone();
+        scenario.expect.finally = vec![stated];
+        cx.finish(Some(scenario))
     }
 }
 
-/// The checks that the parser makes while it reads each table.
-fn check_tables(script: &Scenario, cx: &FileContext) {
-    names::check_id("scenario", &script.name, &script.name.span, cx);
-    check_duration(&script.duration, cx);
-    script.hosts.keys().for_each(|host| names::check_id("host", host, &NOWHERE, cx));
-    let section = &script.cluster_section;
+/// Repeats the checks that the parser runs while it reads each table.
+fn check_tables(scenario: &Scenario, cx: &FileContext) {
+    names::check_id("scenario", &scenario.name, &scenario.name.span, cx);
+    check_duration(&scenario.duration, cx);
+    scenario.hosts.keys().for_each(|host| names::check_id("host", host, &NOWHERE, cx));
+    let section = &scenario.cluster_section;
     TableReader::check_value(cx, &NOWHERE, None, |fields| cluster_section::check(section, fields));
     for topic in &section.topics {
         let subject = Some(("topic", topic.name.as_str()));
         TableReader::check_value(cx, &topic.span, subject, |fields| topic::check(topic, fields));
     }
-    for client in &script.clients {
+    for client in &scenario.clients {
         let subject = Some(("client", client.id.as_str()));
         let check = |fields: &TableReader<'_>| client_checks::check(client, fields);
         TableReader::check_value(cx, &client.id.span, subject, check);
     }
-    if let Some(application) = &script.application {
+    if let Some(application) = &scenario.application {
         let subject = Some(("application", application.name.as_str()));
         let check = |fields: &TableReader<'_>| application::check(application, fields);
         TableReader::check_value(cx, &application.span, subject, check);
     }
-    for step in &script.steps {
+    for step in &scenario.steps {
         let subject = Some(("step", step.id.as_str()));
         TableReader::check_value(cx, &step.span, subject, |fields| step::check(step, fields));
     }
-    script.expect.outages.iter().for_each(|outage| outage.lasts.check(&outage.opens.span, cx));
+    scenario.expect.outages.iter().for_each(|outage| outage.lasts.check(&outage.opens.span, cx));
 }
 
 pub(crate) fn check_duration(duration: &Located<Duration>, cx: &FileContext) {
     if duration.value == Duration::ZERO {
-        let report = cx.error(time::CODE, &duration.span, "a scenario of no length tests nothing");
-        report.label("no time").help("brokers need about 20 s to start and to create topics");
+        let report = cx.error(time::CODE, &duration.span, "`duration` must be greater than zero");
+        report
+            .help("use a value such as `60s`; brokers need about 20 s to start and create topics");
     }
 }
 
-/// Checks how the tables fit each other and the cluster, if that is known.
-pub(crate) fn check_relations(script: &Scenario, cluster: Option<&Cluster>, cx: &FileContext) {
-    let expanded = script.with_members();
-    group_members::check(script, &expanded, cx);
-    names::check(script, &expanded, cluster, cx);
+/// Checks that the tables are consistent with each other and, if it is known, with the cluster.
+pub(crate) fn check_relations(scenario: &Scenario, cluster: Option<&Cluster>, cx: &FileContext) {
+    let expanded = scenario.with_members();
+    group_members::check(scenario, &expanded, cx);
+    names::check(scenario, &expanded, cluster, cx);
     time_checks::check(&expanded, cx);
 }
 
@@ -108,7 +111,7 @@ pub struct ParsedSelector {
 }
 
 impl ParsedSelector {
-    /// `origin` stands for the file name in diagnostics.
+    /// Parses a selector. Diagnostics show `origin` in place of a file name.
     ///
     /// # Errors
     /// The text is not a selector.
@@ -118,19 +121,20 @@ impl ParsedSelector {
         cx.finish(selector).map(|selector| Self { selector, source: cx.to_source() })
     }
 
-    /// Checks its names as if it were part of this scenario.
+    /// Checks the names in the selector as if the selector were part of `scenario`.
     ///
     /// # Errors
     /// All diagnostics, with locations in the text of the selector.
-    pub fn check(&self, script: &Scenario, cluster: &Cluster) -> Result<(), Vec<Diagnostic>> {
+    pub fn check(&self, scenario: &Scenario, cluster: &Cluster) -> Result<(), Vec<Diagnostic>> {
         let cx = FileContext::of(&self.source);
         let references = references::of_selector(&self.selector, &self.source);
-        names::check_references(&references, script, cluster, &cx);
+        names::check_references(&references, scenario, cluster, &cx);
         cx.into_result()
     }
 }
 
-/// Parses a condition from outside a scenario file. The locations of its names are in the source.
+/// Parses a condition from outside a scenario file. The returned [`Source`] holds the locations of
+/// the names in the condition.
 pub(crate) fn parse_condition(text: &str) -> Result<(StatedCondition, Source), Vec<Diagnostic>> {
     let cx = FileContext::new("condition", text);
     let mut stated = cx.finish(condition::parse(whole(text), &cx))?;
@@ -138,7 +142,7 @@ pub(crate) fn parse_condition(text: &str) -> Result<(StatedCondition, Source), V
     Ok((stated, cx.to_source()))
 }
 
-/// A text that is all of its file.
+/// Gives `text` a location that covers all of it, as if it were a whole file.
 pub(crate) fn whole(text: &str) -> Located<String> {
     Located { value: text.to_owned(), span: 0..text.len() }
 }

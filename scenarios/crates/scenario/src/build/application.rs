@@ -10,8 +10,8 @@ use crate::time::TimeSpan;
 #[derive(Clone, Debug)]
 pub struct Application(pub(super) application::Application);
 
-/// A program of your own, whose instances are the nodes `NAME-1` and so on. Unless its clock is
-/// [`Clock::Real`], it needs the feature `simulated-clock`.
+/// Your own program, whose instances run as the nodes `NAME-1`, `NAME-2` and so on. Requires the
+/// `simulated-clock` feature unless the clock is [`Clock::Real`].
 pub fn application(name: &str) -> Application {
     Application(application::Application::new(name))
 }
@@ -19,29 +19,30 @@ pub fn application(name: &str) -> Application {
 /// The clock of an application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Clock {
-    /// The default. Runs are reproducible.
+    /// The simulated clock, which makes runs reproducible. This is the default.
     Simulated,
-    /// Runs any program, but unconfined: it can reach real clusters and databases.
+    /// The real clock. Works with any program, but the program is not sandboxed: it can reach real
+    /// clusters and databases.
     Real,
 }
 
-/// When an application is started again after it has exited.
+/// The restart policy of an application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Restart {
-    /// The default: unless its exit code is 0.
+    /// Restarts the application if its exit code is not 0. This is the default.
     OnFailure,
-    /// Whatever its exit code.
+    /// Restarts the application regardless of its exit code.
     Always,
-    /// Only by a step.
+    /// Never restarts the application automatically. A step can still start it.
     Never,
 }
 
-/// How often each input record has a result.
+/// The processing guarantee that an application must meet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Guarantee {
-    /// The default.
+    /// Each input record has at least one result. This is the default.
     AtLeastOnce,
-    /// A duplicate fails the run.
+    /// Each input record has exactly one result. A duplicate fails the run.
     ExactlyOnce,
 }
 
@@ -51,54 +52,60 @@ fn strings(texts: impl IntoIterator<Item = impl Into<String>>) -> Vec<String> {
 
 impl Application {
     setters! {
-        /// The program and its arguments. It finds the brokers in `KAFKA_BOOTSTRAP_SERVERS`.
+        /// The program and its arguments. The broker addresses are passed in
+        /// `KAFKA_BOOTSTRAP_SERVERS`.
         command(words: impl IntoIterator<Item = impl Into<String>>) => 0.command = strings(words);
-        /// A shell command that is run before each run, to empty a database.
+        /// A shell command to execute before each run, for example to empty a database.
         reset(command: &str) => 0.reset = Some(command.to_owned());
-        /// One more variable that gets the addresses of the brokers.
+        /// An additional environment variable that is set to the broker addresses.
         bootstrap_variable(name: &str) => 0.bootstrap_variable = Some(name.to_owned());
-        /// How many processes run side by side.
-        copies(count: u32) => 0.copies = count;
-        /// Simulated by default.
+        /// The number of instances that run concurrently.
+        instances(count: u32) => 0.instances = count;
+        /// The clock that the application runs on: simulated by default.
         clock(clock: Clock) => 0.has_real_clock = clock == Clock::Real;
-        /// When it is started again after it has exited.
+        /// The restart policy, applied when an instance exits.
         restart(when: Restart) => 0.restart = match when {
             Restart::OnFailure => RestartPolicy::OnFailure { max_retries: 0 },
             Restart::Always => RestartPolicy::Always,
             Restart::Never => RestartPolicy::No,
         };
-        /// Replaces its `session.timeout.ms` on the wire.
+        /// Overrides the application's `session.timeout.ms` by rewriting its requests.
         session_timeout(span: impl Into<TimeSpan>) => 0.session_timeout = Some(span.into().0);
-        /// Without an output: for how long its first `done` is held up.
+        /// For an application without an output topic: how long its first `done` report is delayed,
+        /// to simulate a slow side effect.
         first_effect_takes(span: impl Into<TimeSpan>) => 0.first_effect_takes = Some(span.into().0);
-        /// The topic that is fed with numbered records.
+        /// The input topic, to which the simulator produces numbered records.
         input(topic: &str) => 0.input = Some(topic.to_owned());
-        /// The values of the input in turn, with `{id}` for the number of the record.
+        /// Templates for the input values, used in rotation. `{id}` is replaced by the record
+        /// number.
         samples(values: impl IntoIterator<Item = impl Into<String>>) => 0.samples = strings(values);
-        /// How many records are fed. The run then ends after them and after all steps.
+        /// The number of input records. The run ends when all records and all steps are complete.
         records(count: u64) => 0.records = Some(count);
-        /// How many records are fed in a second.
+        /// The number of input records per second.
         rate(per_second: u64) => 0.records_per_second = per_second;
-        /// Whether the input is written in transactions, of which some are aborted.
+        /// Whether the input is written in transactions, some of which are aborted.
         transactional_input(is_set: bool) => 0.has_transactional_input = is_set;
-        /// The topic of its results.
+        /// The topic to which the application writes its results.
         output(topic: &str) => 0.output = Some(topic.to_owned());
-        /// A topic in which a result may be instead.
+        /// A dead-letter topic. A record in this topic also counts as a result.
         dead_letters(topic: &str) => 0.dead_letters = Some(topic.to_owned());
-        /// The only other topics of the cluster that are created.
+        /// The cluster topics to create in addition to the application's own. All others are
+        /// omitted.
         other_topics(names: impl IntoIterator<Item = impl Into<String>>)
             => 0.other_topics = Some(strings(names));
-        /// Where a result names its input (`match`).
+        /// The part of a result that holds the id of its input record (`match`).
         matching(location: IdLocation) => 0.id_location = location;
-        /// At least once by default.
-        promise(guarantee: Guarantee) => 0.is_exactly_once = guarantee == Guarantee::ExactlyOnce;
-        /// Whether it also guarantees the order of each partition.
+        /// The processing guarantee to verify: at least once by default.
+        guarantee(guarantee: Guarantee) => 0.is_exactly_once = guarantee == Guarantee::ExactlyOnce;
+        /// Whether results must preserve the order of each input partition.
         in_order(is_set: bool) => 0.is_in_order = is_set;
-        /// Whether it may commit offsets before their results are acknowledged.
+        /// Whether the application may commit offsets before the corresponding results are
+        /// acknowledged.
         allow_at_risk(is_set: bool) => 0.allows_at_risk = is_set;
-        /// Without an input: the fewest records with which it may finish.
+        /// For an application without an input topic: the minimum number of records that it must
+        /// send before it exits.
         sends(count: u64) => 0.sends = Some(count);
-        /// For how long it may make no progress after the faults.
+        /// How long the application may go without progress after the faults have ended.
         recovers_within(span: impl Into<TimeSpan>) => 0.recovers_within = span.into().0;
     }
 }

@@ -75,7 +75,8 @@ impl From<Condition> for ConditionArg {
     }
 }
 
-/// What some clients do. Pass it as in a scenario file: `"produce(shop)"`, `"session(*)"`.
+/// An operation and the clients that perform it. Pass it as in a scenario file: `"produce(shop)"`,
+/// `"session(*)"`.
 #[derive(Clone, Debug)]
 pub struct ClientOperation(pub(super) Result<(&'static str, Vec<String>), Errors>);
 
@@ -93,10 +94,10 @@ impl From<&str> for ClientOperation {
     }
 }
 
-/// The value of a setting of Kafka or ZooKeeper. Pass a string, an integer or a boolean.
+/// The value of a Kafka or ZooKeeper setting. Pass a string, an integer or a boolean.
 #[derive(Clone, Debug)]
 pub enum Setting {
-    /// As it stands in a configuration file.
+    /// The value as written in a configuration file.
     Text(String),
     /// `true` or `false`; in `zoo.cfg`, `yes` or `no`.
     Flag(bool),

@@ -12,7 +12,7 @@ use crate::client::{
 use crate::file_context::NOWHERE;
 use crate::time::TimeSpan;
 
-/// One of `[[clients]]`; see [`client`].
+/// An entry of `[[clients]]`; see [`client`].
 #[derive(Clone, Debug)]
 pub struct Client {
     id: String,
@@ -35,9 +35,9 @@ pub fn client(id: &str) -> Client {
 
 impl Client {
     setters! {
-        /// The workload of the client, which it repeats.
+        /// The operation that the client performs repeatedly.
         does(work: impl Into<Workload>) => work = Some(work.into().0);
-        /// When the client starts.
+        /// The time at which the client starts.
         start(after: impl Into<TimeSpan>) => start = after.into().0;
         /// The session timeout that a ZooKeeper client requests.
         session_timeout(span: impl Into<TimeSpan>) => session_timeout = span.into().0;
@@ -52,9 +52,11 @@ impl Client {
 
     pub(super) fn finish(self, errors: &mut Errors) -> Option<ClientEntry> {
         let Some(work) = self.work else {
-            let message = format!("client `{}` needs something to do", self.id);
+            let message = format!("client `{}` has no workload", self.id);
             collect_errors(errors, |cx| {
-                _ = cx.error("E0406", &NOWHERE, message).help("call `does`")
+                _ = cx
+                    .error("E0406", &NOWHERE, message)
+                    .help("set one with `does`, as in `.does(produce(\"orders\"))`")
             });
             return None;
         };
@@ -78,7 +80,7 @@ pub struct Workload(ClientWorkload);
 #[derive(Clone, Debug)]
 pub struct Producer(ProducerWorkload);
 
-/// Produces to a topic: by default ten batches of one record in a second, with `acks=all`.
+/// Produces to a topic: by default ten single-record batches per second, with `acks=all`.
 pub fn produce(topic: &str) -> Producer {
     Producer(ProducerWorkload::new(topic))
 }
@@ -92,15 +94,15 @@ impl Producer {
             => 0.every = Duration::from_micros(1_000_000_u64.checked_div(per_second).unwrap_or(0));
         /// The number of records in a batch.
         records(count: u32) => 0.records = count;
-        /// The size of a record value.
+        /// The size of a record value, in bytes.
         bytes(count: u32) => 0.bytes = count;
         /// The producer stops after this number of batches.
         batches(count: u64) => 0.batches = Some(count);
         /// Produces to this partition only.
         partition(number: i32) => 0.partition = Some(number);
-        /// The number of different keys.
+        /// The number of distinct keys.
         keys(count: u32) => 0.keys = Some(count);
-        /// One in this many records has no value.
+        /// Makes every nth record a tombstone.
         tombstone_every(count: u32) => 0.tombstone_every = Some(count);
         /// `acks`
         acks(acks: Acks) => 0.acks = acks;
@@ -128,8 +130,8 @@ impl Producer {
         metadata_max_age(span: impl Into<TimeSpan>) => 0.metadata_age_max = Some(span.into().0);
     }
 
-    /// Writes in transactions, with the client's name as `transactional.id`. The other methods
-    /// about transactions imply this.
+    /// Writes in transactions, with the client's name as `transactional.id`. The other transaction
+    /// methods imply this.
     #[must_use]
     pub fn transactional(self) -> Self {
         self.with_transactions(|_| {})
@@ -153,13 +155,14 @@ impl Producer {
         self.with_transactions(|config| config.duration = span.into().0)
     }
 
-    /// Aborts one in this many transactions.
+    /// Aborts every nth transaction.
     #[must_use]
     pub fn abort_every(self, count: u64) -> Self {
         self.with_transactions(|config| config.abort_every = Some(count))
     }
 
-    /// 1 for a client that does not know transactions of version 2 (KIP-890).
+    /// The transaction protocol version: 1 for an older client that does not support version 2
+    /// (KIP-890).
     #[must_use]
     pub fn transaction_version(self, version: u8) -> Self {
         self.with_transactions(|config| config.version = Some(version))
@@ -172,7 +175,8 @@ impl Producer {
     }
 
     fn into_output(mut self) -> Box<ProducerWorkload> {
-        // An output has no interval. One that was set is kept, so that it is reported.
+        // An output producer has no interval. An explicitly set interval is kept so that validation
+        // rejects it.
         if self.0.every == INTERVAL {
             self.0.every = Duration::ZERO;
         }
@@ -191,7 +195,8 @@ pub fn consume(topic: &str) -> Consumer {
 
 impl Consumer {
     setters! {
-        /// Whether it starts at the beginning or at the end of each partition.
+        /// Whether the consumer starts at the earliest offset of each partition, rather than the
+        /// latest.
         from_beginning(is_set: bool) => 0.from_beginning = is_set;
         /// `isolation.level=read_committed`
         read_committed(is_set: bool) => 0.read_committed = is_set;
@@ -199,7 +204,7 @@ impl Consumer {
         partitions(numbers: impl Into<Vec<i32>>) => 0.partitions = Some(numbers.into());
         /// `group.id`
         group(id: &str) => 0.group = Some(id.to_owned());
-        /// The number of such consumers in the group: `ID-1`, `ID-2` and so on.
+        /// The number of identical consumers in the group, named `ID-1`, `ID-2` and so on.
         members(count: usize) => 0.members = Some(count);
         /// `group.protocol` and the assignor.
         protocol(protocol: GroupProtocol)
@@ -212,7 +217,7 @@ impl Consumer {
         commit_interval(span: impl Into<TimeSpan>) => 0.commit_interval = Some(span.into().0);
         /// `request.timeout.ms`
         request_timeout(span: impl Into<TimeSpan>) => 0.request_timeout = Some(span.into().0);
-        /// How long the application needs for one record.
+        /// The time that the application takes to process one record.
         processing_time(span: impl Into<TimeSpan>) => 0.processing_time = Some(span.into().0);
         /// `max.poll.records`
         max_poll_records(count: u32) => 0.poll_records_max = Some(count);
@@ -222,7 +227,7 @@ impl Consumer {
         rack(name: &str) => 0.rack = Some(name.to_owned());
         /// `metadata.max.age.ms`
         metadata_max_age(span: impl Into<TimeSpan>) => 0.metadata_age_max = Some(span.into().0);
-        /// Writes one record with this producer for each one that it reads.
+        /// Uses this producer to write one record for each consumed record.
         output(producer: Producer) => 0.output = Some(producer.into_output());
     }
 
@@ -265,9 +270,9 @@ impl Write {
     setters! {
         /// The time between two writes.
         every(span: impl Into<TimeSpan>) => every = znode_interval(span);
-        /// The size of the data.
+        /// The size of the data, in bytes.
         bytes(count: u64) => bytes = count;
-        /// Whether it writes only if the znode has the version that it knows.
+        /// Whether each write is conditional on the last known znode version (compare and set).
         checked(is_set: bool) => checked = is_set;
     }
 }
@@ -289,7 +294,7 @@ impl Read {
     setters! {
         /// The time between two reads.
         every(span: impl Into<TimeSpan>) => every = znode_interval(span);
-        /// Whether it calls `sync` before every read.
+        /// Whether the client calls `sync` before every read.
         sync(is_set: bool) => sync = is_set;
     }
 }
@@ -308,7 +313,7 @@ pub fn lock(path: &str) -> Lock {
 
 impl Lock {
     setters! {
-        /// Whether it queues with sequential znodes.
+        /// Whether the client queues for the lock with sequential znodes.
         queued(is_set: bool) => queued = is_set;
     }
 }
@@ -327,7 +332,7 @@ pub fn watch(path: &str) -> Watch {
 
 impl Watch {
     setters! {
-        /// Whether it also watches the children of the znode.
+        /// Whether the client also watches the znode's children.
         children(is_set: bool) => children = is_set;
     }
 }
@@ -345,7 +350,7 @@ pub fn sequence(path: &str) -> Repeated {
     Repeated { path: path.to_owned(), every: INTERVAL, is_multi: false }
 }
 
-/// Changes two znodes in one multi.
+/// Changes two znodes in one `multi` request.
 pub fn multi(path: &str) -> Repeated {
     Repeated { is_multi: true, ..sequence(path) }
 }

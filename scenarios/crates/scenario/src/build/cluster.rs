@@ -16,13 +16,13 @@ use crate::table_reader::{TableReader, look_up};
 use crate::time::{DurationRange, TimeSpan};
 use crate::topic::MIN_INSYNC;
 
-/// The key of a table of mechanisms that lists injected bugs.
-const INJECTED: &str = "injected-defects";
+/// The key that lists injected bugs in a mechanisms table.
+const INJECTED: &str = "injected-bugs";
 
 /// `[cluster]`; see [`cluster()`].
 #[derive(Clone, Debug, Default)]
 pub struct Cluster {
-    /// Without its source and its number of brokers.
+    /// The section, except for its source and broker count, which `finish` fills in.
     section: ClusterSection,
     zookeepers: Option<u64>,
     lists: ServerLists,
@@ -56,43 +56,45 @@ impl Cluster {
         combined(is_set: bool) => layout.is_combined = is_set;
         /// Whether voters can be added and removed (KIP-853).
         dynamic_voters(is_set: bool) => layout.is_dynamic = is_set;
-        /// The number of further controllers that can be added to dynamic voters.
+        /// The number of additional controllers that can be added to a dynamic quorum.
         spare_controllers(count: u64) => layout.spares = count;
         /// Files to import the cluster from, relative to the directory in which the test runs.
         from_files(files: impl IntoIterator<Item = impl Into<String>>)
             => files = files.into_iter().map(Into::into).collect();
-        /// Of several Kafka clusters in the files, the one with this node.
+        /// If the files describe several Kafka clusters, imports the one that contains this node.
         only(node: &str) => section.only = Some(node.to_owned().into());
-        /// Whether the topics in the files are left out.
+        /// Whether the topics in the imported files are ignored.
         only_these_topics(is_set: bool) => section.has_only_own_topics = is_set;
         /// The number of brokers: `kafka-1` and so on.
         brokers(count: u64) => brokers = Some(count);
         /// The number of racks over which the brokers are spread.
         racks(count: u8) => section.racks = Some(count);
-        /// Bytes per second between two hosts.
+        /// The bandwidth between two hosts, in bytes per second.
         link_speed(bytes: u64) => section.link_speed = Some(bytes);
-        /// Bytes per second of the network card of every node.
+        /// The bandwidth of each node's network interface, in bytes per second.
         host_speed(bytes: u64) => section.host_speed = Some(bytes);
-        /// Bytes per second of every disk.
+        /// The throughput of each disk, in bytes per second.
         disk_speed(bytes: u64) => section.disk_speed = Some(bytes);
-        /// For how long the name of a node with a new address resolves to the old one.
+        /// The DNS TTL: how long a node's name resolves to its old address after the address
+        /// changes.
         dns_cache(span: impl Into<TimeSpan>) => section.dns_cache = Some(span.into().0);
-        /// How long a restarted broker needs until it is in sync.
+        /// The time that a restarted broker takes to get back in sync.
         catch_up_time(span: impl Into<TimeSpan>) => section.catch_up_time = Some(span.into().0);
-        /// Kills and restarts a broker that does not serve this long after its start.
+        /// Kills and restarts a broker that is not serving within this time after it starts.
         liveness_probe(span: impl Into<TimeSpan>) => section.liveness_probe = Some(span.into().0);
-        /// How long a server needs for one task.
+        /// The time that a server takes for one internal task, such as a role change.
         work_time(range: RangeInclusive<impl Into<TimeSpan>>)
             => section.work_time = duration_range(range);
-        /// Adds this number of static voters for a migration from ZooKeeper. A step starts them.
+        /// Adds this many static KRaft voters for a migration from ZooKeeper. They stay down until
+        /// a step starts them.
         migrate_to(controllers: u64)
             => section.migrate_to = Some((controllers, ControllerLayout::default()).into());
-        /// Names or patterns of nodes that wait for a step to start them.
+        /// The names or patterns of nodes that stay down until a step starts them.
         new_nodes(nodes: impl IntoIterator<Item = impl Into<String>>)
             => section.new_nodes = located_names(nodes);
     }
 
-    /// The version of Kafka, such as `3.9`.
+    /// The Kafka version. Must be the name of a modelled release, such as `3.9`.
     #[must_use]
     pub fn kafka_version(mut self, name: &str) -> Self {
         let releases = KafkaRelease::all().map(|release| (release.name(), release));
@@ -100,7 +102,7 @@ impl Cluster {
         self
     }
 
-    /// The version of ZooKeeper, such as `3.4.14`.
+    /// The ZooKeeper version. Must be the name of a modelled release, such as `3.4.14`.
     #[must_use]
     pub fn zookeeper_version(mut self, name: &str) -> Self {
         let releases = ZooKeeperRelease::all().map(|release| (release.name(), release));
@@ -119,7 +121,7 @@ impl Cluster {
         collect_errors(&mut self.errors, |cx| look_up(&name, key, "E0107", &releases, cx))
     }
 
-    /// A zone with the names or patterns of its nodes.
+    /// Adds a zone, given the names or patterns of its nodes.
     #[must_use]
     pub fn zone(mut self, name: &str, nodes: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.section.zones.insert(name.to_owned(), located_names(nodes));
@@ -136,63 +138,63 @@ impl Cluster {
         self
     }
 
-    /// A key of `zoo.cfg` for every server.
+    /// Sets a `zoo.cfg` property on every server.
     #[must_use]
     pub fn zookeeper_config(mut self, key: &str, value: impl Into<Setting>) -> Self {
         self.section.zookeeper_config.insert(key.to_owned(), value.into().for_zookeeper().into());
         self
     }
 
-    /// A key of `server.properties` for every broker and controller.
+    /// Sets a `server.properties` property on every broker and controller.
     #[must_use]
     pub fn kafka_config(mut self, key: &str, value: impl Into<Setting>) -> Self {
         self.section.kafka_config.insert(key.to_owned(), value.into().for_kafka().into());
         self
     }
 
-    /// A key of `server.properties` for every KRaft controller.
+    /// Sets a `server.properties` property on every KRaft controller.
     #[must_use]
     pub fn controller_config(mut self, key: &str, value: impl Into<Setting>) -> Self {
         self.section.controller_config.insert(key.to_owned(), value.into().for_kafka().into());
         self
     }
 
-    /// Overrides a mechanism of KRaft.
+    /// Overrides a version-specific KRaft behaviour (`kraft-mechanisms`).
     #[must_use]
     pub fn kraft_mechanism(mut self, key: &str, word: &str) -> Self {
         take(self.section.kraft_mechanisms.set(key, word), &mut self.errors);
         self
     }
 
-    /// Overrides a mechanism of the ZooKeeper version.
+    /// Overrides a version-specific ZooKeeper behaviour (`zookeeper-mechanisms`).
     #[must_use]
     pub fn zookeeper_mechanism(mut self, key: &str, word: &str) -> Self {
         take(self.section.zookeeper_mechanisms.set(key, word), &mut self.errors);
         self
     }
 
-    /// Overrides a mechanism of the Kafka version.
+    /// Overrides a version-specific broker behaviour (`kafka-mechanisms`).
     #[must_use]
     pub fn kafka_mechanism(mut self, key: &str, word: &str) -> Self {
         take(self.section.kafka_mechanisms.set(key, word), &mut self.errors);
         self
     }
 
-    /// Injects a bug into the KRaft quorum or controller (`injected-defects`).
+    /// Injects a bug into the KRaft quorum or controller (`injected-bugs`).
     #[must_use]
-    pub fn kraft_defect(self, name: &str) -> Self {
+    pub fn kraft_bug(self, name: &str) -> Self {
         self.kraft_mechanism(INJECTED, name)
     }
 
-    /// Injects a bug into the ZooKeeper servers (`injected-defects`).
+    /// Injects a bug into the ZooKeeper servers (`injected-bugs`).
     #[must_use]
-    pub fn zookeeper_defect(self, name: &str) -> Self {
+    pub fn zookeeper_bug(self, name: &str) -> Self {
         self.zookeeper_mechanism(INJECTED, name)
     }
 
-    /// Injects a bug into the brokers (`injected-defects`).
+    /// Injects a bug into the brokers (`injected-bugs`).
     #[must_use]
-    pub fn kafka_defect(self, name: &str) -> Self {
+    pub fn kafka_bug(self, name: &str) -> Self {
         self.kafka_mechanism(INJECTED, name)
     }
 
@@ -210,7 +212,8 @@ impl Cluster {
         ClusterSection { source, brokers, ..self.section }
     }
 
-    /// Reports the arguments that the source of the cluster would drop.
+    /// Reports options that conflict with the cluster's source, and would otherwise be silently
+    /// dropped.
     fn check_source(&self, fields: &TableReader<'_>) {
         let zookeepers = ("zookeeper", self.zookeepers.is_some());
         let controllers = ("controllers", self.controllers.is_some());
@@ -260,9 +263,9 @@ impl Topic {
         /// Broker ids by partition, the preferred leader first: `[[1, 2, 3], [2, 3, 1]]`.
         replicas(ids: impl IntoIterator<Item = impl Into<Vec<i32>>>)
             => assignment = (0..).zip(ids.into_iter().map(Into::into)).collect();
-        /// The bytes with which each partition begins.
+        /// The initial size of each partition, in bytes.
         size(bytes: u64) => size = bytes;
-        /// Whether its creation may fail.
+        /// Whether topic creation may fail without making the run inconclusive.
         best_effort(is_set: bool) => is_best_effort = is_set;
     }
 

@@ -37,7 +37,7 @@ impl Expectation {
                 entries.extend(take(condition.0, errors).zip(Some(window.into())));
             }
             Entry::Finally(condition) => expect.finally.extend(take(condition.0, errors)),
-            Entry::Sometimes(mark) => expect.sometimes.push(mark),
+            Entry::Sometimes(coverage_point) => expect.sometimes.push(coverage_point),
             Entry::Loss(entry) => expect.allowed_losses.push(entry),
             Entry::MetadataLoss => expect.allows_metadata_loss = true,
             Entry::Recovery(Recovery { nodes, within, ends_run }) => {
@@ -58,12 +58,12 @@ fn window_after(start: impl Into<TimePoint>, length: impl Into<TimeSpan>) -> Win
     Window { to: from.plus(length.into().0), from }
 }
 
-/// An outage that still needs its beginning; see [`outage`].
+/// An expected outage whose start window is not set yet; see [`outage`].
 #[derive(Clone, Debug)]
 pub struct OutageOf(ClientOperation);
 
-/// Clients cannot do this work for some time: `"produce(shop)"`. With any expectation but
-/// [`known`], an outage that is not expected fails the run.
+/// Expects an outage of a client operation, such as `"produce(shop)"`. If the scenario has any
+/// expectation other than [`known_issue`], an unexpected outage fails the run.
 pub fn outage(operation: impl Into<ClientOperation>) -> OutageOf {
     OutageOf(operation.into())
 }
@@ -138,22 +138,22 @@ impl From<Outage> for Expectation {
     }
 }
 
-/// A condition that still needs its deadline; see [`eventually`].
+/// An expected condition whose deadline is not set yet; see [`eventually`].
 #[derive(Clone, Debug)]
 pub struct Eventually(ConditionArg);
 
-/// This condition becomes true.
+/// Expects the condition to become true before a deadline.
 pub fn eventually(condition: impl Into<ConditionArg>) -> Eventually {
     Eventually(condition.into())
 }
 
 impl Eventually {
-    /// At `start`, or at most `length` later: `within(secs(40), time_of("up"))`.
+    /// Sets the deadline to `length` after `start`: `within(secs(40), time_of("up"))`.
     pub fn within(self, length: impl Into<TimeSpan>, start: impl Into<TimePoint>) -> Expectation {
         Expectation(Entry::Eventually(self.0, window_after(start, length)))
     }
 
-    /// At this time or earlier.
+    /// Sets the deadline to this time.
     pub fn by(self, time: impl Into<TimePoint>) -> Expectation {
         Expectation(Entry::Eventually(self.0, (TimePoint::START..=time.into()).into()))
     }
@@ -167,12 +167,12 @@ pub struct Throughout {
     window: Window,
 }
 
-/// This condition is true after every event.
+/// Expects the condition to be true after every event.
 pub fn always(condition: impl Into<ConditionArg>) -> Throughout {
     Throughout { condition: condition.into(), is_true: true, window: Window::WHOLE_RUN }
 }
 
-/// This condition is false after every event.
+/// Expects the condition to be false after every event.
 pub fn never(condition: impl Into<ConditionArg>) -> Throughout {
     Throughout { is_true: false, ..always(condition) }
 }
@@ -198,7 +198,7 @@ pub struct Recovery {
     ends_run: bool,
 }
 
-/// The cluster and its clients work again, at most `within` after `start`.
+/// Expects the cluster and its clients to recover no later than `within` after `start`.
 pub fn recovers(within: impl Into<TimeSpan>, start: impl Into<TimePoint>) -> Recovery {
     let nodes = ExpectedRecovery::all_nodes().into();
     Recovery { nodes, within: window_after(start, within), ends_run: false }
@@ -206,9 +206,9 @@ pub fn recovers(within: impl Into<TimeSpan>, start: impl Into<TimePoint>) -> Rec
 
 impl Recovery {
     setters! {
-        /// The nodes that take part again: all servers and brokers by default.
+        /// The nodes that must recover: all servers and brokers by default.
         nodes(nodes: impl Into<Nodes>) => nodes = nodes.into();
-        /// Whether the run ends as soon as everything works.
+        /// Whether the run ends as soon as the cluster has recovered.
         ends_run(is_set: bool) => ends_run = is_set;
     }
 }
@@ -219,28 +219,28 @@ impl From<Recovery> for Expectation {
     }
 }
 
-/// This condition is true at the end.
+/// Expects the condition to be true at the end of the run.
 pub fn finally(condition: impl Into<ConditionArg>) -> Expectation {
     Expectation(Entry::Finally(condition.into()))
 }
 
-/// At least one run reaches this coverage point.
-pub fn sometimes(mark: &str) -> Expectation {
-    Expectation(Entry::Sometimes(mark.to_owned()))
+/// Expects at least one run to reach this coverage point.
+pub fn sometimes(coverage_point: &str) -> Expectation {
+    Expectation(Entry::Sometimes(coverage_point.to_owned()))
 }
 
-/// Acknowledged records of this topic may be lost for this reason.
+/// Allows acknowledged records of this topic to be lost for this reason.
 pub fn allowed_loss(topic: &str, cause: LossCause) -> Expectation {
     Expectation(Entry::Loss(LossEntry { topic: topic.to_owned(), exception: cause }))
 }
 
-/// The metadata may be lost with the disks of its quorum.
+/// Allows the metadata to be lost when the quorum's disks are wiped.
 pub fn allowed_metadata_loss() -> Expectation {
     Expectation(Entry::MetadataLoss)
 }
 
-/// This known issue of Kafka (`hanging-transaction`, or `*` for all) is reported, and does not fail
-/// the run.
-pub fn known(name: &str) -> Expectation {
+/// Allows a known Kafka issue (`hanging-transaction`, or `*` for all). The issue is reported but
+/// does not fail the run.
+pub fn known_issue(name: &str) -> Expectation {
     Expectation(Entry::Known(name.to_owned()))
 }

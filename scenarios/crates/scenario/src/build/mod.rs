@@ -1,12 +1,12 @@
 //! Builds scenarios in Rust, with one function for each keyword of the scenario language.
 //!
-//! Arguments are typed, and each method exists only where it has a meaning:
+//! Arguments are typed, and each method is only available on the steps that it applies to:
 //!
 //! ```
 //! use scenario::build::*;
 //!
 //! let down = kill("leader(orders-0)").id("down").at(secs(15)..=secs(18));
-//! let back = restart("victims(down)").at(time_of("down") + secs(30)).kafka_version("4.0");
+//! let back = start("victims(down)").at(time_of("down") + secs(30)).kafka_version("4.0");
 //! ```
 //!
 //! ```compile_fail,E0599
@@ -15,8 +15,8 @@
 //! let down = kill("leader(orders-0)").kafka_version("4.0");
 //! ```
 //!
-//! Selectors and conditions are written as in a scenario file. Their errors, unknown names and
-//! numbers out of range are reported when the scenario is built.
+//! Selectors and conditions are written as in a scenario file. Syntax errors, unknown names and
+//! out-of-range numbers are reported when the scenario is built.
 
 mod application;
 mod arguments;
@@ -39,7 +39,8 @@ pub use clients::{
 pub use cluster::{Cluster, Topic, cluster, topic};
 pub use expectations::{
     Eventually, Expectation, Outage, OutageOf, Recovery, Throughout, allowed_loss,
-    allowed_metadata_loss, always, eventually, finally, known, never, outage, recovers, sometimes,
+    allowed_metadata_loss, always, eventually, finally, known_issue, never, outage, recovers,
+    sometimes,
 };
 pub use kafka_client::GroupProtocol;
 pub use kafka_wire::Api;
@@ -71,8 +72,8 @@ impl Builder {
     }
 
     setters! {
-        /// What the scenario is about.
-        about(text: &str) => scenario.about = text.trim().to_owned();
+        /// A free-text description of the scenario.
+        description(text: &str) => scenario.description = text.trim().to_owned();
         /// How long the scenario runs in simulated time.
         duration(span: impl Into<TimeSpan>) => scenario.duration = span.into().0.into();
     }
@@ -84,7 +85,7 @@ impl Builder {
         self
     }
 
-    /// A machine that hosts these nodes, given by names or patterns. They lose power together.
+    /// Adds a machine that hosts these nodes, given by name or pattern. They lose power together.
     #[must_use]
     pub fn host<N: Into<String>>(mut self, name: &str, nodes: impl IntoIterator<Item = N>) -> Self {
         self.scenario.hosts.insert(name.to_owned(), located_names(nodes));
@@ -105,7 +106,7 @@ impl Builder {
         self
     }
 
-    /// Runs a program of your own in the scenario, and verifies its results.
+    /// Runs your own program in the scenario, and verifies its results.
     #[must_use]
     pub fn application(mut self, application: Application) -> Self {
         self.scenario.application = Some(application.0.into());
@@ -135,7 +136,7 @@ impl Builder {
 }
 
 impl From<Scenario> for Builder {
-    /// Continues an existing scenario.
+    /// Creates a builder that extends an existing scenario.
     fn from(scenario: Scenario) -> Self {
         Self { scenario, errors: Errors::new() }
     }

@@ -22,13 +22,13 @@ use crate::time::{TimePoint, TimeSpan, Window};
 
 /// The kinds of steps that have options of their own.
 pub mod kind {
-    /// Any step. It only has the methods that say when it fires.
+    /// A step without action-specific options.
     #[derive(Clone, Copy, Debug)]
     pub enum General {}
 
-    /// A restart.
+    /// A `start` or `restart` step.
     #[derive(Clone, Copy, Debug)]
-    pub enum Restart {}
+    pub enum Start {}
 
     /// A rolling restart.
     #[derive(Clone, Copy, Debug)]
@@ -44,7 +44,7 @@ pub mod kind {
 
     /// Steps that can start nodes with another version or other settings.
     pub trait StartsNodes {}
-    impl StartsNodes for Restart {}
+    impl StartsNodes for Start {}
     impl StartsNodes for Roll {}
 
     /// Steps that run an admin tool.
@@ -53,7 +53,7 @@ pub mod kind {
     impl RunsTool for Reassignment {}
 }
 
-/// An entry of `steps`. It needs a time: [`Step::at`], [`Step::every`], [`Step::when`],
+/// An entry of `steps`. It needs a trigger: [`Step::at`], [`Step::every`], [`Step::when`],
 /// [`Step::on`], [`Step::request`] or [`Step::response`].
 #[derive(Clone, Debug)]
 pub struct Step<Kind = kind::General> {
@@ -96,25 +96,26 @@ impl<Kind> Step<Kind> {
         /// Fires once, at a time or within a window: `secs(15)`, `secs(15)..=secs(18)`,
         /// `time_of("down") + secs(5)`.
         at(window: impl Into<Window>) => time.at = Some(window.into().into());
-        /// Fires with this period.
+        /// Fires repeatedly at this interval.
         every(period: impl Into<TimeSpan>) => time.every = Some(period.into().0.into());
         /// Fires as soon as a node reaches this coverage point.
-        on(mark: &str) => time.on = Some(mark.to_owned().into());
+        on(coverage_point: &str) => time.on = Some(coverage_point.to_owned().into());
         /// Fires as soon as a client has sent this request.
         request(request: Request) => time.request = Some(request.at(Moment::Request).into());
         /// Fires just before a client gets the response to this request.
         response(request: Request) => time.request = Some(request.at(Moment::Response).into());
-        /// The time of the first repetition, or from when to wait for a coverage point or request.
+        /// The time of the first repetition, or the time at which to start waiting for a coverage
+        /// point or request.
         starting(time: impl Into<TimePoint>) => time.starting = Some(time.into().into());
-        /// How often a repeated or conditional step fires at most.
+        /// The maximum number of times that a repeated or conditional step fires.
         times(count: u64) => time.times = Some(count);
-        /// For how long to wait for the coverage point.
+        /// How long to wait for the coverage point.
         within(span: impl Into<TimeSpan>) => time.within = Some(span.into().0);
         /// The delay after the condition, the coverage point or the request.
         after(span: impl Into<TimeSpan>) => time.after = Some(span.into().0);
-        /// Undoes the step after this time (`for`). A fault of requests goes on for this time.
+        /// Undoes the step after this time (`for`). A request fault stays active for this time.
         lasting(span: impl Into<TimeSpan>) => undo_after = Some(span.into().0);
-        /// Whether the step does what it can at that moment, and may have no effect.
+        /// Whether the step may have no effect without making the run inconclusive.
         best_effort(is_set: bool) => is_best_effort = is_set;
     }
 
@@ -125,13 +126,13 @@ impl<Kind> Step<Kind> {
         self
     }
 
-    /// The same step without its time, to fire at the start of the run.
+    /// Replaces the step's trigger, so that it fires at the start of the run.
     #[must_use]
     pub fn immediately(self) -> Self {
         Self { time: TimeKeys::default(), ..self }.at(TimePoint::START)
     }
 
-    /// The same step without the methods of its kind, so that it can be in a list with others.
+    /// Erases the step's kind, so that it can be stored in a list with other steps.
     pub fn general(self) -> Step {
         let Self { id, time, action, undo_after, is_best_effort, errors, .. } = self;
         Step { id, time, action, undo_after, is_best_effort, errors, kind: PhantomData }
@@ -167,32 +168,32 @@ impl<Kind> Step<Kind> {
 }
 
 impl<Kind: kind::StartsNodes> Step<Kind> {
-    /// The release with which the nodes start, such as `4.0`.
+    /// The Kafka version with which the nodes start, such as `4.0`.
     #[must_use]
     pub fn kafka_version(self, name: &str) -> Self {
         self.with_change(|change| change.kafka_version = Some(name.to_owned()))
     }
 
-    /// A key of `server.properties` with which the nodes start.
+    /// Sets a `server.properties` property before the nodes start.
     #[must_use]
     pub fn kafka_config(self, key: &str, value: impl Into<Setting>) -> Self {
         let value = Some(value.into().for_kafka());
         self.with_change(|change| _ = change.kafka_config.insert(key.to_owned(), value))
     }
 
-    /// A key of `server.properties` that the nodes no longer have.
+    /// Removes a `server.properties` property before the nodes start.
     #[must_use]
     pub fn remove_config(self, key: &str) -> Self {
         self.with_change(|change| _ = change.kafka_config.insert(key.to_owned(), None))
     }
 
-    /// Whether the nodes get another IP address.
+    /// Whether the nodes get a new IP address.
     #[must_use]
     pub fn new_address(self, is_set: bool) -> Self {
         self.with_change(|change| change.has_new_address = is_set)
     }
 
-    /// The configuration of the nodes in a migration.
+    /// The migration phase for which the nodes are configured.
     #[must_use]
     pub fn mode(self, mode: MetadataMode) -> Self {
         self.with_change(|change| change.mode = Some(mode))
@@ -205,13 +206,13 @@ impl<Kind: kind::StartsNodes> Step<Kind> {
 }
 
 impl Step<kind::Roll> {
-    /// The order of the nodes.
+    /// The order in which the nodes are restarted.
     #[must_use]
     pub fn order(self, order: RollOrder) -> Self {
         self.with_roll(|roll| roll.order = order)
     }
 
-    /// What must hold before each stop.
+    /// The condition to wait for before stopping each node.
     #[must_use]
     pub fn gate(self, gate: Gate) -> Self {
         self.with_roll(|roll| roll.gate = gate)
@@ -223,7 +224,7 @@ impl Step<kind::Roll> {
         self.with_roll(|roll| roll.grace_period = Some(span.into().0))
     }
 
-    /// Whether each node comes back with an empty disk.
+    /// Whether each node restarts with an empty disk.
     #[must_use]
     pub fn wipe(self, is_set: bool) -> Self {
         self.with_roll(|roll| roll.wipes = is_set)
@@ -235,7 +236,7 @@ impl Step<kind::Roll> {
         self.with_roll(|roll| roll.sleep = span.into().0)
     }
 
-    /// What must hold after each start.
+    /// The condition to wait for after starting each node.
     #[must_use]
     pub fn wait_for(self, gate: Gate) -> Self {
         self.with_roll(|roll| roll.wait_for = gate)
@@ -253,27 +254,29 @@ impl Step<kind::Roll> {
         self.with_roll(|roll| roll.timeout = Some(span.into().0))
     }
 
-    /// Whether the roll goes on after a timeout.
+    /// Whether the rolling restart continues after a timeout.
     #[must_use]
     pub fn ignore_errors(self, is_set: bool) -> Self {
         self.with_roll(|roll| roll.ignores_errors = is_set)
     }
 
-    /// Restarts these nodes instead.
+    /// Replaces the set of nodes to restart.
     #[must_use]
     pub fn nodes(self, nodes: impl Into<Nodes>) -> Self {
         self.with_targets(nodes)
     }
 
     fn with_roll(mut self, edit: impl FnOnce(&mut Roll)) -> Self {
-        let ActionKind::Roll(roll) = &mut self.action.kind else { unreachable!("it is a roll") };
+        let ActionKind::Roll(roll) = &mut self.action.kind else {
+            unreachable!("a `Step<kind::Roll>` has a roll action")
+        };
         edit(roll);
         self
     }
 }
 
 impl<Kind: kind::RunsTool> Step<Kind> {
-    /// `--bootstrap-server`, instead of all brokers.
+    /// `--bootstrap-server`. The default is all brokers.
     #[must_use]
     pub fn bootstrap(self, addresses: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.with_admin(|admin| admin.bootstrap = addresses.into_iter().map(Into::into).collect())
@@ -285,13 +288,13 @@ impl<Kind: kind::RunsTool> Step<Kind> {
         self.with_admin(|admin| admin.timeout = Some(span.into().0))
     }
 
-    /// The exit code with which the command must end.
+    /// The exit code that the command must return.
     #[must_use]
     pub fn expect_exit(self, code: u8) -> Self {
         self.with_admin(|admin| admin.expect_exit = Some(code.into()))
     }
 
-    /// Adds a text that the output of the command must contain.
+    /// Adds a string that the command's output must contain.
     #[must_use]
     pub fn expect_output(self, text: &str) -> Self {
         self.with_admin(|admin| admin.expected_output.push(text.to_owned()))
@@ -299,7 +302,7 @@ impl<Kind: kind::RunsTool> Step<Kind> {
 
     fn with_admin(mut self, edit: impl FnOnce(&mut AdminAction)) -> Self {
         let ActionKind::Admin(admin) = &mut self.action.kind else {
-            unreachable!("it runs a tool")
+            unreachable!("a `RunsTool` step has an admin action")
         };
         edit(admin);
         self
@@ -307,7 +310,7 @@ impl<Kind: kind::RunsTool> Step<Kind> {
 }
 
 impl Step<kind::Reassignment> {
-    /// The partition with which the new replicas begin, or the only one to cancel.
+    /// The first partition that the replica lists apply to, or the only partition to cancel.
     #[must_use]
     pub fn partition(self, first: i32) -> Self {
         self.with_admin(|admin| {
@@ -319,7 +322,8 @@ impl Step<kind::Reassignment> {
         })
     }
 
-    /// Whether it sends the request of the admin client, which may name brokers that are down.
+    /// Whether to send the admin client request directly. Such a request may name brokers that are
+    /// down, which the command-line tool rejects.
     #[must_use]
     pub fn admin_client(self, is_set: bool) -> Self {
         self.with_admin(|admin| {
@@ -357,11 +361,11 @@ pub fn request(api: Api) -> Request {
 
 impl Request {
     setters! {
-        /// Only requests of this client, group or application.
+        /// Matches only requests from this client, consumer group or application.
         from(name: &str) => sender = Some(name.to_owned());
-        /// Only requests that name this topic.
+        /// Matches only requests for this topic.
         topic(name: &str) => topic = Some(name.to_owned());
-        /// Which of them, from 1.
+        /// Selects the nth matching request, counting from 1.
         nth(number: u64) => nth = number;
     }
 

@@ -1,4 +1,4 @@
-//! What all builders share: the collection of errors, and the macro for setters.
+//! Helpers shared by all builders: error collection and the `setters!` macro.
 
 use cluster::diagnostic::Diagnostic;
 

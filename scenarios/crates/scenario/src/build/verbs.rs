@@ -7,7 +7,7 @@ use kafka_proxy::RequestFault;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, SortedMap};
 
-use super::kind::{Admin, Reassignment, Restart, Roll};
+use super::kind::{Admin, Reassignment, Roll, Start};
 use super::support::collect_errors;
 use super::{Nodes, Request, Setting, Step, Topic};
 use crate::action::{ActionKind, DiskAction};
@@ -21,8 +21,8 @@ use crate::time::TimeSpan;
 
 /// Generates the functions of the verbs that only need their nodes.
 macro_rules! node_verbs {
-    ($($(#[$about:meta])* $name:ident = $kind:expr;)*) => {$(
-        $(#[$about])*
+    ($($(#[$description:meta])* $name:ident = $kind:expr;)*) => {$(
+        $(#[$description])*
         pub fn $name(nodes: impl Into<Nodes>) -> Step {
             Step::new($kind, nodes)
         }
@@ -45,7 +45,7 @@ node_verbs! {
     /// Disconnects nodes from all others.
     isolate = ActionKind::Isolate;
     /// Reconnects isolated nodes.
-    rejoin = ActionKind::Rejoin;
+    reconnect = ActionKind::Reconnect;
     /// Restarts a KRaft controller as the only voter.
     force_standalone = ActionKind::ForceStandalone;
     /// Stalls disks: no operation completes.
@@ -68,23 +68,28 @@ node_verbs! {
     torn_tail = ActionKind::Disk(DiskAction::TornTail { on: true });
 }
 
-/// The step of a verb that needs nothing but its nodes, such as `kill`; `None` for other verbs.
+/// Builds a step from a verb that only takes nodes, such as `kill`. Returns `None` for other verbs.
 pub fn step(verb: &str, nodes: impl Into<Nodes>) -> Option<Step> {
     Some(Step::new(ActionKind::of_simple_verb(verb)?, nodes))
 }
 
-/// Restarts dead processes, and powers their hosts on if necessary.
-pub fn restart(nodes: impl Into<Nodes>) -> Step<Restart> {
+/// Starts dead processes, and powers their hosts on if necessary.
+pub fn start(nodes: impl Into<Nodes>) -> Step<Start> {
+    Step::new(ActionKind::Start, nodes)
+}
+
+/// Stops processes (SIGTERM), all at once, and starts each as soon as it has exited.
+pub fn restart(nodes: impl Into<Nodes>) -> Step<Start> {
     Step::new(ActionKind::Restart, nodes)
 }
 
-/// Restarts one node after the other, as an operator who follows the runbook.
+/// Performs a rolling restart, as a careful operator following a runbook would.
 pub fn roll(nodes: impl Into<Nodes>) -> Step<Roll> {
     roll_by(TOOLS[0], nodes)
 }
 
-/// Restarts one node after the other, with the defaults of a tool: `shell`, `statefulset`,
-/// `strimzi`, `cp-ansible` or `drain`.
+/// Performs a rolling restart with the defaults of a tool: `shell`, `statefulset`, `strimzi`,
+/// `cp-ansible` or `drain`.
 pub fn roll_by(tool: &str, nodes: impl Into<Nodes>) -> Step<Roll> {
     Step::new(ActionKind::Roll(Box::new(roll::Roll::by(tool))), nodes)
 }
@@ -98,17 +103,17 @@ fn bounds(range: RangeInclusive<impl Into<TimeSpan>>) -> Option<(Duration, Durat
     Some((min.into().0, max.into().0))
 }
 
-/// Drops all packets between two sides.
-pub fn cut(from: impl Into<Nodes>, to: impl Into<Nodes>) -> Step {
-    between(ActionKind::Cut { one_way: false }, from, to)
+/// Creates a network partition: drops all packets between two sets of nodes.
+pub fn partition(from: impl Into<Nodes>, to: impl Into<Nodes>) -> Step {
+    between(ActionKind::Partition { one_way: false }, from, to)
 }
 
-/// Drops all packets from one side to the other.
-pub fn cut_one_way(from: impl Into<Nodes>, to: impl Into<Nodes>) -> Step {
-    between(ActionKind::Cut { one_way: true }, from, to)
+/// Creates a one-way network partition: drops all packets from `from` to `to`.
+pub fn partition_one_way(from: impl Into<Nodes>, to: impl Into<Nodes>) -> Step {
+    between(ActionKind::Partition { one_way: true }, from, to)
 }
 
-/// Reconnects two sides.
+/// Heals the network partition between two sets of nodes.
 pub fn heal(from: impl Into<Nodes>, to: impl Into<Nodes>) -> Step {
     between(ActionKind::Heal, from, to)
 }
@@ -118,7 +123,7 @@ pub fn heal_all() -> Step {
     Step::new(ActionKind::HealAll, Selector::NOBODY)
 }
 
-/// Changes the network latency between two sides.
+/// Changes the network latency between two sets of nodes.
 pub fn latency(
     from: impl Into<Nodes>,
     to: impl Into<Nodes>,
@@ -127,33 +132,33 @@ pub fn latency(
     between(ActionKind::Latency { bounds: bounds(range) }, from, to)
 }
 
-/// Drops this many of a million packets between two sides.
-pub fn loss(from: impl Into<Nodes>, to: impl Into<Nodes>, per_million: u32) -> Step {
-    between(ActionKind::Loss { per_million }, from, to)
+/// Drops this many packets per million between two sets of nodes.
+pub fn packet_loss(from: impl Into<Nodes>, to: impl Into<Nodes>, per_million: u32) -> Step {
+    between(ActionKind::PacketLoss { per_million }, from, to)
 }
 
-/// Flips a bit in a packet from one side to the other.
+/// Flips a bit in a packet sent from `from` to `to`.
 pub fn corrupt_packet(from: impl Into<Nodes>, to: impl Into<Nodes>) -> Step {
     between(ActionKind::CorruptPacket, from, to)
 }
 
-/// Makes each fsync take this long.
+/// Sets the range of fsync latencies.
 pub fn slow_fsync(nodes: impl Into<Nodes>, range: RangeInclusive<impl Into<TimeSpan>>) -> Step {
     Step::new(ActionKind::Disk(DiskAction::SyncLatency { bounds: bounds(range) }), nodes)
 }
 
-/// The operations of a disk that are slow.
+/// The disk operations to slow down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskOperations {
     /// Reads.
     Reads,
     /// Writes and fsyncs.
     Writes,
-    /// Both.
+    /// Reads, writes and fsyncs.
     All,
 }
 
-/// Makes these operations wait for `latency`.
+/// Delays these disk operations by `latency`.
 pub fn slow_disk(
     nodes: impl Into<Nodes>,
     operations: DiskOperations,
@@ -187,12 +192,12 @@ pub fn clock_jump_back(nodes: impl Into<Nodes>, by: impl Into<TimeSpan>) -> Step
     Step::new(ActionKind::ClockJump { by: -by.into().0.as_micros().cast_signed() }, nodes)
 }
 
-/// Makes clocks run fast by this many µs per second, or slow if it is negative.
+/// Makes clocks run fast by this many µs per second. A negative value makes them run slow.
 pub fn clock_drift(nodes: impl Into<Nodes>, ppm: i64) -> Step {
     Step::new(ActionKind::ClockDrift { ppm }, nodes)
 }
 
-/// Adds processing time to every input, and to every byte of it.
+/// Adds processing time for every input that a node handles, and for every byte of the input.
 pub fn service_time(
     nodes: impl Into<Nodes>,
     per_input: impl Into<TimeSpan>,
@@ -262,7 +267,8 @@ pub fn reassign_partitions(
 ) -> Step<Reassignment> {
     let mut replicas: SortedMap<_, _> =
         (0..).zip(replicas.into_iter().map(|ids| Some(ids.into()))).collect();
-    // Without any partition it would be a cancellation. A partition without replicas is reported.
+    // An empty map would mean a cancellation. Insert an empty replica list instead, which
+    // validation rejects.
     replicas.entry(0).or_insert(Some(Vec::new()));
     reassignment(topic, replicas)
 }
@@ -327,7 +333,7 @@ pub fn delete_group(group: &str) -> Step<Admin> {
     tool(AdminToolCommand::DeleteGroup { group: group.to_owned() })
 }
 
-/// Reads everything back, for the black-box checks.
+/// Reads all topics, configs, logs and committed offsets, for the black-box checks.
 pub fn read_back() -> Step<Admin> {
     tool(AdminToolCommand::ReadBack)
 }
@@ -367,7 +373,7 @@ fn request_fault(request: Request, fault: RequestFault) -> Step {
     Step::new(kind, Selector::NOBODY).request(request)
 }
 
-/// Resets the connection before the broker has this request.
+/// Resets the connection before the broker receives this request.
 pub fn drop_request(request: Request) -> Step {
     request_fault(request, RequestFault::DropRequest)
 }
@@ -377,13 +383,14 @@ pub fn drop_response(request: Request) -> Step {
     request_fault(request, RequestFault::DropResponse)
 }
 
-/// Holds back the response to this request.
+/// Delays the response to this request.
 pub fn delay_response(request: Request, by: impl Into<TimeSpan>) -> Step {
     request_fault(request, RequestFault::DelayResponse(by.into().0))
 }
 
-/// Responds to this request with an error that a broker could give there: `NOT_ENOUGH_REPLICAS`.
-pub fn answer_error(request: Request, error: &str) -> Step {
+/// Responds to this request with an error that a real broker could return for it, such as
+/// `NOT_ENOUGH_REPLICAS`.
+pub fn return_error(request: Request, error: &str) -> Step {
     let mut errors = Vec::new();
     let mut code = None;
     collect_errors(&mut errors, |cx| {
@@ -391,7 +398,7 @@ pub fn answer_error(request: Request, error: &str) -> Step {
             code = error_code(&error.to_owned().into(), request.api, fields);
         });
     });
-    let mut step = request_fault(request, RequestFault::AnswerError(code.unwrap_or_default()));
+    let mut step = request_fault(request, RequestFault::ReturnError(code.unwrap_or_default()));
     step.errors = errors;
     step
 }
@@ -410,12 +417,12 @@ pub fn set_znode(path: &str, data: &str) -> Step {
     shell(ShellCommand::Set { path: path.to_owned(), data: data.to_owned() })
 }
 
-/// Sets `/controller_epoch` above the epoch of KRaft, for a rollback.
+/// Sets `/controller_epoch` above the KRaft epoch, for a migration rollback.
 pub fn raise_controller_epoch() -> Step {
     shell(ShellCommand::RaiseControllerEpoch)
 }
 
-/// Gives a name to a moment.
+/// A step without an effect, which only names a point in time.
 pub fn nothing() -> Step {
     Step::new(ActionKind::Nothing, Selector::NOBODY)
 }

@@ -1,5 +1,5 @@
-//! Conditions that are always false (W0601) or always true (W0602), as far as this follows from the
-//! numbers of nodes and replicas alone.
+//! Finds conditions that are always false (W0601) or always true (W0602), based only on the numbers
+//! of nodes and replicas.
 
 use super::LintContext;
 use crate::condition::{
@@ -37,7 +37,7 @@ enum ConditionUse {
 }
 
 pub(super) fn check(lint: &LintContext<'_>) {
-    let expect = &lint.script.expect;
+    let expect = &lint.scenario.expect;
     let expected = expect.eventually.iter().chain(&expect.always).map(|(stated, _)| stated);
     for stated in expected.chain(&expect.finally) {
         warn_if_constant(stated, ConditionUse::Expected, lint);
@@ -45,7 +45,7 @@ pub(super) fn check(lint: &LintContext<'_>) {
     for (stated, _) in &expect.never {
         warn_if_constant(stated, ConditionUse::ExpectedNever, lint);
     }
-    for step in &lint.script.steps {
+    for step in &lint.scenario.steps {
         if let StepTime::Condition { condition, .. } = &step.when {
             warn_if_constant(condition, ConditionUse::Trigger, lint);
         }
@@ -58,13 +58,23 @@ fn warn_if_constant(stated: &StatedCondition, purpose: ConditionUse, lint: &Lint
     let result = analyze(&stated.condition, &mut 0, lint);
     let (code, message) = match (result.truth, purpose) {
         (Unknown, _) | (AlwaysTrue, Trigger) => return,
-        (AlwaysFalse, Expected) => ("W0601", "this never holds: every run will fail"),
-        (AlwaysFalse, Trigger) => ("W0601", "this never holds: the step never happens"),
-        (AlwaysTrue, ExpectedNever) => ("W0601", "this always holds: every run will fail"),
-        (AlwaysTrue, Expected) => ("W0602", "this always holds: it checks nothing"),
-        (AlwaysFalse, ExpectedNever) => ("W0602", "this never holds: it checks nothing"),
+        (AlwaysFalse, Expected) => {
+            ("W0601", "this condition is never true, so every run will fail")
+        }
+        (AlwaysFalse, Trigger) => {
+            ("W0601", "this condition is never true, so the step will never run")
+        }
+        (AlwaysTrue, ExpectedNever) => {
+            ("W0601", "this condition is always true, so every run will fail")
+        }
+        (AlwaysTrue, Expected) => {
+            ("W0602", "this condition is always true, so the expectation checks nothing")
+        }
+        (AlwaysFalse, ExpectedNever) => {
+            ("W0602", "this condition is never true, so the expectation checks nothing")
+        }
     };
-    let spans = condition::comparison_spans(stated, &lint.script.source.text);
+    let spans = condition::comparison_spans(stated, &lint.scenario.source.text);
     let span = |index: usize| spans.get(index).unwrap_or(&stated.text.span);
     let mut reasons = result.reasons.into_iter();
     let (first, why) = reasons.next().unwrap_or((usize::MAX, String::new()));
@@ -114,16 +124,16 @@ fn analyze(condition: &Condition, next: &mut usize, lint: &LintContext<'_>) -> S
     known.map_or(UNKNOWN, |(truth, why)| StaticResult { truth, reasons: vec![(index, why)] })
 }
 
-/// Combines the parts of `and` or `or`: a single part with the value `one` determines the result,
-/// otherwise all must have the value `all`.
-fn combine(parts: Vec<StaticResult>, one: StaticTruth, all: StaticTruth) -> StaticResult {
+/// Combines the operands of `and` or `or`. A single operand with the value `decisive` determines
+/// the result; otherwise all operands must have the value `all`.
+fn combine(parts: Vec<StaticResult>, decisive: StaticTruth, all: StaticTruth) -> StaticResult {
     if parts.iter().all(|part| part.truth == all) {
         return StaticResult {
             truth: all,
             reasons: parts.into_iter().flat_map(|part| part.reasons).collect(),
         };
     }
-    let decides = parts.into_iter().find(|part| part.truth == one);
+    let decides = parts.into_iter().find(|part| part.truth == decisive);
     decides.unwrap_or(UNKNOWN)
 }
 
@@ -145,24 +155,24 @@ fn contradiction(parts: &[Condition], first: usize) -> Option<StaticResult> {
         placed.push((place, part));
         place += comparison_count(part);
     }
-    for (index, (a, one)) in placed.iter().enumerate() {
+    for (index, (a, part)) in placed.iter().enumerate() {
         for (b, other) in &placed[index + 1..] {
-            let opposed = match (one, other) {
-                (Condition::Not(one), other) => **one == **other,
-                (one, Condition::Not(other)) => **one == **other,
+            let opposed = match (part, other) {
+                (Condition::Not(inner), other) => **inner == **other,
+                (part, Condition::Not(inner)) => **part == **inner,
                 (
                     Condition::Is { selector: a, negated: x, predicate: b },
                     Condition::Is { selector: c, negated: y, predicate: d },
                 ) => a == c && b == d && x != y,
                 _ => {
-                    let ranges = (literal_range(one), literal_range(other));
+                    let ranges = (literal_range(part), literal_range(other));
                     matches!(ranges, (Some((a, x)), Some((b, y)))
                     if a == b && (x.1 < y.0 || y.1 < x.0))
                 }
             };
             if opposed {
                 let because =
-                    vec![(*a, "this and".into()), (*b, "this cannot hold together".into())];
+                    vec![(*a, "this comparison".into()), (*b, "contradicts this one".into())];
                 return Some(StaticResult { truth: StaticTruth::AlwaysFalse, reasons: because });
             }
         }
@@ -203,19 +213,19 @@ fn analyze_is(
     match predicate {
         _ if negated => None,
         Predicate::Role(Registered | Fenced | Frozen) if !can_be(&lint.names.brokers) => {
-            Some("only brokers can be")
+            Some("only brokers can be in this state")
         }
         Predicate::Role(Looking | Following | Leading | Standalone)
             if !can_be(&lint.names.servers) =>
         {
             Some(if lint.cluster.is_kraft() {
-                "only controllers can be"
+                "only controllers can be in this state"
             } else {
-                "only ZooKeeper servers can be"
+                "only ZooKeeper servers can be in this state"
             })
         }
         Predicate::OneOf(those) if lint.candidates(those).is_disjoint(&candidates) => {
-            Some("no node can be both")
+            Some("no node can match both selectors")
         }
         _ => None,
     }
@@ -239,9 +249,9 @@ fn compare(
     };
     let why = |number: &NumericExpr, (least, most): (u64, u64)| match (number, least, most) {
         (NumericExpr::Literal(_), ..) => None,
-        (_, least, most) if least == most => Some(format!("it is always {most}")),
-        (_, least, u64::MAX) => Some(format!("it is at least {least}")),
-        (_, least, most) => Some(format!("it is from {least} to {most}")),
+        (_, least, most) if least == most => Some(format!("the value is always {most}")),
+        (_, least, u64::MAX) => Some(format!("the value is at least {least}")),
+        (_, least, most) => Some(format!("the value is between {least} and {most}")),
     };
     let why = why(left, (a, b)).or(why(right, (c, d))).unwrap_or_default();
     // Comparisons with a number that does not exist are false, so such a condition is never always
@@ -271,8 +281,8 @@ fn exists(number: &NumericExpr) -> bool {
 fn bounds(number: &NumericExpr, lint: &LintContext<'_>) -> (u64, u64) {
     match number {
         NumericExpr::Literal(literal) => (*literal, *literal),
-        NumericExpr::Size(who) => lint.size_range(who),
-        NumericExpr::Count(who, _) => (0, lint.size_range(who).1),
+        NumericExpr::Size(selector) => lint.size_range(selector),
+        NumericExpr::Count(selector, _) => (0, lint.size_range(selector).1),
         NumericExpr::OfflinePartitions | NumericExpr::UnderReplicatedPartitions => {
             let counts = lint.names.topics.values().map(|count| u64::try_from((*count)?).ok());
             (0, counts.sum::<Option<u64>>().unwrap_or(u64::MAX))

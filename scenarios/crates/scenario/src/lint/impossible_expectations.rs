@@ -1,33 +1,40 @@
-//! Expectations that no run can meet for reasons other than their condition: they end before their
-//! subject exists (W0606), name unknown coverage marks (W0607), or need more replicas than the
-//! topic has (W0608).
+//! Finds expectations that no run can meet for reasons other than their condition: their window
+//! ends before their topic exists (W0606), they name an unknown coverage point (W0607), or
+//! `min.insync.replicas` exceeds the replication factor (W0608).
 
 use broker::mechanism::HighWatermarkUnderMinIsr;
 
 use super::LintContext;
 use crate::admin::AdminToolCommand;
-use crate::expect::COVERAGE_MARKS;
+use crate::expect::COVERAGE_POINTS;
 use crate::references::{Owner, ReferenceKind};
 use crate::step::StepEntry;
 use crate::topic::MIN_INSYNC;
 
 pub(super) fn check(lint: &LintContext<'_>) {
     check_topics_not_yet_created(lint);
-    for one in lint.references {
-        if one.kind == ReferenceKind::Mark && !COVERAGE_MARKS.contains(&one.name.as_str()) {
-            let report =
-                lint.cx.warn("W0607", &one.span, format!("there is no mark `{}`", one.name));
-            report.label("unknown mark").suggest(&one.name, COVERAGE_MARKS);
+    for reference in lint.references {
+        if reference.kind == ReferenceKind::CoveragePoint
+            && !COVERAGE_POINTS.contains(&reference.name.as_str())
+        {
+            let report = lint.cx.warn(
+                "W0607",
+                &reference.span,
+                format!("unknown coverage point `{}`", reference.name),
+            );
+            report.label("no run can reach this").suggest(&reference.name, COVERAGE_POINTS);
         }
     }
     check_min_insync(lint);
 }
 
 fn check_topics_not_yet_created(lint: &LintContext<'_>) {
-    let expect = &lint.script.expect;
+    let expect = &lint.scenario.expect;
     for (index, (_, window)) in expect.eventually.iter().chain(&expect.always).enumerate() {
         let Some((_, ends)) = lint.step_times.range(&window.to) else { continue };
-        for mention in lint.references.iter().filter(|one| one.owner == Owner::Expected(index)) {
+        for mention in
+            lint.references.iter().filter(|reference| reference.owner == Owner::Expected(index))
+        {
             let topic = match mention.kind {
                 ReferenceKind::Topic => mention.name.as_str(),
                 ReferenceKind::Partition => {
@@ -35,7 +42,7 @@ fn check_topics_not_yet_created(lint: &LintContext<'_>) {
                 }
                 _ => continue,
             };
-            let mut creating = lint.script.admin_steps().filter_map(|(step, admin)| {
+            let mut creating = lint.scenario.admin_steps().filter_map(|(step, admin)| {
                 let AdminToolCommand::CreateTopic(new) = &admin.command else { return None };
                 (new.name == topic).then_some(step)
             });
@@ -47,19 +54,22 @@ fn check_topics_not_yet_created(lint: &LintContext<'_>) {
                 && is_late(first)
                 && creating.all(is_late)
             {
-                let message = format!("this ends before topic `{topic}` exists");
+                let message = format!("this window ends before topic `{topic}` is created");
                 let report = lint.cx.warn("W0606", &window.span, message).label("too early");
-                report.also(&mention.span, "about this topic").also(&first.span, "created here");
+                report
+                    .also(&mention.span, "topic used here")
+                    .also(&first.span, "created here")
+                    .help("use a later window, or create the topic earlier");
             }
         }
     }
 }
 
-/// Checks the `min.insync.replicas` of each topic: its own, or else that of the brokers.
+/// Checks each topic's `min.insync.replicas`: the topic config, or else the broker default.
 fn check_min_insync(lint: &LintContext<'_>) {
-    let section = &lint.script.cluster_section;
+    let section = &lint.scenario.cluster_section;
     let declared = section.topics.iter().map(|topic| (&topic.value, &topic.span));
-    let created = lint.script.admin_steps().filter_map(|(step, admin)| match &admin.command {
+    let created = lint.scenario.admin_steps().filter_map(|(step, admin)| match &admin.command {
         AdminToolCommand::CreateTopic(topic) if topic.config.contains_key(MIN_INSYNC) => {
             Some((topic, &step.span))
         }
@@ -80,19 +90,22 @@ fn check_min_insync(lint: &LintContext<'_>) {
             continue;
         }
         let effect = if is_capped {
-            let copies = if factor == 1 { "copy" } else { "copies" };
+            let replicas = if factor == 1 { "replica" } else { "replicas" };
             format!(
-                "since Kafka 3.7, writes to `{name}` with acks=all are acknowledged with only \
-                 {factor} {copies}"
+                "since Kafka 3.7, writes to `{name}` with acks=all are acknowledged by only \
+                 {factor} {replicas}"
             )
         } else {
-            format!("nobody could write to `{name}` with acks=all")
+            format!("all writes to `{name}` with acks=all will be rejected")
         };
-        let message = format!("{needed} in-sync replicas of {factor}: {effect}");
-        let report = lint.cx.warn("W0608", span, message).label(format!("replicas: {factor}"));
-        let report = report.help("raise `replication-factor`");
+        let message = format!(
+            "min.insync.replicas ({needed}) exceeds the replication factor ({factor}): {effect}"
+        );
+        let report =
+            lint.cx.warn("W0608", span, message).label(format!("replication factor {factor}"));
+        let report = report.help("raise `replication-factor`, or lower min.insync.replicas");
         if let (None, Some(default)) = (own, default) {
-            report.also(&default.span, "for every topic");
+            report.also(&default.span, "the default for all topics is set here");
         }
     }
 }

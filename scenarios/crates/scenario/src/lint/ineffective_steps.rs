@@ -1,5 +1,6 @@
-//! Steps without effect: they undo something that was not done (W0603), use the victims of a later
-//! step (W0604), or create topics that are rejected (W0605). Also settings without effect (W0610).
+//! Finds steps that have no effect: they undo a fault that was never injected (W0603), use the
+//! victims of a later step (W0604), or create a topic that Kafka rejects (W0605). Also finds
+//! settings that have no effect (W0610).
 
 use super::LintContext;
 use crate::action::{ActionKind, DiskAction};
@@ -11,16 +12,16 @@ use crate::step::{StepEntry, StepTime};
 use machine::SortedSet;
 
 pub(super) fn check(lint: &LintContext<'_>) {
-    for step in &lint.script.steps {
+    for step in &lint.scenario.steps {
         if !lint.reports_later_victims(step) && !step.is_best_effort {
             lint.check_nothing_to_undo(step);
         }
     }
     check_topics(lint);
-    for key in lint.script.cluster_section.ignored_keys(lint.cluster) {
+    for key in lint.scenario.cluster_section.ignored_keys(lint.cluster) {
         let mode = if lint.cluster.is_kraft() { "KRaft" } else { "ZooKeeper" };
-        let message = format!("this `{key}` has no effect on a cluster with {mode}");
-        let span = lint.script.source.mentions.get(key).and_then(|spans| spans.first());
+        let message = format!("this value of `{key}` has no effect in {mode} mode");
+        let span = lint.scenario.source.mentions.get(key).and_then(|spans| spans.first());
         lint.cx.warn("W0610", span.unwrap_or(&NOWHERE), message).label("ignored");
     }
 }
@@ -30,15 +31,17 @@ type UndoneAction = (&'static str, fn(&ActionKind) -> bool);
 
 fn action_undone_by(kind: &ActionKind) -> Option<UndoneAction> {
     Some(match kind {
-        ActionKind::Restart => ("stopped", |other| match other {
+        ActionKind::Start => ("stopped", |other| match other {
             ActionKind::Pause | ActionKind::Isolate => false,
             other => other.makes_nodes_unavailable() || matches!(other, ActionKind::Disk(_)),
         }),
         ActionKind::Resume => ("paused", |other| matches!(other, ActionKind::Pause)),
-        ActionKind::Rejoin => ("isolated", |other| matches!(other, ActionKind::Isolate)),
-        ActionKind::Heal | ActionKind::HealAll => {
-            ("cut off", |other| matches!(other, ActionKind::Cut { .. } | ActionKind::Isolate))
-        }
+        ActionKind::Reconnect => ("isolated", |other| {
+            matches!(other, ActionKind::Isolate | ActionKind::Partition { .. })
+        }),
+        ActionKind::Heal | ActionKind::HealAll => ("partitioned", |other| {
+            matches!(other, ActionKind::Partition { .. } | ActionKind::Isolate)
+        }),
         ActionKind::Disk(DiskAction::Resume) => {
             ("stalled", |other| matches!(other, ActionKind::Disk(DiskAction::Stall)))
         }
@@ -55,17 +58,18 @@ fn action_undone_by(kind: &ActionKind) -> Option<UndoneAction> {
 impl LintContext<'_> {
     /// The names to which a step refers.
     fn references_of<'a>(&'a self, step: &'a StepEntry) -> impl Iterator<Item = &'a NameReference> {
-        let index = self.script.steps.iter().position(|other| other.id == step.id);
+        let index = self.scenario.steps.iter().position(|other| other.id == step.id);
         self.references.iter().filter(move |reference| reference.owner.step() == index)
     }
 
-    /// The location of a step's target: the first name that is not part of its time.
+    /// The location of a step's target: the first name that is not part of its trigger.
     fn target_span<'a>(&'a self, step: &'a StepEntry) -> &'a Span {
         let is_target = |reference: &&NameReference| matches!(reference.owner, Owner::Action(_));
-        self.references_of(step).find(is_target).map_or(&step.span, |one| &one.span)
+        self.references_of(step).find(is_target).map_or(&step.span, |target| &target.span)
     }
 
-    /// Reports a step that uses the victims of a later one. Returns whether it does.
+    /// Reports a step that refers to the nodes affected by a later step. Returns `true` if it
+    /// reported the step.
     fn reports_later_victims(&self, step: &StepEntry) -> bool {
         let mut found = false;
         for mention in self.references_of(step) {
@@ -73,17 +77,20 @@ impl LintContext<'_> {
             else {
                 continue;
             };
-            let Some(other) = self.script.step(&mention.name) else { continue };
+            let Some(other) = self.scenario.step(&mention.name) else { continue };
             let is_self = other.id == step.id && !matches!(step.when, StepTime::Every { .. });
             if is_self || self.step_times.is_later(other, step) {
                 let (message, label) = if matches!(mention.owner, Owner::Trigger(_)) {
-                    ("this step waits for one that comes after it", "has picked no nodes yet")
+                    ("this step's trigger depends on a later step", "selects no nodes yet")
                 } else {
-                    ("the victims of a step that has not happened yet", "no nodes yet")
+                    (
+                        "this step targets the nodes of a step that has not run yet",
+                        "selects no nodes yet",
+                    )
                 };
                 let report = self.cx.warn("W0604", &mention.span, message).label(label);
-                let report = report.also(&other.span, "this comes later");
-                report.help("let it happen earlier, or name the nodes");
+                let report = report.also(&other.span, "this step runs later");
+                report.help("reorder the steps, or name the nodes directly");
                 found = true;
             }
         }
@@ -93,20 +100,20 @@ impl LintContext<'_> {
     fn check_nothing_to_undo(&self, step: &StepEntry) {
         let Some((what, does)) = action_undone_by(&step.action.kind) else { return };
         let mut mine = self.all_targets(step);
-        if step.action.kind == ActionKind::Restart {
+        if step.action.kind == ActionKind::Start {
             let has_new_node = mine.iter().any(|node| self.cluster.new_nodes.contains(node));
             if has_new_node || self.may_exit_by_itself(&mine) {
                 return;
             }
             if self.cluster.is_kraft() || mine.iter().any(|node| self.names.brokers.contains(node))
             {
-                // A broker exits if it starts without a quorum, and every KRaft node if the quorum
-                // has lost committed records.
+                // A broker exits if it starts without a quorum, and any KRaft node exits if the
+                // quorum has lost committed records.
                 mine.extend(self.names.servers.iter().cloned());
             }
         }
         let is_for_all = step.action.kind == ActionKind::HealAll;
-        let mut doing = self.script.steps.iter().filter(|other| does(&other.action.kind));
+        let mut doing = self.scenario.steps.iter().filter(|other| does(&other.action.kind));
         let may_have_done = |other: &StepEntry| {
             !self.step_times.is_later(other, step)
                 && (is_for_all || !self.all_targets(other).is_disjoint(&mine))
@@ -114,10 +121,14 @@ impl LintContext<'_> {
         if doing.clone().any(may_have_done) {
             return;
         }
-        let message =
-            format!("nothing here was {what} before: step `{}` changes nothing", step.id.value);
+        let message = format!(
+            "step `{}` has no effect, because none of its targets was {what} earlier",
+            step.id.value
+        );
         let report = self.cx.warn("W0603", self.target_span(step), message);
-        let report = report.label(format!("never {what} before"));
+        let report = report
+            .label(format!("not {what} by an earlier step"))
+            .help("correct the step's nodes or time, or remove the step");
         if let Some(other) = doing.next() {
             let when = if self.step_times.is_later(other, step) { "later" } else { "here" };
             report.also(self.target_span(other), format!("{what} {when}"));
@@ -127,7 +138,7 @@ impl LintContext<'_> {
     /// Whether one of these nodes may exit because of its files or settings. Only a run can show
     /// that.
     fn may_exit_by_itself(&self, nodes: &SortedSet<String>) -> bool {
-        let section = &self.script.cluster_section;
+        let section = &self.scenario.cluster_section;
         let lists = match &section.source {
             ServerSource::Inline { lists, .. } => lists,
             ServerSource::Controllers { .. } => &ServerLists::Correct,
@@ -159,17 +170,21 @@ impl LintContext<'_> {
 }
 
 fn check_topics(lint: &LintContext<'_>) {
-    for (step, admin) in lint.script.admin_steps() {
+    for (step, admin) in lint.scenario.admin_steps() {
         let AdminToolCommand::CreateTopic(topic) = &admin.command else { continue };
         let brokers = lint.cluster.brokers.len();
         let wanted = topic.replication_factor;
         let is_expected =
             admin.expect_exit.is_some_and(|code| code != 0) || !admin.expected_output.is_empty();
         if !is_expected && usize::try_from(wanted).is_ok_and(|wanted| wanted > brokers) {
-            let message =
-                format!("topic `{}` wants {wanted} replicas of {brokers} brokers", topic.name);
-            let report = lint.cx.warn("W0605", &step.span, message).label("it will not be created");
-            report.help("lower `replication-factor`, or expect it with `expect-exit = 1`");
+            let message = format!(
+                "the replication factor of topic `{}` ({wanted}) exceeds the number of brokers \
+                 ({brokers})",
+                topic.name
+            );
+            let report =
+                lint.cx.warn("W0605", &step.span, message).label("Kafka will reject this topic");
+            report.help("lower `replication-factor`, or expect the failure with `expect-exit = 1`");
         }
     }
 }

@@ -1,6 +1,6 @@
-//! Lints: warnings about scenarios that are valid but probably a mistake.
+//! Lints: warnings about scenarios that are valid but probably not what was intended.
 //!
-//! A lint must be true for every run; there are no heuristics. Errors that prevent a scenario from
+//! A warning must hold for every run; there are no heuristics. Errors that prevent a scenario from
 //! running are reported by [`crate::parse`] and [`Scenario::check`].
 
 mod constant_conditions;
@@ -35,17 +35,18 @@ impl Scenario {
         })
     }
 
-    /// What matters for this scenario on this cluster, and is not simulated.
+    /// The features that are relevant to this scenario on this cluster but are not simulated.
     pub fn not_simulated(&self, cluster: &Cluster) -> Vec<NotSimulated> {
         let found = self.with_lint_context(cluster, not_simulated::find);
-        found.into_iter().map(|one| one.value).collect()
+        found.into_iter().map(|gap| gap.value).collect()
     }
 
-    /// The same as warnings. They are not part of [`Self::lint`], because reports repeat them.
+    /// [`Self::not_simulated`] as warnings. They are not part of [`Self::lint`], because run
+    /// reports already list them.
     pub fn not_simulated_warnings(&self, cluster: &Cluster) -> Vec<Diagnostic> {
         self.with_lint_context(cluster, |lint| {
-            for one in not_simulated::find(lint) {
-                lint.cx.warn("W0611", &one.span, format!("not simulated: {}", one.value));
+            for gap in not_simulated::find(lint) {
+                lint.cx.warn("W0611", &gap.span, format!("not simulated: {}", gap.value));
             }
             lint.cx.take_sorted()
         })
@@ -56,14 +57,14 @@ impl Scenario {
         cluster: &Cluster,
         action: impl FnOnce(&LintContext<'_>) -> T,
     ) -> T {
-        let script = &*self.with_members();
+        let scenario = &*self.with_members();
         action(&LintContext {
             cx: &FileContext::of(&self.source),
-            script,
+            scenario,
             references: &references::of_scenario(self),
             cluster,
-            names: &ScenarioNames::new(script, cluster),
-            step_times: &StepTimes::new(script),
+            names: &ScenarioNames::new(scenario, cluster),
+            step_times: &StepTimes::new(scenario),
         })
     }
 }
@@ -71,8 +72,8 @@ impl Scenario {
 /// The information available before a run.
 struct LintContext<'s> {
     cx: &'s FileContext,
-    /// With the members of its groups.
-    script: &'s Scenario,
+    /// The scenario, with consumer groups expanded into their members.
+    scenario: &'s Scenario,
     references: &'s [NameReference],
     cluster: &'s Cluster,
     names: &'s ScenarioNames,

@@ -1,5 +1,5 @@
-//! Finds what matters for a scenario and is not simulated. The many settings that change nothing
-//! about failures, such as those of TLS, are only remarks in the complete report.
+//! Finds features that are relevant to a scenario but are not simulated. Settings that do not
+//! affect failure behaviour, such as TLS settings, only appear as notes in the full report.
 
 use broker::config::ConfigWarning;
 use broker::mechanism::Mechanisms;
@@ -19,13 +19,15 @@ const THROTTLED_RATES: [&str; 2] =
 const THROTTLED_REPLICAS: [&str; 2] =
     ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
 const TIMESTAMP_TYPE: &str = "log.message.timestamp.type";
-/// Topics have them without `log.`.
+/// The broker settings that limit record timestamps. The topic configs have the same names without
+/// `log.`.
 const TIMESTAMP_LIMITS: [&str; 3] = [
     "log.message.timestamp.after.max.ms",
     "log.message.timestamp.before.max.ms",
     "log.message.timestamp.difference.max.ms",
 ];
-/// Limits that can make real brokers turn clients away, wherever they are set.
+/// Limits that can make real brokers reject or block clients. They are reported wherever they are
+/// set.
 const IGNORED_LIMITS: [&str; 5] = [
     "max.connections",
     "max.connections.per.ip",
@@ -33,12 +35,13 @@ const IGNORED_LIMITS: [&str; 5] = [
     "max.connection.creation.rate",
     "queued.max.request.bytes",
 ];
-/// Kafka 3.0 has removed them.
+/// The static default quotas, which Kafka 3.0 removed.
 const DEFAULT_QUOTAS: [&str; 2] = ["quota.producer.default", "quota.consumer.default"];
 
 pub(super) fn find(lint: &LintContext<'_>) -> Vec<Located<NotSimulated>> {
     let found = [
         state(lint),
+        container_restart(lint),
         unknown_zones(lint),
         log_dirs(lint),
         throttles(lint),
@@ -49,40 +52,54 @@ pub(super) fn find(lint: &LintContext<'_>) -> Vec<Located<NotSimulated>> {
         other_features(lint),
         ignored_settings(lint),
     ];
-    found.into_iter().flatten().collect()
+    let approximations = lint.scenario.source.approximations.iter().cloned();
+    approximations.chain(found.into_iter().flatten()).collect()
 }
 
-/// Where a broker setting is written. The scenario's name stands for imported files.
+/// The location of a broker setting. For a setting from an imported file, the location of the
+/// scenario's name.
 fn span_of(key: &str, lint: &LintContext<'_>) -> Span {
-    let written = lint.script.cluster_section.kafka_config.get(key);
-    written.map_or(&lint.script.name.span, |value| &value.span).clone()
+    let written = lint.scenario.cluster_section.kafka_config.get(key);
+    written.map_or(&lint.scenario.name.span, |value| &value.span).clone()
 }
 
 fn state(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let mut findings = lint.cluster.findings.iter();
-    let span = lint.script.name.span.clone();
+    let span = lint.scenario.name.span.clone();
     findings
-        .any(|one| one.rule == "K35")
+        .any(|finding| finding.rule == "K35")
         .then_some(Located { value: NotSimulated::StateOfCluster, span })
 }
 
-/// Only if a step loses a zone.
+fn container_restart(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    lint.cluster.findings.iter().find(|finding| finding.rule == "K32")?;
+    let step = lint.scenario.steps.iter().find(|step| {
+        let kind = &step.action.kind;
+        let is_undone_by_start =
+            step.undo_after.is_some() && kind.undo() == Some(ActionKind::Start);
+        is_undone_by_start || kind.starts_processes() || matches!(kind, ActionKind::Roll(_))
+    })?;
+    Some(Located { value: NotSimulated::ContainerRestartFailure, span: step.span.clone() })
+}
+
+/// Finds nodes whose zone is unknown, if the scenario selects nodes by zone.
 fn unknown_zones(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let mut references = lint.references.iter();
-    let span = references.find(|one| is_zone(&one.name))?.span.clone();
+    let span = references.find(|reference| is_zone(&reference.name))?.span.clone();
     let nodes: Vec<String> =
         lint.cluster.nodes_without_zone().into_iter().map(Into::into).collect();
     (!nodes.is_empty()).then_some(Located { value: NotSimulated::UnknownZones { nodes }, span })
 }
 
 fn other_features(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
-    let (step, _) = lint.script.admin_steps().find(|(_, admin)| {
+    let (step, _) = lint.scenario.admin_steps().find(|(_, admin)| {
         matches!(admin.command, AdminToolCommand::UpgradeFeatures { all: true, .. })
     })?;
     Some(Located { value: NotSimulated::OtherFeatures, span: step.span.clone() })
 }
 
-/// The limits, and any other setting without effect that the scenario itself names.
+/// Finds the [`IGNORED_LIMITS`] that are set, and any other ignored setting in the scenario's own
+/// `kafka-config`.
 fn ignored_settings(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let broker = lint.cluster.brokers.first()?;
     let (_, warnings) = broker.config(Mechanisms::of(broker.release)).ok()?;
@@ -90,7 +107,7 @@ fn ignored_settings(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let mut keys = IGNORED_LIMITS.to_vec();
     for warning in &warnings {
         if let ConfigWarning::NotModelled(key) = warning
-            && lint.script.cluster_section.kafka_config.contains_key(key)
+            && lint.scenario.cluster_section.kafka_config.contains_key(key)
             && explained.iter().chain([&&IGNORED_LIMITS[..]]).all(|keys| !keys.contains(&&**key))
         {
             keys.push(key);
@@ -116,8 +133,8 @@ fn log_dirs(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     Some(Located { value: NotSimulated::SeveralLogDirs { brokers }, span })
 }
 
-/// The settings of brokers and topics with these keys whose values matter, and where the first
-/// one is written.
+/// Finds the broker and topic settings with these keys whose values satisfy `matters`. The location
+/// is that of the first match.
 fn find_settings(
     broker_keys: &[&str],
     topic_keys: &[&str],
@@ -130,13 +147,13 @@ fn find_settings(
             .cluster
             .brokers
             .iter()
-            .any(|broker| broker.property(key).is_some_and(|it| matters(&it.value)))
+            .any(|broker| broker.property(key).is_some_and(|property| matters(&property.value)))
         {
             found.push(((*key).to_owned(), span_of(key, lint)));
         }
     }
-    for step in &lint.script.steps {
-        for (key, value) in step.action.change.iter().flat_map(|it| &it.kafka_config) {
+    for step in &lint.scenario.steps {
+        for (key, value) in step.action.change.iter().flat_map(|change| &change.kafka_config) {
             if broker_keys.contains(&key.as_str()) && value.as_deref().is_some_and(matters) {
                 found.push((key.clone(), step.span.clone()));
             }
@@ -152,14 +169,19 @@ fn find_settings(
         }
     };
     for topic in &lint.cluster.topics {
-        let written = lint.script.cluster_section.topics.iter().find(|it| it.name == topic.name);
+        let written = lint
+            .scenario
+            .cluster_section
+            .topics
+            .iter()
+            .find(|declared| declared.name == topic.name);
         add_topic(
             &topic.name,
             &topic.config,
-            written.map_or(&lint.script.name.span, |it| &it.span),
+            written.map_or(&lint.scenario.name.span, |declared| &declared.span),
         );
     }
-    for (step, admin) in lint.script.admin_steps() {
+    for (step, admin) in lint.scenario.admin_steps() {
         match &admin.command {
             AdminToolCommand::CreateTopic(new) => add_topic(&new.name, &new.config, &step.span),
             AdminToolCommand::AlterConfig { topic, config } => add_topic(topic, config, &step.span),
@@ -170,7 +192,8 @@ fn find_settings(
     Some(Located { value: found.into_iter().map(|(setting, _)| setting).collect(), span })
 }
 
-/// Rates are dynamic configs, which neither files nor snapshots give to simulated brokers.
+/// Finds replication throttles. Throttle rates are dynamic configs, which simulated brokers do not
+/// load from files or snapshots.
 fn throttles(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let is_given = |value: &str| !value.trim().is_empty();
     let Located { value: settings, span } =
@@ -204,7 +227,8 @@ fn quotas(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     Some(Located { value: NotSimulated::ClientQuotas { settings }, span })
 }
 
-/// Clients are those of the first broker's version.
+/// Finds producers that would use adaptive partitioning to avoid a slow broker. Clients have the
+/// version of the first broker.
 fn adaptive_partitioning(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     if !lint.cluster.brokers.first()?.release.clients.has_adaptive_partitioning {
         return None;
@@ -217,12 +241,12 @@ fn adaptive_partitioning(lint: &LintContext<'_>) -> Option<Located<NotSimulated>
                 && lint.names.topics.get(&producer.topic) != Some(&Some(1))
         })
     };
-    let producers = lint.script.clients.iter().filter(chooses_partitions);
+    let producers = lint.scenario.clients.iter().filter(chooses_partitions);
     let producers: Vec<_> = producers.map(|client| client.id.value.clone()).collect();
     if producers.is_empty() {
         return None;
     }
-    let span = lint.script.steps.iter().find(|step| slows_broker(step, lint))?.span.clone();
+    let span = lint.scenario.steps.iter().find(|step| slows_broker(step, lint))?.span.clone();
     Some(Located { value: NotSimulated::AdaptivePartitioning { producers }, span })
 }
 
@@ -231,7 +255,7 @@ fn slows_broker(step: &StepEntry, lint: &LintContext<'_>) -> bool {
         step.action.kind,
         ActionKind::ServiceTime { .. }
             | ActionKind::Latency { .. }
-            | ActionKind::Loss { .. }
+            | ActionKind::PacketLoss { .. }
             | ActionKind::Disk(
                 DiskAction::Slow { .. } | DiskAction::SyncLatency { .. } | DiskAction::Stall
             )

@@ -1,4 +1,4 @@
-//! The nodes that a selector can match in any run, and their minimum and maximum number.
+//! The nodes that a selector can match in any run, and the minimum and maximum number of matches.
 
 use cluster::Topic;
 use kafka_wire::id::TopicPartition;
@@ -14,17 +14,17 @@ const DEPTH_MAX: usize = 8;
 
 impl LintContext<'_> {
     /// All nodes that the selector can match.
-    pub fn candidates(&self, who: &Selector) -> SortedSet<String> {
-        self.candidates_within(who, DEPTH_MAX)
+    pub fn candidates(&self, selector: &Selector) -> SortedSet<String> {
+        self.candidates_within(selector, DEPTH_MAX)
     }
 
-    fn candidates_within(&self, who: &Selector, depth: usize) -> SortedSet<String> {
+    fn candidates_within(&self, selector: &Selector, depth: usize) -> SortedSet<String> {
         let all = |names: &[String]| names.iter().cloned().collect::<SortedSet<_>>();
-        if let Some(fixed) = self.names.static_nodes(who) {
+        if let Some(fixed) = self.names.static_nodes(selector) {
             return fixed.into_iter().collect();
         }
         let Some(depth) = depth.checked_sub(1) else { return all(&self.names.all()) };
-        match who {
+        match selector {
             Selector::Role { role: Role::KRaftLeader | Role::Controller, .. }
                 if self.cluster.is_migrating() =>
             {
@@ -47,15 +47,15 @@ impl LintContext<'_> {
             Selector::Role { role: Role::Controller | Role::Coordinator(_), .. } => {
                 all(&self.names.brokers)
             }
-            Selector::Victims { step } => match self.script.step(step) {
+            Selector::Victims { step } => match self.scenario.step(step) {
                 // Losing a host affects all nodes on it.
                 Some(step) if step.action.kind == ActionKind::PowerLoss => all(&self.names.all()),
                 Some(step) => self.candidates_within(&step.action.targets, depth),
                 None => SortedSet::new(),
             },
-            Selector::Marked { .. } => all(&self.names.all()),
+            Selector::TriggerNode { .. } => all(&self.names.all()),
             Selector::Peers { step } => {
-                let to = self.script.step(step).and_then(|step| step.action.peers.as_ref());
+                let to = self.scenario.step(step).and_then(|step| step.action.peers.as_ref());
                 to.map_or_else(SortedSet::new, |to| self.candidates_within(to, depth))
             }
             Selector::Any { selector: these, .. } => self.candidates_within(these, depth),
@@ -76,12 +76,12 @@ impl LintContext<'_> {
     }
 
     /// The minimum and maximum number of nodes that the selector matches.
-    pub fn size_range(&self, who: &Selector) -> (u64, u64) {
-        let most = self.candidates(who).len() as u64;
-        if self.names.static_nodes(who).is_some() {
+    pub fn size_range(&self, selector: &Selector) -> (u64, u64) {
+        let most = self.candidates(selector).len() as u64;
+        if self.names.static_nodes(selector).is_some() {
             return (most, most);
         }
-        match who {
+        match selector {
             Selector::Role {
                 role: Role::Isr(partition) | Role::Elr { partition, .. },
                 seen_by: None,
@@ -113,14 +113,14 @@ impl LintContext<'_> {
         }
     }
 
-    /// All definitions of this topic: in the cluster, and in steps that create it. None if it
-    /// is reassigned, because they do not limit its replicas then.
+    /// All definitions of this topic: in the cluster, and in steps that create it. Empty if the
+    /// topic is reassigned, because the definitions then do not limit its replicas.
     fn topics<'t>(&'t self, name: &'t str) -> impl Iterator<Item = &'t Topic> {
-        let created = self.script.admin_steps().filter_map(|(_, admin)| match &admin.command {
+        let created = self.scenario.admin_steps().filter_map(|(_, admin)| match &admin.command {
             AdminToolCommand::CreateTopic(topic) => Some(topic),
             _ => None,
         });
-        let is_reassigned = self.script.admin_steps().any(|(_, admin)| {
+        let is_reassigned = self.scenario.admin_steps().any(|(_, admin)| {
             matches!(admin.command, AdminToolCommand::ReassignPartitions { .. })
                 && admin.command.topic() == Some(name)
         });

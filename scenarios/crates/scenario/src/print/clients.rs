@@ -52,7 +52,7 @@ fn workload(work: &ClientWorkload) -> Table {
 
 fn producer(produce: &ProducerWorkload) -> Table {
     let mut table = Table::from_iter([("topic", &produce.topic)]);
-    // The output of a consumer has no interval.
+    // A consumer's `output` producer has no interval.
     if ![Duration::ZERO, INTERVAL].contains(&produce.every) {
         let per_second = 1_000_000 / produce.every.as_micros();
         if 1_000_000_u64.checked_div(per_second) == Some(produce.every.as_micros()) {
@@ -68,7 +68,8 @@ fn producer(produce: &ProducerWorkload) -> Table {
     table.optional("keys", produce.keys);
     table.optional("tombstone-every", produce.tombstone_every);
     match produce.acks {
-        // It is the default, but it decides what the run may lose.
+        // acks=all is the default, but is always written because it determines which records the
+        // run may lose.
         Acks::All => table.set("acks", "all"),
         Acks::Leader => table.set("acks", 1),
         Acks::None => table.set("acks", 0),
@@ -99,10 +100,10 @@ fn producer(produce: &ProducerWorkload) -> Table {
 
 fn consumer(consume: &ConsumerWorkload) -> Table {
     let mut table = Table::from_iter([("topic", &consume.topic)]);
-    table.optional("from", (!consume.from_beginning).then_some("end"));
+    table.optional("from", (!consume.from_beginning).then_some("latest"));
     table.optional("isolation-level", consume.read_committed.then_some("read_committed"));
     table.optional("partitions", consume.partitions.clone().map(Value::list));
-    table.optional("group", consume.group.as_ref());
+    table.optional("group-id", consume.group.as_ref());
     table.optional("members", consume.members);
     table.flag("static", consume.is_static && consume.instance_id.is_none());
     table.optional("instance-id", consume.instance_id.as_ref());

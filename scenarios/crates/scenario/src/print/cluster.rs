@@ -36,14 +36,14 @@ pub fn table(section: &ClusterSection) -> Table {
     table.unless_empty("zones", node_lists(&section.zones));
     table.optional("kafka-version", section.kafka_version.map(|release| release.name()));
     table.optional("zookeeper-version", section.zookeeper_version.map(|release| release.name()));
-    table.optional("platform", section.platform.map(Value::text));
+    table.optional("run-on", section.kafka_variant.map(Value::text));
     if let Some(Located { value: (count, layout), .. }) = section.migrate_to {
         let mut target = Table::from_iter([("controllers", count)]);
         target.optional("voters", layout.is_dynamic.then_some("dynamic"));
         table.set("migrate-to", target);
     }
     table.unless_empty("new-nodes", Value::texts(&section.new_nodes));
-    // zoo.cfg has `yes` and `no` for flags.
+    // `zoo.cfg` uses `yes` and `no` for booleans.
     table.unless_empty("zookeeper-config", settings(&section.zookeeper_config, false));
     table.unless_empty("kafka-config", settings(&section.kafka_config, true));
     table.unless_empty("controller-config", settings(&section.controller_config, true));
@@ -73,7 +73,7 @@ pub fn table(section: &ClusterSection) -> Table {
     table
 }
 
-/// Hosts or zones.
+/// Writes a table of hosts or zones, each with its nodes.
 pub fn node_lists(lists: &SortedMap<String, Vec<Located<String>>>) -> Table {
     lists.iter().map(|(name, nodes)| (name, Value::texts(nodes))).collect()
 }
@@ -120,7 +120,7 @@ pub fn replicas<'a>(partitions: impl Iterator<Item = &'a Vec<i32>>) -> Value {
     Value::list(partitions.map(|ids| Value::list(ids.iter().copied())))
 }
 
-/// In the largest unit that divides it.
+/// Formats a size in bytes, using the largest unit that divides it evenly.
 fn size(mut count: u64) -> Value {
     let mut unit = 0;
     while count.is_multiple_of(1_000) && unit + 1 < SIZE_UNITS.len() {

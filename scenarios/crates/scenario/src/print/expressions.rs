@@ -15,10 +15,10 @@ use crate::names::RESERVED;
 use crate::selector::{NameKind, NodeState, QuorumName, Role, Selector, is_zone};
 use crate::table_reader::keyword_of;
 
-/// Words of the grammar that would hide a node of that name, besides the reserved ones.
+/// Keywords, in addition to the reserved ones, that would shadow a node with the same name.
 const KEYWORDS: [&str; 8] = ["and", "as", "hosts", "machines", "migration", "of", "or", "zones"];
 
-/// The rules of the selector grammar, from the one that binds least.
+/// The precedence levels of the selector grammar, from lowest to highest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Level {
     Union,
@@ -27,7 +27,7 @@ enum Level {
     Primary,
 }
 
-/// A selector in a place where the grammar expects this level.
+/// Displays a selector at a given precedence level, adding parentheses if necessary.
 struct At<'a>(Level, &'a Selector);
 
 impl Display for At<'_> {
@@ -72,7 +72,7 @@ impl Display for Selector {
             }
             Self::Victims { step } => write!(f, "victims({step})"),
             Self::Peers { step } => write!(f, "peers({step})"),
-            Self::Marked { step } => write!(f, "marked({step})"),
+            Self::TriggerNode { step } => write!(f, "trigger-node({step})"),
             Self::Replicas { partition } => write!(f, "replicas({partition})"),
             Self::ServerOf(clients) => write!(f, "server-of({clients})"),
             Self::Any { count, selector, .. } => {
@@ -90,7 +90,7 @@ impl Display for Selector {
     }
 }
 
-/// Whether the parser reads this word as a node, in any place of a selector or a condition.
+/// Whether the parser reads this word as a node name anywhere in a selector or a condition.
 fn is_plain_name(name: &str) -> bool {
     let mut keywords = (RESERVED.into_iter().chain(KEYWORDS))
         .chain(NodeState::ALL.map(|(word, _)| word))
@@ -152,10 +152,11 @@ impl Display for SeenBy<'_> {
     }
 }
 
-/// A part of `and`, `or` or `not`.
+/// An operand of `and`, `or` or `not`.
 struct Operand<'a> {
     condition: &'a Condition,
-    /// `and` binds more than `or`.
+    /// Whether this is an operand of `or`. `and` binds more tightly, so it needs no parentheses
+    /// there.
     is_in_or: bool,
 }
 

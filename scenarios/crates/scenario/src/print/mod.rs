@@ -1,5 +1,4 @@
-//! Writes a scenario as a file: the inverse of the parser. Keys with their default values are left
-//! out.
+//! Serialises a scenario to TOML: the inverse of the parser. Keys with default values are omitted.
 
 mod clients;
 mod cluster;
@@ -15,19 +14,19 @@ use crate::expect::{
     ALL_KNOWN, Expectations, ExpectedOutage, ExpectedRecovery, LossCause, OutageEnd,
     WindowedCondition,
 };
-use crate::known_behaviour::KnownBehaviour;
+use crate::known_issue::KnownIssue;
 use crate::model::Scenario;
 use crate::table_reader::keyword_of;
 use crate::time::{DurationRange, TimePoint, Window};
 use table::{Table, Value};
 
 impl Scenario {
-    /// The text of a file from which [`crate::parse`] loads an equal scenario, if this one is
-    /// valid. The comments and the spelling of a loaded file are not kept.
+    /// Serialises the scenario to TOML. If the scenario is valid, [`crate::parse`] returns an equal
+    /// scenario for the result. The comments and formatting of a loaded file are not preserved.
     pub fn to_toml(&self) -> String {
         let mut top_level = Table::default();
         top_level.set("name", &self.name.value);
-        top_level.unless_default("about", self.about.as_str(), "");
+        top_level.unless_default("description", self.description.as_str(), "");
         top_level.set("duration", self.duration.value);
         top_level.unless_empty("guests", Value::texts(&self.guests));
         top_level.optional("seed", self.seed);
@@ -54,7 +53,7 @@ impl Scenario {
                 table.write_lines(&mut text)
             })
         });
-        written.expect("a string takes any text");
+        written.expect("writing to a string cannot fail");
         text
     }
 }
@@ -66,7 +65,7 @@ fn application(application: &Application) -> Table {
     table.set("command", Value::texts(&application.command));
     table.optional("reset", application.reset.as_ref());
     table.optional("bootstrap-variable", application.bootstrap_variable.as_ref());
-    table.unless_default("copies", application.copies, default.copies);
+    table.unless_default("instances", application.instances, default.instances);
     table.optional("clock", application.has_real_clock.then_some("real"));
     let restart = |application: &Application| keyword_of(&RESTART_POLICIES, &application.restart);
     table.unless_default("restart", restart(application), restart(&default));
@@ -85,7 +84,7 @@ fn application(application: &Application) -> Table {
     if application.id_location != default.id_location {
         table.set("match", Value::text(&application.id_location));
     }
-    table.optional("promise", application.is_exactly_once.then_some("exactly-once"));
+    table.optional("guarantee", application.is_exactly_once.then_some("exactly-once"));
     table.flag("in-order", application.is_in_order);
     table.flag("allow-at-risk", application.allows_at_risk);
     table.optional("sends", application.sends);
@@ -110,14 +109,17 @@ fn expectations(expect: &Expectations) -> Table {
     table.unless_empty("allowed-losses", Value::list(losses.chain(metadata)));
     table.optional("recovers", expect.recovery.as_ref().map(recovery));
     if expect.are_given && table.is_empty() {
-        // No outage is allowed. Without any key, outages would only be reported.
+        // An empty list forbids all outages. Without any key, outages would only be reported.
         table.set("outage", Value::List(Vec::new()));
     }
     table.flag("no-data-loss", expect.denies_data_loss);
-    if expect.known == KnownBehaviour::ALL {
-        table.set("known", Value::texts([ALL_KNOWN]));
+    if expect.known == KnownIssue::ALL {
+        table.set("known-issues", Value::texts([ALL_KNOWN]));
     } else {
-        table.unless_empty("known", Value::texts(expect.known.iter().map(|known| known.name())));
+        table.unless_empty(
+            "known-issues",
+            Value::texts(expect.known.iter().map(|known| known.name())),
+        );
     }
     table
 }

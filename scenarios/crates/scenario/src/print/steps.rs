@@ -45,7 +45,7 @@ fn add_time(time: &StepTime, table: &mut Table) {
             table.unless_default("after", *after, Duration::ZERO);
             table.unless_default("times", *times, 1);
         }
-        StepTime::Mark { name, window, after } => {
+        StepTime::CoveragePoint { name, window, after } => {
             table.set("on", &name.value);
             add_start(window.start, table);
             if window.end != Instant::NEVER {
@@ -88,12 +88,12 @@ fn add_action(action: &Action, table: &mut Table) {
             table.set("path", path);
             table.set("data", data);
         }
-        ActionKind::Cut { one_way } => table.flag("one-way", *one_way),
+        ActionKind::Partition { one_way } => table.flag("one-way", *one_way),
         ActionKind::Latency { bounds } => add_latency(*bounds, table),
-        ActionKind::Loss { per_million } if per_million.is_multiple_of(10_000) => {
+        ActionKind::PacketLoss { per_million } if per_million.is_multiple_of(10_000) => {
             table.set("percent", per_million / 10_000);
         }
-        ActionKind::Loss { per_million } => table.set("per-million", *per_million),
+        ActionKind::PacketLoss { per_million } => table.set("per-million", *per_million),
         ActionKind::ClockJump { by } => {
             let sign = if *by < 0 { '-' } else { '+' };
             let span = Duration::from_micros(by.unsigned_abs());
@@ -111,7 +111,7 @@ fn add_action(action: &Action, table: &mut Table) {
         ActionKind::Request { fault, lasts } => {
             match *fault {
                 RequestFault::DelayResponse(delay) => table.set("by", delay),
-                RequestFault::AnswerError(code) => table.set("error", &*error::name(code)),
+                RequestFault::ReturnError(code) => table.set("error", &*error::name(code)),
                 RequestFault::DropRequest | RequestFault::DropResponse => {}
             }
             table.unless_default("for", *lasts, Duration::ZERO);
@@ -124,7 +124,7 @@ fn add_action(action: &Action, table: &mut Table) {
 }
 
 fn add_latency(bounds: Option<(Duration, Duration)>, table: &mut Table) {
-    let (min, max) = bounds.expect("only the undoing of a step restores the default");
+    let (min, max) = bounds.expect("only an undo action has no bounds");
     if min == max {
         table.set("latency", min);
     } else {

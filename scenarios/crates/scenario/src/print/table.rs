@@ -1,4 +1,4 @@
-//! A TOML tree that is only written, in the layout of the formatter.
+//! A write-only TOML tree that is printed in the formatter's layout.
 
 use std::fmt::{self, Write};
 
@@ -34,7 +34,7 @@ impl Value {
         Self::list(items.into_iter().map(Self::text))
     }
 
-    /// The value of a setting of Kafka or ZooKeeper, without quotes where that reads the same.
+    /// The value of a Kafka or ZooKeeper setting, unquoted if it parses back to the same value.
     pub fn setting(text: &str, has_flags: bool) -> Self {
         match (text.parse::<u32>(), text.parse::<bool>()) {
             (Ok(number), _) if number.to_string() == text => number.into(),

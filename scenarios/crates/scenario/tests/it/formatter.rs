@@ -7,11 +7,11 @@ use scenario::format_source;
 use super::shipped;
 
 fn formatted(text: &str) -> String {
-    format_source(text, "scenario.toml").expect("it is TOML")
+    format_source(text, "scenario.toml").expect("the text is valid TOML")
 }
 
 fn values(text: &str) -> toml::Table {
-    toml::from_str(text).expect("it is TOML")
+    toml::from_str(text).expect("the text is valid TOML")
 }
 
 #[test]
@@ -28,7 +28,7 @@ fn an_untidy_file_is_formatted() {
 
 name="a-mess"   # what it is
 duration = '60s'
-about = """
+description = """
 Nothing   in here   is touched,  not = even this.
 """
 [cluster]
@@ -49,7 +49,7 @@ consume = { topic = "orders" }
 [timeline]
 steps = [ { id = "down", at = "5s", do = "kill", nodes = "kafka-1" },
     # Back again.
-  {id = "up", at="down + 5s",   do="restart",nodes="victims(down)"}
+  {id = "up", at="down + 5s",   do="start",nodes="victims(down)"}
 
 
   , { at = "20s", do = "create-topic", topic = "new", expect-output = [
@@ -72,9 +72,9 @@ sometimes = [
 }
 
 #[test]
-fn text_that_is_not_toml_is_refused() {
-    let found = format_source("name = \"x\nduration = 3", "x.toml").expect_err("it is not TOML");
-    assert!(found.iter().all(|one| one.code == "E0001"));
+fn invalid_toml_is_rejected() {
+    let found = format_source("name = \"x\nduration = 3", "x.toml").expect_err("invalid TOML");
+    assert!(found.iter().all(|error| error.code == "E0001"));
 }
 
 proptest! {
@@ -82,14 +82,14 @@ proptest! {
 
     /// Arbitrary whitespace around tokens and at the start of lines does not change the result.
     #[test]
-    fn blanks_do_not_matter(
+    fn extra_whitespace_does_not_change_the_output(
         which in any::<prop::sample::Index>(),
         blanks in prop::collection::vec(0..4_usize, 1..40),
     ) {
         let files = shipped();
         let text = &which.get(&files).1;
         let mut blanks = blanks.iter().cycle();
-        let mut disturbed = String::new();
+        let mut padded = String::new();
         let mut string = None;
         for line in text.split_inclusive('\n') {
             let is_text = string.is_some();
@@ -98,25 +98,25 @@ proptest! {
             }
             let begins = line.trim_start();
             if is_text || string.is_some() || begins.starts_with(['[', '#']) {
-                disturbed.push_str(line);
+                padded.push_str(line);
                 continue;
             }
             let mut quoted = false;
-            disturbed.push_str(&" ".repeat(*blanks.next().expect("it goes on")));
+            padded.push_str(&" ".repeat(*blanks.next().expect("the cycle is infinite")));
             for (index, letter) in begins.char_indices() {
                 quoted ^= letter == '"' && !begins[..index].ends_with('\\');
                 if !quoted && letter == '#' {
-                    disturbed.push_str(&begins[index..]);
+                    padded.push_str(&begins[index..]);
                     break;
                 }
                 let is_sign = !quoted && "={},[]".contains(letter);
-                let count = if is_sign { *blanks.next().expect("it goes on") } else { 0 };
-                disturbed.push_str(&" ".repeat(count));
-                disturbed.push(letter);
-                disturbed.push_str(&" ".repeat(count / 2));
+                let count = if is_sign { *blanks.next().expect("the cycle is infinite") } else { 0 };
+                padded.push_str(&" ".repeat(count));
+                padded.push(letter);
+                padded.push_str(&" ".repeat(count / 2));
             }
         }
-        prop_assert_eq!(values(text), values(&disturbed));
-        prop_assert_eq!(formatted(text), formatted(&disturbed));
+        prop_assert_eq!(values(text), values(&padded));
+        prop_assert_eq!(formatted(text), formatted(&padded));
     }
 }

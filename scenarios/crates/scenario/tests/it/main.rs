@@ -1,11 +1,13 @@
-//! Tests of the scenario language: all shipped scenarios are valid, every mistake is explained, and
-//! the parser never panics.
+//! Tests of the scenario language: all shipped scenarios are valid, every error has a helpful
+//! diagnostic, and the parser never panics.
 
 mod formatter;
+mod kafka_terms;
 mod mistakes;
 mod plans;
 mod round_trip;
 mod schema;
+mod schema_validator;
 mod typing_errors;
 
 use std::path::{Path, PathBuf};
@@ -18,8 +20,10 @@ fn shipped() -> Vec<(PathBuf, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files: Vec<_> = ["library", "failing"]
         .into_iter()
-        .flat_map(|folder| root.join("../..").join(folder).read_dir().expect("the folder ships"))
-        .map(|entry| entry.expect("its entries can be read").path())
+        .flat_map(|directory| {
+            root.join("../..").join(directory).read_dir().expect("the scenario directory exists")
+        })
+        .map(|entry| entry.expect("the directory entry is readable").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "toml"))
         .collect();
     files.sort();
@@ -34,8 +38,8 @@ fn good(source: &str) -> Scenario {
 }
 
 /// The plan of a scenario on its own cluster.
-fn plan(script: &Scenario, seed: u64) -> Plan {
-    make_plan(script, &script.build_cluster(None).expect("it is written in the file"), seed)
+fn plan(scenario: &Scenario, seed: u64) -> Plan {
+    make_plan(scenario, &scenario.build_cluster(None).expect("the cluster is defined inline"), seed)
 }
 
 /// Asserts that a file of this crate contains `text`. Otherwise writes the new content to the
@@ -43,71 +47,75 @@ fn plan(script: &Scenario, seed: u64) -> Plan {
 #[track_caller]
 fn assert_file(file: &str, text: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
-    let committed = std::fs::read_to_string(&path).expect("the file is there");
+    let committed = std::fs::read_to_string(&path).expect("the file exists");
     if committed != text {
-        let new =
-            Path::new(env!("CARGO_TARGET_TMPDIR")).join(path.file_name().expect("it has one"));
-        std::fs::write(&new, text).expect("it can be written");
-        panic!("{file} differs; if {} is right, copy it", new.display());
+        let new = Path::new(env!("CARGO_TARGET_TMPDIR"))
+            .join(path.file_name().expect("the path has a file name"));
+        std::fs::write(&new, text).expect("the target directory is writable");
+        panic!(
+            "{file} is out of date; review {} and copy it over the committed file",
+            new.display()
+        );
     }
 }
 
 #[test]
-fn shipped_scenarios_have_no_mistakes_and_plans_can_be_saved() {
+fn shipped_scenarios_are_valid_and_their_plans_round_trip() {
     for (path, text) in shipped() {
         let name = path.display();
-        let script = good(&text);
+        let scenario = good(&text);
         let stem = path.file_stem().expect("a file has a name").to_string_lossy();
-        assert_eq!(script.name.value, stem, "a scenario is named like its file");
-        assert!(script.about.len() > 40, "{name} tells its story");
-        let cluster = script.build_cluster(None).expect("it is written in the file");
-        let doubts = script.lint(&cluster);
-        assert!(doubts.is_empty(), "{}", render(&doubts, false));
+        assert_eq!(scenario.name.value, stem, "a scenario is named like its file");
+        assert!(scenario.description.len() > 40, "{name} needs a longer description");
+        let cluster = scenario.build_cluster(None).expect("the cluster is defined inline");
+        let warnings = scenario.lint(&cluster);
+        assert!(warnings.is_empty(), "{}", render(&warnings, false));
         for server in &cluster.zookeepers {
             let config = server.config(server.release, server.release.mechanisms());
             assert!(config.is_ok(), "{name}: {config:?}");
         }
-        let plan = plan(&script, 7);
-        assert_eq!(plan, make_plan(&script, &cluster, 7), "equal seeds give equal plans");
-        let json = serde_json::to_string(&plan).expect("a plan is data");
-        let saved: Plan = serde_json::from_str(&json).expect("and can be read again");
+        let plan = plan(&scenario, 7);
+        assert_eq!(plan, make_plan(&scenario, &cluster, 7), "equal seeds give equal plans");
+        let json = serde_json::to_string(&plan).expect("a plan can be serialised");
+        let saved: Plan = serde_json::from_str(&json).expect("a plan can be deserialised");
         assert_eq!(plan, saved, "{name}");
     }
 }
 
-/// Every coverage mark of an event can be used in `sometimes`.
+/// Every coverage point that an event emits can be used in `sometimes`.
 #[test]
-fn every_mark_of_an_event_can_be_expected() {
+fn every_emitted_coverage_point_can_be_expected() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
-    let mut marks = Vec::new();
-    let mut folders = [
+    let mut coverage_points = Vec::new();
+    let mut directories = [
         "broker/broker/src",
         "broker/kafka-client/src",
         "coordinator/zookeeper/src",
         "coordinator/kraft/src",
     ]
-    .map(|folder| root.join(folder))
+    .map(|directory| root.join(directory))
     .to_vec();
-    while let Some(folder) = folders.pop() {
-        for entry in folder.read_dir().expect("the folder is there") {
-            let path = entry.expect("its entries can be read").path();
+    while let Some(directory) = directories.pop() {
+        for entry in directory.read_dir().expect("the source directory exists") {
+            let path = entry.expect("the directory entry is readable").path();
             if path.is_dir() {
-                folders.push(path);
+                directories.push(path);
                 continue;
             }
             let text = std::fs::read_to_string(&path).expect("a source is text");
-            for body in text.split("fn coverage_mark(&self)").skip(1) {
+            for body in text.split("fn coverage_point(&self)").skip(1) {
                 let body = body.split("\n    }\n").next().unwrap_or_default();
                 let quoted = body.split('"').skip(1).step_by(2);
-                let is_mark = |word: &&str| word.starts_with(|one: char| one.is_ascii_lowercase());
-                marks.extend(quoted.filter(is_mark).map(str::to_string));
+                let is_point =
+                    |word: &&str| word.starts_with(|letter: char| letter.is_ascii_lowercase());
+                coverage_points.extend(quoted.filter(is_point).map(str::to_string));
             }
         }
     }
-    let mut known = scenario::expect::COVERAGE_MARKS.to_vec();
-    marks.sort();
-    // Both kinds of controllers are elected and resign.
-    marks.dedup();
+    let mut known = scenario::expect::COVERAGE_POINTS.to_vec();
+    coverage_points.sort();
+    // ZooKeeper-mode and KRaft controllers emit the same points for election and resignation.
+    coverage_points.dedup();
     known.sort_unstable();
-    assert_eq!(known, marks);
+    assert_eq!(known, coverage_points);
 }

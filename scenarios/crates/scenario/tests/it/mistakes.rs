@@ -1,5 +1,5 @@
-//! Tests of diagnostics. Each section of `mistakes.txt` contains a scenario with one mistake and
-//! the expected diagnostics. The wrong example of every rule must cause its error, and the right
+//! Tests of diagnostics. Each section of `mistakes.txt` contains an invalid scenario and the
+//! expected diagnostics. The wrong example of every rule must trigger that rule, and the right
 //! example must be valid.
 use std::path::Path;
 
@@ -30,10 +30,10 @@ write = { path = "/app" }
 fn reported(source: &str) -> Vec<Diagnostic> {
     parse(source, "test.toml").map_or_else(
         |found| found,
-        |script| {
-            let cluster = script.build_cluster(None).expect("it is written in the file");
-            let not_simulated = script.not_simulated_warnings(&cluster);
-            [script.lint(&cluster), not_simulated].concat()
+        |scenario| {
+            let cluster = scenario.build_cluster(None).expect("the cluster is defined inline");
+            let not_simulated = scenario.not_simulated_warnings(&cluster);
+            [scenario.lint(&cluster), not_simulated].concat()
         },
     )
 }
@@ -69,20 +69,22 @@ fn scenario_of(section: &str) -> String {
 
 /// Formats a diagnostic on one line: code, location and message, then labels, related locations and
 /// help.
-fn on_one_line(one: &Diagnostic) -> String {
-    let at = |span: &Span| match one.source.get(span.clone()).unwrap_or_default() {
+fn on_one_line(diagnostic: &Diagnostic) -> String {
+    let at = |span: &Span| match diagnostic.source.get(span.clone()).unwrap_or_default() {
         long if long.len() > 40 || long.contains('\n') => "…".to_string(),
         text => text.to_string(),
     };
-    let label = Some(&one.label).filter(|label| *label != "here").map(|label| format!("; {label}"));
-    let related = one.related.iter().map(|(span, label)| format!("; ‹{}› {label}", at(span)));
-    let help = one.help.iter().map(|help| format!("; help: {help}"));
+    let label =
+        Some(&diagnostic.label).filter(|label| *label != "here").map(|label| format!("; {label}"));
+    let related =
+        diagnostic.related.iter().map(|(span, label)| format!("; ‹{}› {label}", at(span)));
+    let help = diagnostic.help.iter().map(|help| format!("; help: {help}"));
     let details: String = label.into_iter().chain(related).chain(help).collect();
-    format!("> {} ‹{}› {}{details}\n", one.code, at(&one.span), one.message)
+    format!("> {} ‹{}› {}{details}\n", diagnostic.code, at(&diagnostic.span), diagnostic.message)
 }
 
 #[test]
-fn mistakes_are_explained() {
+fn invalid_scenarios_produce_the_expected_diagnostics() {
     let section = |section: &str| {
         let input = section.lines().filter(|line| !line.starts_with('>')).collect::<Vec<_>>();
         let input = input.join("\n");
@@ -124,18 +126,21 @@ pub fn scenario_rules() -> impl Iterator<Item = Rule> {
 }
 
 #[test]
-fn every_wrong_example_breaks_its_rule_and_every_right_one_keeps_all() {
+fn wrong_examples_trigger_their_rule_and_right_examples_are_valid() {
     let mut wrong = String::new();
     for rule in scenario_rules() {
         let found = reported(&complete_scenario(rule.wrong));
-        let codes: SortedSet<_> =
-            found.iter().map(|one| (one.code, one.severity.as_str())).collect();
+        let codes: SortedSet<_> = found
+            .iter()
+            .map(|diagnostic| (diagnostic.code, diagnostic.severity.as_str()))
+            .collect();
         if codes != SortedSet::from([(rule.code, rule.severity)]) {
-            wrong += &format!("{}: its wrong example breaks {codes:?}\n", rule.code);
+            wrong += &format!("{}: the wrong example triggers {codes:?}\n", rule.code);
         }
         let found = reported(&complete_scenario(rule.right));
         if !found.is_empty() {
-            wrong += &format!("{}: its right example\n{}", rule.code, render(&found, false));
+            wrong +=
+                &format!("{}: the right example is invalid\n{}", rule.code, render(&found, false));
         }
     }
     assert!(wrong.is_empty(), "{wrong}");
@@ -152,11 +157,11 @@ fn codes_in(text: &str) -> impl Iterator<Item = &str> {
 }
 
 #[test]
-fn every_code_in_the_sources_is_explained_and_every_rule_of_scenarios_is_used() {
+fn every_diagnostic_code_is_documented_and_every_scenario_rule_is_used() {
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let known: SortedSet<_> = all_rules().map(|rule| rule.code).collect();
     let mut used = SortedSet::new();
-    let mut folders = [
+    let mut directories = [
         "cluster",
         "import",
         "scenario",
@@ -173,11 +178,11 @@ fn every_code_in_the_sources_is_explained_and_every_rule_of_scenarios_is_used() 
     ]
     .map(|name| crates.join(name).join("src"))
     .to_vec();
-    while let Some(folder) = folders.pop() {
-        for entry in folder.read_dir().expect("the folder is there") {
-            let path = entry.expect("its entries can be read").path();
+    while let Some(directory) = directories.pop() {
+        for entry in directory.read_dir().expect("the source directory exists") {
+            let path = entry.expect("the directory entry is readable").path();
             if path.is_dir() {
-                folders.push(path);
+                directories.push(path);
             } else if path.extension().is_some_and(|ending| ending == "rs")
                 && !path.ends_with("tests.rs")
             {

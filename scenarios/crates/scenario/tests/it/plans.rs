@@ -1,5 +1,5 @@
-//! Tests of plans: names for patterns, times for windows, rankings for choices. Also tests how
-//! selectors and conditions are evaluated.
+//! Tests that planning resolves patterns to names, windows to times and random choices to rankings.
+//! Also tests how selectors and conditions are evaluated.
 
 use kafka_wire::id::TopicPartition;
 use kafka_wire::release::table;
@@ -48,13 +48,13 @@ steps = [{steps}]
 /// The state of a fake cluster. zk-3 leads, zk-1 follows, and zk-2 is looking for a leader but
 /// still believes that it leads. kafka-2 leads orders-0 with leader epoch 3, and kafka-1 is not in
 /// the ISR. kafka-1 does not know that yet, and is the controller. orders-1 has no leader.
-struct Moment;
+struct FakeCluster;
 
 fn names<const N: usize>(names: [&str; N]) -> Vec<String> {
     names.map(String::from).to_vec()
 }
 
-impl ClusterQuery for Moment {
+impl ClusterQuery for FakeCluster {
     fn servers(&self) -> Vec<String> {
         names(["zk-1", "zk-2", "zk-3"])
     }
@@ -88,7 +88,7 @@ impl ClusterQuery for Moment {
     fn victims(&self, _: &str) -> Vec<String> {
         names(["zk-2"])
     }
-    fn marked(&self, _: &str) -> Option<String> {
+    fn trigger_node(&self, _: &str) -> Option<String> {
         None
     }
     fn peers(&self, _: &str) -> Vec<String> {
@@ -117,7 +117,7 @@ impl ClusterQuery for Moment {
     }
 }
 
-impl KafkaQuery for Moment {
+impl KafkaQuery for FakeCluster {
     fn brokers(&self) -> Vec<String> {
         names(["kafka-1", "kafka-2", "kafka-3"])
     }
@@ -244,7 +244,11 @@ fn selectors_select_nodes() {
         let first = r#"{ id = "a", at = "1s", do = "kill", nodes = "zk-2" }"#;
         let steps = format!(r#"{first}, {{ at = "2s", do = "kill", nodes = "{selector}" }}"#);
         let plan = plan(&steps, "", 1);
-        assert_eq!(plan.steps[1].action.targets.resolve(&Moment).join(" "), nodes, "{selector}");
+        assert_eq!(
+            plan.steps[1].action.targets.resolve(&FakeCluster).join(" "),
+            nodes,
+            "{selector}"
+        );
     }
 }
 
@@ -310,20 +314,20 @@ fn conditions_are_true_or_false() {
         let steps = r#"{ id = "a", at = "1s", do = "kill", nodes = "zk-2" }"#;
         let plan = plan(steps, &format!("finally = [\"{condition}\"]"), 1);
         let stated = &plan.expectations.finally[0];
-        assert_eq!(stated.condition.is_true(&Moment), expected, "{condition}");
+        assert_eq!(stated.condition.is_true(&FakeCluster), expected, "{condition}");
         assert_eq!(stated.text.value, condition);
     }
 }
 
 #[test]
-fn the_seed_makes_choices_that_other_steps_do_not_change() {
+fn random_choices_depend_on_the_seed_and_not_on_other_steps() {
     let steps = |more: &str| {
         format!(r#"{more}{{ id = "down", at = "10s..20s", do = "kill", nodes = "any 2 of zk-*" }}"#)
     };
     let chosen = |plan: &Plan| {
         let step = plan.steps.last().expect("there is a step");
         let Trigger::At(at) = step.trigger else { panic!("{:?} has no time", step.trigger) };
-        (at, step.action.targets.resolve(&Moment))
+        (at, step.action.targets.resolve(&FakeCluster))
     };
     let all: Vec<_> = (0..40).map(|seed| chosen(&plan(&steps(""), "", seed))).collect();
     assert!(all.iter().all(|(_, nodes)| nodes.len() == 2));
@@ -353,21 +357,22 @@ fn steps_are_relative_to_each_other() {
         ref other => panic!("{other:?} has no time"),
     };
     assert_eq!(at(0), at(1) + 2_000_000);
-    let (after, undo) = plan.steps[0].undo.as_ref().expect("it lasts three seconds");
-    assert_eq!((*after, &undo.kind), (Duration::from_secs(3), &ActionKind::Restart));
+    let (after, undo) = plan.steps[0].undo.as_ref().expect("the step has a `for`");
+    assert_eq!((*after, &undo.kind), (Duration::from_secs(3), &ActionKind::Start));
     assert_eq!(plan.steps[3].trigger, Trigger::After { step: "lost".into(), offset: 1_000_000 });
     let ticks: Vec<_> = (4..plan.steps.len()).map(at).collect();
     assert_eq!(ticks, [5, 15, 25, 35, 45, 55].map(|second| second * 1_000_000));
 }
 
 #[test]
-fn clients_know_servers_or_brokers_and_outages_their_clients() {
+fn client_addresses_and_outage_clients_are_resolved() {
     let outage = |of: &str| format!(r#"{{ operation = "{of}", may-begin = "1s..2s" }}"#);
     let all = ["produce(orders)", "consume(orders)", "produce(*)", "session(*)", "write(w1)"];
     let plan = plan("", &format!("outage = [{}]", all.map(outage).join(", ")), 1);
     let outages = plan.expectations.outages.iter().map(|outage| outage.clients.join(" "));
     assert_eq!(outages.collect::<Vec<_>>(), ["p1", "c1", "p1", "w1 lock1", "w1"]);
-    let known = plan.clients.iter().map(|one| (one.connect.clone(), one.bootstrap.join(",")));
+    let known =
+        plan.clients.iter().map(|client| (client.connect.clone(), client.bootstrap.join(",")));
     let known: Vec<_> = known.map(|(connect, bootstrap)| connect + &bootstrap).collect();
     let brokers = "kafka-1:9092,kafka-2:9092,kafka-3:9092";
     let servers = "zk-1:2182,zk-2:2182,zk-3:2182";
@@ -378,7 +383,7 @@ fn clients_know_servers_or_brokers_and_outages_their_clients() {
 }
 
 #[test]
-fn admin_commands_are_completed() {
+fn admin_command_defaults_are_filled_in() {
     let plan = plan(
         r#"{ at = "1s", do = "add-partitions", topic = "orders", partitions = 3 },
   { at = "2s", do = "elect-leaders", topic = "orders", bootstrap = ["kafka-3:9092"] },
@@ -388,7 +393,7 @@ fn admin_commands_are_completed() {
     );
     let admin = |number: usize| match &plan.steps[number].action.kind {
         ActionKind::Admin(admin) => admin,
-        other => panic!("{other:?} is no command"),
+        other => panic!("{other:?} is not an admin command"),
     };
     assert_eq!(admin(0).bootstrap.len(), 3);
     assert_eq!(admin(1).bootstrap, ["kafka-3:9092"]);
@@ -410,24 +415,26 @@ fn admin_commands_are_completed() {
 /// A scenario with every key for brokers, topics, their clients and admin commands.
 #[test]
 fn settings_reach_brokers_and_clients() {
-    let script = good(include_str!("everything.toml"));
-    let cluster = script.build_cluster(None).expect("it is written in the file");
-    let lag = cluster.brokers[2].properties.iter().find(|one| one.key == "replica.lag.time.max.ms");
-    assert_eq!(lag.map(|one| one.value.as_str()), Some("5000"));
+    let scenario = good(include_str!("everything.toml"));
+    let cluster = scenario.build_cluster(None).expect("the cluster is defined inline");
+    let lag =
+        cluster.brokers[2].properties.iter().find(|line| line.key == "replica.lag.time.max.ms");
+    assert_eq!(lag.map(|line| line.value.as_str()), Some("5000"));
     assert_eq!(cluster.topics[1].assignment[&1], [2, 3]);
-    let plan = super::plan(&script, 7);
+    let plan = super::plan(&scenario, 7);
     let mechanisms = plan.kafka_mechanisms(broker::mechanism::Mechanisms::default());
-    let mechanisms = serde_json::to_value(mechanisms).expect("mechanisms are words");
+    let mechanisms = serde_json::to_value(mechanisms).expect("mechanisms can be serialised");
     assert_eq!(mechanisms["truncation"], "by-high-watermark");
-    assert_eq!(mechanisms["injected-defects"][0], "never-truncates");
+    assert_eq!(mechanisms["injected-bugs"][0], "never-truncates");
     let clients = plan.clients.iter().map(|client| client.kafka_config(table::V2_3));
     insta::assert_debug_snapshot!(clients.flatten().map(|client| client.kind).collect::<Vec<_>>());
 }
 
 #[test]
 fn a_cluster_with_zookeeper_runs_real_releases_by_default() {
-    let script = good("name = \"a\"\nduration = \"9s\"\ncluster = { zookeeper = 1, brokers = 1 }");
-    let cluster = script.build_cluster(None).expect("it is written in the file");
+    let scenario =
+        good("name = \"a\"\nduration = \"9s\"\ncluster = { zookeeper = 1, brokers = 1 }");
+    let cluster = scenario.build_cluster(None).expect("the cluster is defined inline");
     assert_eq!(cluster.brokers[0].release.name(), "3.9");
     // Kafka 3.9 ships with ZooKeeper 3.8.4.
     assert_eq!(cluster.zookeepers[0].release, ZooKeeperRelease::for_version([3, 8, 4]));

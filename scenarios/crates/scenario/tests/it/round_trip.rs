@@ -1,5 +1,5 @@
-//! Saving and loading a scenario gives an equal one, and a built scenario is valid exactly if its
-//! file is.
+//! Tests that saving and loading a scenario round-trips, and that a scenario built in code is valid
+//! if and only if its saved file is.
 
 use kafka_wire::id::TopicPartition;
 use proptest::prelude::*;
@@ -13,29 +13,29 @@ use scenario::{ParsedSelector, Scenario, format_source, parse, render};
 use super::{good, shipped};
 
 #[track_caller]
-fn assert_round_trip(script: &Scenario) {
-    let text = script.to_toml();
-    assert_eq!(good(&text), *script, "{text}");
+fn assert_round_trip(scenario: &Scenario) {
+    let text = scenario.to_toml();
+    assert_eq!(good(&text), *scenario, "{text}");
     assert_eq!(format_source(&text, "saved.toml").as_ref(), Ok(&text));
 }
 
 #[test]
-fn shipped_scenarios_are_saved_as_they_were_loaded() {
+fn shipped_scenarios_round_trip() {
     for (_, text) in shipped() {
-        let script = good(&text);
-        assert_eq!(script.validate(), Ok(()), "{text}");
-        assert_round_trip(&script);
+        let scenario = good(&text);
+        assert_eq!(scenario.validate(), Ok(()), "{text}");
+        assert_round_trip(&scenario);
     }
 }
 
 #[test]
 fn an_empty_expect_table_still_forbids_outages() {
-    let script = good("name = \"a\"\nduration = \"9s\"\ncluster = { zookeeper = 1 }\n[expect]");
-    assert!(script.expect.are_given);
-    assert_round_trip(&script);
+    let scenario = good("name = \"a\"\nduration = \"9s\"\ncluster = { zookeeper = 1 }\n[expect]");
+    assert!(scenario.expect.are_given);
+    assert_round_trip(&scenario);
 }
 
-/// Some of the names are keywords, as services of Docker Compose may be.
+/// Generates selectors. Some node names are keywords, as Docker Compose service names can be.
 fn selectors() -> impl Strategy<Value = Selector> {
     let orders = || TopicPartition::new("orders", 0);
     let names = ["kafka-1", "zk-*", "controller", "brokers", "up", "2", "any", "hosts", "zk.one"];
@@ -101,12 +101,12 @@ fn conditions() -> impl Strategy<Value = Condition> {
     })
 }
 
-/// Mostly small and valid, and sometimes at or beyond a limit.
+/// Generates numbers that are mostly small and valid, and sometimes at or beyond a limit.
 fn numbers() -> impl Strategy<Value = u32> {
     prop_oneof![8 => 1..4_u32, 1 => select(vec![0, 6, 27, 100, 1_001, 10_001, 1_000_001])]
 }
 
-/// An option of a builder, with an arbitrary number.
+/// Sets a builder option, using an arbitrary number as its value.
 type Edit<T> = fn(T, u32) -> T;
 
 fn edited<T: Clone + std::fmt::Debug + 'static>(
@@ -151,7 +151,7 @@ const CLUSTER_EDITS: &[Edit<Cluster>] = &[
     |cluster, n| cluster.kafka_config("unclean.leader.election.enable", n > 1),
     |cluster, n| cluster.controller_config("controller.quorum.append.linger.ms", n),
     |cluster, n| cluster.zookeeper_config("forceSync", n > 1),
-    |cluster, _| cluster.kafka_defect("answers-wrong-offset"),
+    |cluster, _| cluster.kafka_bug("answers-wrong-offset"),
 ];
 
 const PRODUCER_EDITS: &[Edit<Producer>] = &[
@@ -204,7 +204,7 @@ const STEPS: &[fn(u32) -> Step] = &[
     |_| power_loss("host(kafka-1)"),
     |_| wipe("kafka-2"),
     |_| isolate("controller"),
-    |_| rejoin("controller"),
+    |_| reconnect("controller"),
     |_| force_standalone("controller-1"),
     |_| stall_disk("kafka-1"),
     |_| resume_disk("kafka-1"),
@@ -216,9 +216,10 @@ const STEPS: &[fn(u32) -> Step] = &[
     |_| lose_renames("kafka-1"),
     |_| torn_tail("kafka-1"),
     |n| restart("kafka-1").new_address(n > 1).general(),
-    |n| restart("kafka-1").kafka_version(["4.1", "2.3"][n as usize % 2]).general(),
-    |n| restart("kafka-1").kafka_config(["num.io.threads", "node.id"][n as usize % 2], n).general(),
-    |_| restart("kafka-1").remove_config("num.io.threads").mode(MetadataMode::KRaft).general(),
+    |n| start("kafka-1").new_address(n > 1).general(),
+    |n| start("kafka-1").kafka_version(["4.1", "2.3"][n as usize % 2]).general(),
+    |n| start("kafka-1").kafka_config(["num.io.threads", "node.id"][n as usize % 2], n).general(),
+    |_| start("kafka-1").remove_config("num.io.threads").mode(MetadataMode::KRaft).general(),
     |n| {
         let tool = ["strimzi", "cp-ansible", "no-such-tool"][n as usize % 3];
         roll_by(tool, "brokers").order(RollOrder::Reverse).wipe(true).sleep(seconds(n)).general()
@@ -228,12 +229,12 @@ const STEPS: &[fn(u32) -> Step] = &[
         let roll = roll("brokers").gate(gate).wait_for(gate).grace_period(seconds(n));
         roll.interval(seconds(n)).wait_timeout(seconds(n)).ignore_errors(true).general()
     },
-    |_| cut("kafka-1", "kafka-2"),
-    |_| cut_one_way("kafka-1", "brokers - kafka-1"),
+    |_| partition("kafka-1", "kafka-2"),
+    |_| partition_one_way("kafka-1", "brokers - kafka-1"),
     |_| heal("kafka-1", "kafka-2"),
     |_| heal_all(),
     |n| latency("kafka-1", "kafka-2", secs(2)..=seconds(n)),
-    |n| loss("kafka-1", "kafka-2", if n == 1 { 10_000 } else { n }),
+    |n| packet_loss("kafka-1", "kafka-2", if n == 1 { 10_000 } else { n }),
     |_| corrupt_packet("kafka-1", "kafka-2"),
     |n| slow_fsync("kafka-1", secs(2)..=seconds(n)),
     |n| {
@@ -273,7 +274,7 @@ const STEPS: &[fn(u32) -> Step] = &[
     |n| drop_request(request(Api::Produce).nth(n.into())),
     |n| drop_response(request([Api::Produce, Api::Heartbeat][n as usize % 2]).topic("orders")),
     |n| delay_response(request(Api::Fetch).from("reader"), seconds(n)),
-    |_| answer_error(request(Api::Produce), "NOT_ENOUGH_REPLICAS"),
+    |_| return_error(request(Api::Produce), "NOT_ENOUGH_REPLICAS"),
     |n| delete_znode(["/controller", "/other"][n as usize % 2]),
     |_| set_znode("/migration", "{}"),
     |_| raise_controller_epoch(),
@@ -308,24 +309,24 @@ const EXPECTATIONS: &[fn(u32) -> Expectation] = &[
     |_| allowed_metadata_loss(),
     |n| recovers(seconds(n), START).into(),
     |n| recovers(seconds(n), secs(1)).nodes("kafka-1").ends_run(true).into(),
-    |n| known(["*", "hanging-transaction"][n as usize % 2]),
+    |n| known_issue(["*", "hanging-transaction"][n as usize % 2]),
 ];
 
 const APPLICATION_EDITS: &[Edit<Application>] = &[
-    |program, n| program.copies(n).clock(Clock::Real).restart(Restart::Never),
+    |program, n| program.instances(n).clock(Clock::Real).restart(Restart::Never),
     |program, n| program.records(n.into()).rate(n.into()).samples(["{id}"]),
     |program, n| program.sends(n.into()),
     |program, n| program.first_effect_takes(seconds(n)).recovers_within(seconds(n)),
     |program, n| program.reset("true").bootstrap_variable("B").session_timeout(seconds(n)),
-    |program, _| program.output("orders").promise(Guarantee::ExactlyOnce),
+    |program, _| program.output("orders").guarantee(Guarantee::ExactlyOnce),
     |program, _| program.matching(IdLocation::JsonField("/order/id".to_owned())).in_order(true),
     |program, _| program.transactional_input(true).allow_at_risk(true).other_topics(["orders"]),
 ];
 
-/// A valid scenario, in which each property changes one part.
+/// A valid base scenario. Each property test changes one part of it.
 fn base(nodes: Cluster, orders: Topic) -> Builder {
     Builder::new("built")
-        .about("With \"quotes\", a \\ and\nlines.")
+        .description("With \"quotes\", a \\ and\nlines.")
         .duration(secs(60))
         .cluster(nodes.topic(orders))
 }
@@ -336,16 +337,17 @@ fn with_clients() -> Builder {
         .client(client("reader").does(consume("orders").group("billing")))
 }
 
-/// Returns the scenario if it is valid.
+/// Asserts that the built scenario is valid if and only if its saved file is. Returns the scenario
+/// if it is valid.
 #[track_caller]
 fn assert_agrees_with_its_file(builder: Builder) -> Option<Scenario> {
-    let script = Scenario::try_from(builder).ok()?;
-    let Err(problems) = script.validate() else {
-        assert_round_trip(&script);
-        return Some(script);
+    let scenario = Scenario::try_from(builder).ok()?;
+    let Err(problems) = scenario.validate() else {
+        assert_round_trip(&scenario);
+        return Some(scenario);
     };
-    let text = script.to_toml();
-    let is_loaded = parse(&text, "saved.toml").is_ok_and(|loaded| loaded == script);
+    let text = scenario.to_toml();
+    let is_loaded = parse(&text, "saved.toml").is_ok_and(|loaded| loaded == scenario);
     assert!(!is_loaded, "{text}\n{}", render(&problems, false));
     None
 }
@@ -359,29 +361,29 @@ fn every_verb_is_built_and_saved() {
         for (time, number) in STEP_TIMES.iter().flat_map(|time| [0, 1, 2].map(|n| (time, n))) {
             for base in &bases {
                 let builder = base.clone().step(time(step(number), 3 - number));
-                let script = assert_agrees_with_its_file(builder);
-                verbs.extend(script.map(|script| script.steps[0].action.kind.verb()));
+                let scenario = assert_agrees_with_its_file(builder);
+                verbs.extend(scenario.map(|scenario| scenario.steps[0].action.kind.verb()));
             }
         }
     }
-    // `power-on` is another word for `restart`.
+    // `power-on` is an alias for `start`.
     let missing: Vec<_> = scenario::VERBS.iter().filter(|verb| !verbs.contains(verb)).collect();
     assert_eq!(missing, [&"power-on"]);
 }
 
 proptest! {
     #[test]
-    fn a_selector_is_parsed_as_it_is_printed(selector in selectors()) {
+    fn selectors_round_trip(selector in selectors()) {
         let text = selector.to_string();
         let parsed = ParsedSelector::parse(&text, "selector").map(|parsed| parsed.selector);
         prop_assert_eq!(parsed, Ok(selector), "{}", text);
     }
 
     #[test]
-    fn a_condition_is_parsed_as_it_is_printed(condition in conditions()) {
+    fn conditions_round_trip(condition in conditions()) {
         let text = condition.to_string();
         let built = Scenario::try_from(Builder::new("a").expect(finally(text.as_str())));
-        let parsed = built.map(|script| script.expect.finally[0].condition.clone());
+        let parsed = built.map(|scenario| scenario.expect.finally[0].condition.clone());
         prop_assert_eq!(parsed, Ok(condition), "{}", text);
     }
 

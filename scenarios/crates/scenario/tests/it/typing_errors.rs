@@ -1,5 +1,5 @@
-//! Random typing errors in valid files, and random sequences of keywords. Nothing may panic, and
-//! all diagnostics must be printable.
+//! Fuzzes the parser with random typos in valid files and with random keyword sequences. Nothing
+//! may panic, and all diagnostics must be printable.
 
 use std::path::Path;
 
@@ -39,17 +39,18 @@ const WORDS: &str = "zk-1 zk-* any 2 of all zk.leader zk.followers.size .size is
 /// The files of every shipped cluster.
 fn clusters() -> Vec<Vec<Source>> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../clusters");
-    let entries = root.read_dir().expect("the folder ships");
-    let mut folders: Vec<_> = entries.map(|entry| entry.expect("it can be read").path()).collect();
-    folders.retain(|path| path.is_dir());
-    folders.sort();
-    folders.iter().map(|folder| files(folder)).collect()
+    let entries = root.read_dir().expect("the cluster directory exists");
+    let mut directories: Vec<_> =
+        entries.map(|entry| entry.expect("the directory entry is readable").path()).collect();
+    directories.retain(|path| path.is_dir());
+    directories.sort();
+    directories.iter().map(|directory| files(directory)).collect()
 }
 
-fn files(folder: &Path) -> Vec<Source> {
+fn files(directory: &Path) -> Vec<Source> {
     let mut found = Vec::new();
-    for entry in folder.read_dir().expect("the folder ships") {
-        let path = entry.expect("its entries can be read").path();
+    for entry in directory.read_dir().expect("the cluster directory exists") {
+        let path = entry.expect("the directory entry is readable").path();
         if path.is_dir() {
             found.extend(files(&path));
         } else if let Ok(text) = std::fs::read_to_string(&path) {
@@ -82,7 +83,7 @@ fn mistyped(text: &str, at: prop::sample::Index, letter: Option<char>, keep: boo
 fn can_be_shown(found: &[Diagnostic]) -> bool {
     !found.is_empty()
         && !render(found, false).is_empty()
-        && found.iter().all(|one| one.line_column() >= (1, 1) && one.to_json().starts_with('{'))
+        && found.iter().all(|error| error.line_column() >= (1, 1) && error.to_json().is_object())
 }
 
 proptest! {
@@ -95,15 +96,15 @@ proptest! {
     ) {
         let changed = mistyped(&which.get(&shipped()).1, at, letter, keep);
         match parse(&changed, "changed.toml") {
-            Ok(script) => {
-                let cluster = script.build_cluster(None).expect("it is written in the file");
-                make_plan(&script, &cluster, 1);
-                prop_assert!(script.lint(&cluster).iter().all(|one| !one.is_error()));
+            Ok(scenario) => {
+                let cluster = scenario.build_cluster(None).expect("the cluster is defined inline");
+                make_plan(&scenario, &cluster, 1);
+                prop_assert!(scenario.lint(&cluster).iter().all(|lint| !lint.is_error()));
             }
             Err(found) => prop_assert!(can_be_shown(&found)),
         }
         if let Ok(formatted) = format_source(&changed, "changed.toml") {
-            let values = |text: &str| toml::from_str::<toml::Table>(text).expect("it is TOML");
+            let values = |text: &str| toml::from_str::<toml::Table>(text).expect("the text is valid TOML");
             prop_assert_eq!(values(&changed), values(&formatted));
             prop_assert_eq!(format_source(&formatted, "again.toml"), Ok(formatted.clone()));
         }
@@ -118,14 +119,14 @@ proptest! {
         let mut sources = which.get(&clusters()).clone();
         let file = file.index(sources.len());
         sources[file].text = mistyped(&sources[file].text, at, letter, keep);
-        let script = good(STEADY);
+        let scenario = good(STEADY);
         match import_sources(&sources) {
             Ok(cluster) => {
-                let cluster = script.build_cluster(Some(cluster)).expect("there is one");
-                let found = script.check(&cluster);
+                let cluster = scenario.build_cluster(Some(cluster)).expect("a cluster was imported");
+                let found = scenario.check(&cluster);
                 if found.is_empty() {
-                    make_plan(&script, &cluster, 1);
-                    drop(render(&script.lint(&cluster), false));
+                    make_plan(&scenario, &cluster, 1);
+                    drop(render(&scenario.lint(&cluster), false));
                 } else {
                     prop_assert!(can_be_shown(&found));
                 }
@@ -135,12 +136,12 @@ proptest! {
     }
 
     #[test]
-    fn no_text_panics(text in "\\PC{0,200}") {
+    fn arbitrary_text_never_panics(text in "\\PC{0,200}") {
         drop(parse(&text, "any.toml"));
     }
 
     #[test]
-    fn no_order_of_words_panics(
+    fn arbitrary_keyword_sequences_never_panic(
         words in prop::collection::vec(
             prop::sample::select(WORDS.split_whitespace().collect::<Vec<_>>()),
             0..12,
