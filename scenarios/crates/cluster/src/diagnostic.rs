@@ -1,5 +1,5 @@
-//! Diagnostics: the location of a problem in a file, the rule that it breaks, and how to fix it.
-//! Used by the scenario language and by the importer of cluster files.
+//! Diagnostics: the location of a problem in a file, the rule that it violates, and how to fix it.
+//! Used by the scenario language and the cluster file importer.
 
 pub mod codes;
 
@@ -16,12 +16,12 @@ use crate::secrets::mask_source;
 
 pub use report::inspect::Severity;
 
-/// A problem in a file. Errors keep the file from being used, warnings do not.
+/// A problem in a file. Errors prevent the file from being used; warnings do not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
     /// The rule (`Y01`), explained in [`codes`].
     pub code: &'static str,
-    /// Whether it is an error, a warning or information.
+    /// Error, warning or information.
     pub severity: Severity,
     /// What is wrong, in one sentence.
     pub message: String,
@@ -60,7 +60,7 @@ impl Diagnostic {
         }
     }
 
-    /// Whether it keeps the file from being used.
+    /// Whether this diagnostic prevents the file from being used.
     pub fn is_error(&self) -> bool {
         self.severity == Severity::Error
     }
@@ -76,9 +76,9 @@ impl Diagnostic {
         Location { path: self.file.clone(), line, column }
     }
 
-    /// One line of JSON with `code`, `severity`, `message`, `file`, `line`, `column`, `end`
+    /// A JSON object with `code`, `severity`, `message`, `file`, `line`, `column`, `end`
     /// (`line`, `column`), `label`, `also` (other places with the same keys) and `help`.
-    pub fn to_json(&self) -> String {
+    pub fn to_json(&self) -> serde_json::Value {
         let place = |span: &Range<usize>, label: &str| {
             let (line, column) = line_column(&self.source, span.start);
             let (end_line, end_column) = line_column(&self.source, span.end);
@@ -92,7 +92,7 @@ impl Diagnostic {
         object["file"] = (&*self.file).into();
         object["also"] = self.related.iter().map(|(span, label)| place(span, label)).collect();
         object["help"] = self.help.as_deref().into();
-        object.to_string()
+        object
     }
 
     /// Formats the diagnostic as text, with the affected lines of the file.
@@ -121,7 +121,7 @@ impl Diagnostic {
         renderer.term_width(WIDTH).render(&report) + "\n"
     }
 
-    /// Moves the range into the text and to character boundaries.
+    /// Clamps the range to the text and aligns it to character boundaries.
     fn clamp(&self, span: &Range<usize>) -> Range<usize> {
         let start = self.source.floor_char_boundary(span.start);
         start..self.source.ceil_char_boundary(span.end).max(start)
@@ -138,8 +138,8 @@ impl Diagnostic {
     }
 }
 
-/// The line and column of a byte offset, from 1 and in characters. Offsets past the end refer to
-/// the end of the text.
+/// The 1-based line and column of a byte offset, with columns counted in characters. Offsets past
+/// the end refer to the end of the text.
 pub fn line_column(text: &str, offset: usize) -> (usize, usize) {
     let before = &text[..text.floor_char_boundary(offset)];
     let line = before.bytes().filter(|byte| *byte == b'\n').count() + 1;
@@ -160,7 +160,8 @@ const WIDTH: usize = 100;
 /// digits.
 const HELP_INDENT: usize = 12;
 
-/// Wraps `text` to the width after an indent. The renderer indents all lines but the first.
+/// Wraps `text` to the width that remains after `indent`. The renderer indents all lines but the
+/// first.
 fn wrapped(text: &str, indent: usize) -> String {
     let style = Style { colour: false, width: WIDTH - indent };
     style.wrap_after("", text).trim_end().to_owned()

@@ -1,6 +1,5 @@
-//! The documented settings of Kafka and ZooKeeper, with their defaults and how far they are
-//! simulated. They are listed in two tables beside this file. A test compares them with the
-//! simulated servers.
+//! The documented Kafka and ZooKeeper settings, with their defaults and how fully each is
+//! simulated. The tables are in `keys/`. Tests compare them with the simulated servers.
 
 use std::sync::LazyLock;
 
@@ -33,7 +32,7 @@ impl DefaultValue {
     }
 }
 
-/// The columns of the defaults.
+/// Selects a column of defaults in the tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VersionGroup {
     /// Kafka 2.3, ZooKeeper 3.4.
@@ -42,12 +41,12 @@ pub enum VersionGroup {
     Newer,
 }
 
-/// The releases of Kafka that have a column, by name.
+/// The Kafka releases that have their own column, by name.
 const KAFKA_COLUMNS: [(&str, VersionGroup); 2] =
     [("2.3", VersionGroup::Older), ("2.5", VersionGroup::Newer)];
 
 impl VersionGroup {
-    /// `None` if the table has no column for it.
+    /// Returns `None` if the table has no column for this release.
     pub fn of_kafka(release: &KafkaRelease) -> Option<Self> {
         let column = KAFKA_COLUMNS.iter().find(|(name, _)| *name == release.name());
         column.map(|(_, group)| *group)
@@ -63,17 +62,17 @@ impl ConfigKey {
 pub static KAFKA_KEYS: LazyLock<Vec<ConfigKey>> =
     LazyLock::new(|| parse_table(include_str!("keys/kafka.txt")));
 
-/// For servers without `server.N` lines.
+/// The ZooKeeper settings, excluding `server.N` lines.
 pub static ZOOKEEPER_KEYS: LazyLock<Vec<ConfigKey>> =
     LazyLock::new(|| parse_table(include_str!("keys/zookeeper.txt")));
 
 fn parse_table(table: &'static str) -> Vec<ConfigKey> {
     let is_entry = |line: &&str| !line.is_empty() && !line.starts_with('#');
-    let parse = |line| parse_key(line).unwrap_or_else(|| panic!("not a line of the table: {line}"));
+    let parse = |line| parse_key(line).unwrap_or_else(|| panic!("invalid table row: {line}"));
     table.lines().filter(is_entry).map(parse).collect()
 }
 
-/// `[*]key older newer full|part|no LIMITATION`
+/// Parses a table row: `[*]key older newer full|part|no LIMITATION`.
 fn parse_key(line: &'static str) -> Option<ConfigKey> {
     let (name, rest) = line.split_once(char::is_whitespace)?;
     let (older, rest) = rest.trim_start().split_once(char::is_whitespace)?;
@@ -118,7 +117,7 @@ mod tests {
         [(table::V2_3, VersionGroup::Older), (table::V2_5, VersionGroup::Newer)];
 
     #[test]
-    fn keys_are_unique_and_only_limited_ones_have_a_limitation() {
+    fn keys_are_unique_and_have_a_limitation_unless_fully_modelled() {
         for keys in [&KAFKA_KEYS, &ZOOKEEPER_KEYS] {
             let names: SortedSet<_> = keys.iter().map(|key| key.name).collect();
             assert_eq!(names.len(), keys.len());
@@ -129,7 +128,7 @@ mod tests {
         }
     }
 
-    /// The required settings, together with this one.
+    /// The required settings, plus `key` set to `value`.
     fn with(required: &[(&str, &str)], key: &str, value: &str) -> Vec<(String, String)> {
         let others = required.iter().copied().filter(|(other, _)| *other != key);
         others.chain([(key, value)]).map(|(k, v)| (k.to_owned(), v.to_owned())).collect()
@@ -145,7 +144,7 @@ mod tests {
         KafkaConfig::from_properties(&with(&required, key, value), release, Mechanisms::of(release))
     }
 
-    /// Whether the broker uses the setting; `None` if it does not know it.
+    /// Whether the broker uses the setting. Returns `None` if the broker does not recognise it.
     fn is_used(
         release: &'static KafkaRelease,
         version: VersionGroup,
@@ -158,7 +157,7 @@ mod tests {
         let values = if key.name == "replica.selector.class" { selector } else { values };
         let mut others =
             values.split(' ').filter(|value| !key.default_value(version).is_value(value));
-        // If all values are rejected, the setting is used.
+        // A broker that rejects all these values must be using the setting.
         let Some((_, warnings)) = others.find_map(|value| broker(release, key.name, value).ok())
         else {
             return Some(true);
@@ -172,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_says_what_brokers_use() {
+    fn table_matches_the_settings_that_brokers_use() {
         let names: SortedSet<_> = KAFKA_KEYS.iter().map(|key| key.name).collect();
         for key in kafka::broker_keys_of(table::V2_5) {
             assert!(names.contains(key), "{key} is read by brokers and not in the table");
@@ -190,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_has_the_defaults_of_brokers() {
+    fn table_matches_broker_defaults() {
         for (release, version) in VERSIONS {
             // Start with a setting that has no effect, so that all others have their defaults.
             let (mut plain, _) = broker(release, "num.network.threads", "3").expect("it is valid");
@@ -205,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_says_what_zookeeper_uses() {
+    fn table_matches_the_settings_that_zookeeper_uses() {
         let release = zookeeper::release::table::V3_6_3;
         let syntax = ZooCfgSyntax::V3_5;
         let mechanisms = release.mechanisms();

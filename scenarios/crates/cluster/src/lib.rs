@@ -1,5 +1,6 @@
-//! The description of a Kafka cluster, with the origin of every setting. The `import` crate reads
-//! one from a user's files. Diagnostics about those files and about scenarios share one format.
+//! The model of a Kafka cluster, including the origin of every setting. The `import` crate builds
+//! it from a user's files. This crate also defines the diagnostic format shared by cluster files
+//! and scenarios.
 
 pub mod diagnostic;
 pub mod keys;
@@ -12,7 +13,7 @@ pub mod setting_origins;
 pub use model::{
     Broker, CLUSTER_ID, ClientSettings, Cluster, ClusterState, Container, DOCKER_HOST, Hardware,
     Host, ImportOptions, MIN_IN_SYNC, MYID, Network, PartitionState, Pod, Property, PublishedPort,
-    RestartPolicy, StartTime, Topic, UNCLEAN_ELECTION, ZooKeeper, is_key_of_one_node,
+    RestartPolicy, StartTime, Topic, UNCLEAN_ELECTION, ZooKeeper, is_node_specific_key,
 };
 pub use nearest::{did_you_mean, misspelt_key, nearest_names};
 pub use report::inspect::{Finding, IgnoredSetting, Severity};

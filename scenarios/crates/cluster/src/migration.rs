@@ -1,5 +1,5 @@
-//! The files of a cluster in each phase of its migration from ZooKeeper to KRaft, as the
-//! documentation of Kafka 3.9 has them.
+//! Node configuration for each phase of a ZooKeeper to KRaft migration, following the Kafka 3.9
+//! documentation.
 
 use broker::config::{MIGRATION_ENABLE, PROTOCOL_VERSION};
 use report::origin::Origin;
@@ -16,13 +16,13 @@ const KRAFT_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAut
 const QUORUM_KEYS: [&str; 3] =
     ["controller.quorum.voters", "controller.quorum.bootstrap.servers", LISTENER_NAMES];
 
-/// What the file of one node says about its metadata.
+/// The metadata mode that a node is configured for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MetadataMode {
-    /// Only for brokers.
+    /// ZooKeeper mode. Applies only to brokers.
     ZooKeeper,
-    /// A broker on ZooKeeper, or a controller, with `zookeeper.metadata.migration.enable`.
+    /// A ZooKeeper-mode broker or a controller with `zookeeper.metadata.migration.enable` set.
     Migration,
     KRaft,
 }
@@ -48,27 +48,29 @@ impl MetadataMode {
         }
     }
 
-    /// Edits the file of a node of `cluster`, which has the files from before any edit.
+    /// Reconfigures `node` for this mode. `cluster` must hold the original configuration of all
+    /// nodes.
     pub fn apply_to(self, node: &mut Broker, cluster: &Cluster, origin: &Origin) {
         let Some(controller) = cluster.migration_controller() else { return };
         let line = |key: &str, value: &str| Property::new(key, value, origin.clone());
         let id = node.id().unwrap_or(-1);
         if self == Self::KRaft {
-            node.properties.retain(|it| !is_only_for_zookeeper(&it.key));
+            node.properties.retain(|property| !is_only_for_zookeeper(&property.key));
             node.set(line("node.id", &id.to_string()));
         } else if node.property(CONNECT).is_none() {
             let first = cluster
                 .kafka_nodes()
-                .filter(|it| it.name == node.name)
-                .flat_map(|it| &it.properties);
-            let lines: Vec<_> = first.filter(|it| is_only_for_zookeeper(&it.key)).collect();
+                .filter(|other| other.name == node.name)
+                .flat_map(|other| &other.properties);
+            let lines: Vec<_> =
+                first.filter(|property| is_only_for_zookeeper(&property.key)).collect();
             controller
                 .property(CONNECT)
                 .into_iter()
                 .chain(lines)
-                .for_each(|it| node.set(it.clone()));
+                .for_each(|property| node.set(property.clone()));
         }
-        node.properties.retain(|it| it.key != MIGRATION_ENABLE);
+        node.properties.retain(|property| property.key != MIGRATION_ENABLE);
         if self == Self::Migration {
             node.set(line(MIGRATION_ENABLE, "true"));
         }
@@ -76,13 +78,14 @@ impl MetadataMode {
             return;
         }
         node.has_generated_id = false;
-        node.properties.retain(|it| !QUORUM_KEYS.contains(&&*it.key));
+        node.properties.retain(|property| !QUORUM_KEYS.contains(&&*property.key));
         if self == Self::KRaft {
             node.set(line("process.roles", "broker"));
         } else {
-            node.properties.retain(|it| !matches!(&*it.key, "process.roles" | "node.id"));
+            node.properties
+                .retain(|property| !matches!(&*property.key, "process.roles" | "node.id"));
             node.set(line("broker.id", &id.to_string()));
-            // Otherwise `reserved.broker.max.id` forbids it.
+            // With id generation enabled, `reserved.broker.max.id` would forbid this id.
             if id > 1000 {
                 node.set(line("broker.id.generation.enable", "false"));
             }
@@ -94,7 +97,8 @@ impl MetadataMode {
     }
 }
 
-/// Each of Kafka's own authorizers works with only one kind of metadata.
+/// Switches to the built-in authorizer for the node's mode, because each supports only ZooKeeper or
+/// only KRaft.
 pub fn adapt_authorizer(node: &mut Broker) {
     let own = if node.is_kraft() { KRAFT_AUTHORIZER } else { ZK_AUTHORIZER };
     for line in node.properties.iter_mut().filter(|line| line.key == AUTHORIZER) {
@@ -111,7 +115,7 @@ fn add_quorum(broker: &mut Broker, controller: &Broker, origin: &Origin) {
     let mut map: Vec<String> = broker.list(PROTOCOL_MAP).map(str::to_owned).collect();
     if map.is_empty() {
         map = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]
-            .map(|it| format!("{it}:{it}"))
+            .map(|protocol| format!("{protocol}:{protocol}"))
             .into();
     }
     for name in controller.list(LISTENER_NAMES).map(|name| format!("{name}:")) {
@@ -129,19 +133,19 @@ pub fn is_only_for_zookeeper(key: &str) -> bool {
         .any(|start| key.starts_with(start))
 }
 
-/// How far the files of a cluster are.
+/// The migration phase that a cluster's configuration files represent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FilesPhase {
-    /// Some broker lacks the flag.
+    /// At least one broker does not have the migration enabled yet.
     BeforeCopy,
     Hybrid,
     DualWrite,
-    /// Some controller lacks the flag.
+    /// At least one controller no longer has the migration enabled.
     Finalizing,
 }
 
 impl FilesPhase {
-    /// `None` if no controller has the flag.
+    /// Returns `None` if no controller has the migration enabled.
     pub fn of(cluster: &Cluster) -> Option<Self> {
         cluster.migration_controller()?;
         Some(match cluster.brokers.iter().map(MetadataMode::of).min() {
@@ -155,20 +159,21 @@ impl FilesPhase {
     pub fn describe(self) -> &'static str {
         match self {
             Self::BeforeCopy => {
-                "before the copy: a broker is the controller until all of them have the migration \
-                switched on. There is still a way back"
+                "waiting to copy the metadata: a ZooKeeper-mode broker remains the controller \
+                 until migration is enabled on all brokers. Rollback is still possible"
             }
             Self::Hybrid => {
-                "in hybrid mode: KRaft has taken over and also writes to ZooKeeper, and brokers \
-                are still in ZooKeeper mode. There is still a way back"
+                "in the hybrid phase: the KRaft controller is active and also writes to \
+                 ZooKeeper, while brokers are still in ZooKeeper mode. Rollback is still \
+                 possible"
             }
             Self::DualWrite => {
-                "in dual write: all brokers use KRaft, which also writes to ZooKeeper. There is \
-                still a way back"
+                "in the dual-write phase: all brokers use KRaft, and the controller still writes \
+                 to ZooKeeper. Rollback is still possible"
             }
             Self::Finalizing => {
-                "being finalized: there is no way back once a controller without the flag has \
-                been active"
+                "being finalised: rollback is impossible once a controller with the migration \
+                 disabled has become active"
             }
         }
     }

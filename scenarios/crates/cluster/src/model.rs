@@ -25,28 +25,29 @@ pub const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cluster {
     pub hosts: Vec<Host>,
-    /// Ports of the Docker host, or of several machines, that lead to containers.
+    /// Container ports that are published on the Docker host, or on one of several machines.
     pub published_ports: Vec<PublishedPort>,
     pub zookeepers: Vec<ZooKeeper>,
-    /// The connect string of clients, including the chroot (`zk-1:2181,zk-2:2181/kafka`).
+    /// The ZooKeeper connect string for clients, including the chroot
+    /// (`zk-1:2181,zk-2:2181/kafka`).
     pub connect_string: String,
     /// The dedicated KRaft controllers (`process.roles=controller`).
     pub controllers: Vec<Broker>,
-    /// Includes the nodes in combined mode (`process.roles=broker,controller`).
+    /// The brokers, including nodes in combined mode (`process.roles=broker,controller`).
     pub brokers: Vec<Broker>,
     /// Topics that are created before the clients start.
     pub topics: Vec<Topic>,
-    /// The nodes of each Kafka cluster, if the files describe several that have nothing in common.
+    /// The nodes of each Kafka cluster, if the files describe several independent clusters.
     /// Otherwise empty.
     pub kafka_clusters: Vec<Vec<String>>,
-    /// By node: its zone, if that is known from something else than `broker.rack`.
+    /// Zones that are known from a source other than `broker.rack`, keyed by node name.
     pub zones: SortedMap<String, String>,
     pub state: ClusterState,
-    /// The nodes that wait for a step to start them.
+    /// Nodes that stay down until a scenario step starts them.
     pub new_nodes: SortedSet<String>,
     pub clients: ClientSettings,
     pub hardware: Hardware,
-    /// The most severe first.
+    /// The findings about the files, most severe first.
     pub findings: Vec<Finding>,
     /// Services in the files that are not simulated, with the reason (`ui: provectuslabs/kafka-ui
     /// is not part of the cluster`).
@@ -54,19 +55,19 @@ pub struct Cluster {
     pub ignored_settings: Vec<IgnoredSetting>,
     /// Every file on disk that the import read, including `.env` and mounted configuration files.
     pub source_files: SortedSet<std::path::PathBuf>,
-    /// The options with which the files give this cluster again. Variables have their values only
-    /// if the simulation depends on them, so these options contain no secret.
+    /// The options that reproduce this cluster from the files. Variables keep their values only if
+    /// the simulation depends on them, so these options contain no secrets.
     pub import_options: ImportOptions,
 }
 
-/// How files are imported.
+/// Options for importing files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImportOptions {
-    /// Variables for `${NAME}` in compose files. They take precedence over those of the shell.
+    /// Values for `${NAME}` in compose files. They take precedence over environment variables.
     pub variables: SortedMap<String, String>,
-    /// If the files describe several Kafka clusters: import the one with this node.
+    /// If the files describe several Kafka clusters, selects the cluster that contains this node.
     pub only: Option<String>,
-    /// How many brokers there are, if one file stands for all of them.
+    /// The number of brokers, if a single file represents all of them.
     pub brokers: Option<usize>,
 }
 
@@ -76,12 +77,13 @@ impl Cluster {
         self.topics.iter().filter(|topic| !kafka_wire::topic_names::is_internal(&topic.name))
     }
 
-    /// Whether a node has `process.roles`, and ZooKeeper is not needed.
+    /// Whether the cluster runs in KRaft mode: a node has `process.roles` and no migration is in
+    /// progress.
     pub fn is_kraft(&self) -> bool {
         self.kafka_nodes().any(Broker::is_kraft) && !self.is_migrating()
     }
 
-    /// Whether it has both ZooKeeper and a KRaft quorum.
+    /// Whether the cluster is migrating to KRaft, with both ZooKeeper and a KRaft quorum.
     pub fn is_migrating(&self) -> bool {
         self.migration_controller().is_some()
     }
@@ -105,7 +107,7 @@ impl Cluster {
         self.kafka_nodes().filter(|node| node.is_controller())
     }
 
-    /// Whether a topic has `cleanup.policy=compact`, by its own config or that of a broker.
+    /// Whether a topic is compacted, through its own `cleanup.policy` or the broker default.
     pub fn is_compacted(&self, topic: &str) -> bool {
         let topic = self.topics.iter().find(|known| known.name == topic);
         let own = topic.and_then(|topic| topic.config.get("cleanup.policy"));
@@ -113,39 +115,39 @@ impl Cluster {
         own.or(default.map(|line| &line.value)).is_some_and(|policy| policy.contains("compact"))
     }
 
-    /// The machine that carries a host: another one if the host is a container, and the files
-    /// describe several machines.
+    /// The machine that a host runs on. This is the host itself, unless it is a container and the
+    /// files describe several machines.
     pub fn machine_of<'c>(&'c self, host: &'c str) -> &'c str {
-        let container = self.hosts.iter().find(|one| one.name == host);
-        container.and_then(|one| one.machine.as_deref()).unwrap_or(host)
+        let container = self.hosts.iter().find(|known| known.name == host);
+        container.and_then(|container| container.machine.as_deref()).unwrap_or(host)
     }
 
     /// The name and the host of every ZooKeeper server, controller and broker.
     pub fn nodes(&self) -> impl Iterator<Item = (&str, &str)> + Clone {
-        let servers = self.zookeepers.iter().map(|one| (&*one.name, &*one.host));
-        servers.chain(self.kafka_nodes().map(|one| (&*one.name, &*one.host)))
+        let servers = self.zookeepers.iter().map(|server| (&*server.name, &*server.host));
+        servers.chain(self.kafka_nodes().map(|node| (&*node.name, &*node.host)))
     }
 
     /// The names of the ZooKeeper servers, or of the nodes with the controller role.
     pub fn voters(&self) -> Vec<&str> {
         if self.is_kraft() {
-            self.all_controllers().map(|one| &*one.name).collect()
+            self.all_controllers().map(|node| &*node.name).collect()
         } else {
-            self.zookeepers.iter().map(|one| &*one.name).collect()
+            self.zookeepers.iter().map(|server| &*server.name).collect()
         }
     }
 
     /// The container or pod of a node.
     pub fn container_of(&self, node: &str) -> Option<Container> {
-        let server = self.zookeepers.iter().find(|one| one.name == node);
-        let kafka = self.kafka_nodes().find(|one| one.name == node);
-        server.map(|one| one.container).or(kafka.map(|one| one.container)).flatten()
+        let server = self.zookeepers.iter().find(|server| server.name == node);
+        let kafka = self.kafka_nodes().find(|broker| broker.name == node);
+        server.map(|found| found.container).or(kafka.map(|found| found.container)).flatten()
     }
 
-    /// The nodes of each zone. A node is where it was placed, or else where its `broker.rack`
-    /// says, or else where the others on its machine are.
+    /// The nodes in each zone. A node's zone comes from its explicit placement, then from its
+    /// `broker.rack`, then from the other nodes on its machine.
     pub fn nodes_by_zone(&self) -> SortedMap<&str, Vec<&str>> {
-        let racks = self.kafka_nodes().filter_map(|one| Some((&*one.name, one.rack()?)));
+        let racks = self.kafka_nodes().filter_map(|node| Some((&*node.name, node.rack()?)));
         let placed = self.zones.iter().map(|(node, zone)| (&**node, &**zone));
         let own: SortedMap<&str, &str> = racks.chain(placed).collect();
         let mut of_machines: SortedMap<&str, SortedSet<&str>> = SortedMap::new();
@@ -163,7 +165,7 @@ impl Cluster {
         zones
     }
 
-    /// The running nodes that are in no known zone, although others are.
+    /// The running nodes whose zone is unknown. Empty if no node has a zone.
     pub fn nodes_without_zone(&self) -> Vec<&str> {
         let placed: SortedSet<&str> = self.nodes_by_zone().into_values().flatten().collect();
         if placed.is_empty() {
@@ -173,16 +175,17 @@ impl Cluster {
         nodes.filter(|node| !placed.contains(node) && !self.state.down.contains(*node)).collect()
     }
 
-    /// The node whose default for all topics counts. A KRaft controller elects leaders by its own
-    /// settings, and since 4.1 its `min.insync.replicas` holds for the cluster (KIP-966).
+    /// The node whose value of `key` is the effective default for topics. A KRaft controller uses
+    /// its own settings for leader election, and since 4.1 its `min.insync.replicas` applies
+    /// cluster-wide (KIP-966).
     pub fn deciding_node(&self, key: &str) -> Option<&Broker> {
         let mut controllers = self.all_controllers();
         let controller =
-            controllers.find(|one| key != MIN_IN_SYNC || one.release.has_cluster_wide_min_isr());
+            controllers.find(|node| key != MIN_IN_SYNC || node.release.has_cluster_wide_min_isr());
         controller.or(self.brokers.first())
     }
 
-    /// The topic's own value of a key that brokers have too, or else theirs.
+    /// The topic's override for `key`, falling back to the broker setting with the same name.
     fn topic_setting<'c>(&'c self, topic: &'c Topic, key: &str) -> Option<&'c str> {
         let default = || Some(&self.deciding_node(key)?.property(key)?.value);
         topic.config.get(key).or_else(default).map(|value| value.trim())
@@ -223,8 +226,8 @@ impl Cluster {
         })
     }
 
-    /// Moves a partition of `topics[topic]`, as when its reassignment is complete. Replicas that
-    /// stay and were not in sync are still not.
+    /// Applies a completed reassignment to a partition of `topics[topic]`. Retained replicas that
+    /// were out of sync stay out of sync.
     pub fn reassign(&mut self, topic: usize, partition: i32, replicas: Vec<i32>) {
         let topic = &mut self.topics[topic];
         let former = topic.assignment.insert(partition, replicas.clone()).unwrap_or_default();
@@ -232,7 +235,7 @@ impl Cluster {
         topic.replication_factor = i16::try_from(most).unwrap_or(i16::MAX);
         let states = self.state.partitions.get_mut(&topic.name);
         let Some(state) = states.and_then(|states| states.get_mut(&partition)) else { return };
-        // Without a leader nothing can be copied.
+        // Without a leader, new replicas cannot catch up.
         if state.leader.is_some() {
             let is_in_sync = |id: &i32| state.isr.contains(id) || !former.contains(id);
             state.isr = replicas.into_iter().filter(is_in_sync).collect();
@@ -241,31 +244,32 @@ impl Cluster {
         }
     }
 
-    /// What the answers about this cluster rest on, besides its files.
+    /// The findings that record assumptions on which the results for this cluster depend.
     pub fn assumptions(&self) -> impl Iterator<Item = &Finding> {
-        let findings = self.findings.iter().filter(|one| one.severity != Severity::Error);
-        findings.filter(|one| matches!(one.rule, "F04" | "F05" | "F08" | "F09" | "F10"))
+        let findings = self.findings.iter().filter(|finding| finding.severity != Severity::Error);
+        findings.filter(|finding| matches!(finding.rule, "F04" | "F05" | "F08" | "F09" | "F10"))
     }
 
     /// All errors in the files.
     pub fn errors(&self) -> impl Iterator<Item = &Finding> {
-        self.findings.iter().filter(|one| one.severity == Severity::Error)
+        self.findings.iter().filter(|finding| finding.severity == Severity::Error)
     }
 
-    /// The errors in the files that keep simulated nodes from working.
+    /// The errors in the files that affect the simulated nodes.
     pub fn simulated_errors(&self) -> impl Iterator<Item = &Finding> {
-        self.errors().filter(|one| one.is_simulated)
+        self.errors().filter(|finding| finding.is_simulated)
     }
 }
 
-/// How a running cluster differed from a healthy one when it was looked at.
+/// How a running cluster differed from a healthy one when its state was captured.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterState {
     /// The nodes that were down.
     pub down: SortedSet<String>,
-    /// In a simulation, chance decides that.
+    /// The active controller. In a simulation, the election outcome is random instead.
     pub active_controller: Option<String>,
-    /// By topic: the partitions with a replica out of sync, or another leader than the first one.
+    /// Partitions with an out-of-sync replica or a non-preferred leader, keyed by topic and
+    /// partition.
     pub partitions: SortedMap<String, SortedMap<i32, PartitionState>>,
     /// The consumer groups.
     pub groups: Vec<String>,
@@ -277,49 +281,52 @@ pub struct PartitionState {
     pub isr: Vec<i32>,
 }
 
-/// The settings of an application's clients, under Kafka's names.
+/// An application's client settings, keyed by Kafka property name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientSettings {
     pub producer: SortedMap<String, Property>,
     pub consumer: SortedMap<String, Property>,
 }
 
-/// The speed of all machines. The default is that of ordinary ones.
+/// Performance characteristics shared by all machines. The defaults model commodity hardware.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hardware {
-    /// Bytes per second from one host to another.
+    /// Bandwidth between two hosts, in bytes per second.
     pub link_speed: u64,
-    /// Bytes per second through the network card of a host, each way; `None` for no limit.
+    /// Bandwidth of a host's network interface in each direction, in bytes per second. `None` means
+    /// unlimited.
     pub host_speed: Option<u64>,
-    /// Bytes per second.
+    /// Disk throughput, in bytes per second.
     pub disk_speed: u64,
-    /// For how long the name of a node leads to its old address.
+    /// How long a node's name keeps resolving to its old address.
     pub dns_cache: Duration,
-    /// A broker that does not serve this long after its start is killed and started again.
+    /// A broker that is not serving within this time after it starts is killed and restarted.
     pub liveness_probe: Option<Duration>,
-    /// How long a ZooKeeper process takes until it reads its configuration.
+    /// The delay between launching a ZooKeeper process and reading its configuration.
     pub zookeeper_start_time: StartTime,
     pub broker_start_time: StartTime,
-    /// Of a dedicated KRaft controller.
+    /// The startup time of a dedicated KRaft controller.
     pub controller_start_time: StartTime,
     pub work_time: WorkTime,
-    /// How long a restarted broker needs until it is in sync, besides its simulated records.
+    /// Extra time that a restarted broker needs to catch up, in addition to replicating the
+    /// simulated records.
     pub catch_up_time: Duration,
-    /// Nodes that would start at once at the beginning do so within this time.
+    /// Staggers the initial start of the nodes over this period.
     pub start_spread: Duration,
 }
 
-/// How long a process takes to start, at least and at most.
+/// The minimum and maximum startup time of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartTime {
-    /// For all processes.
+    /// Applies to every start.
     Always(Duration, Duration),
-    /// Only when a node is started again. At the beginning, the cluster starts at once.
+    /// Applies only to restarts. The initial start is immediate.
     Restarts(Duration, Duration),
 }
 
 impl Default for Hardware {
-    /// 1 Gbit/s and 200 MB/s; a JVM with ZooKeeper needs 1 to 2 s, one with Kafka 2 to 5 s.
+    /// 1 Gbit/s links and 200 MB/s disks. A ZooKeeper JVM starts in 1 to 2 s, and a Kafka JVM in 2
+    /// to 5 s.
     fn default() -> Self {
         let seconds = Duration::from_secs;
         Self {
@@ -339,7 +346,7 @@ impl Default for Hardware {
     }
 }
 
-/// A machine or container. It fails as a whole.
+/// A machine or container. All nodes on a host fail together when the host fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Host {
     pub name: String,
@@ -350,22 +357,22 @@ pub struct Host {
     pub machine: Option<String>,
 }
 
-/// How Docker runs the container of a node.
+/// The runtime settings of a node's container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Container {
     pub restart_policy: RestartPolicy,
     /// How long `docker stop` waits before it kills the process (`stop_grace_period`).
     pub stop_grace_period: Duration,
-    /// `None` without Kubernetes.
+    /// `None` unless the container runs on Kubernetes.
     pub pod: Option<Pod>,
 }
 
-/// A container that Kubernetes starts again by itself, as long as its machine is there.
+/// A container that Kubernetes restarts automatically, as long as its machine is up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pod {
-    /// Whether a new pod finds the data of the one before it.
+    /// Whether a replacement pod keeps the previous pod's data.
     pub keeps_data: bool,
-    /// Whether it may be on one machine with another broker, or another voter.
+    /// Whether the pod may share a machine with another broker or another voter.
     pub may_share_machine: bool,
 }
 
@@ -376,31 +383,34 @@ impl Default for Container {
     }
 }
 
-/// Whether Docker starts a container again after its process has exited (`restart`).
+/// Whether Docker restarts a container after its process exits (`restart`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestartPolicy {
     #[default]
     No,
-    /// `on-failure:N`: after an exit code other than 0, at most this often. 0 is no limit.
+    /// `on-failure:N`: restarts after a non-zero exit code, at most `max_retries` times. 0 means no
+    /// limit.
     OnFailure { max_retries: u64 },
     /// `always` and `unless-stopped`. They only differ when the Docker daemon starts.
     Always,
 }
 
-/// The name of the Docker host. It is only a host of the cluster if a node runs on it or connects
-/// to it.
+/// The name of the Docker host. It is part of the cluster only if a node runs on it or connects to
+/// it.
 pub const DOCKER_HOST: &str = "docker-host";
 
-/// A published port. Clients of scenarios run on the Docker host, and use its ports on `localhost`.
+/// A published port. Scenario clients run on the Docker host and reach its ports through
+/// `localhost`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PublishedPort {
-    /// The host that publishes it: [`DOCKER_HOST`], or one of several machines.
+    /// The host that publishes the port: [`DOCKER_HOST`], or one of several machines.
     pub published_by: String,
     pub host_port: u16,
     /// The container's host.
     pub host: String,
     pub container_port: u16,
-    /// Whether it is no mapping, but a listener on the loopback of the machine itself.
+    /// Whether this is a listener on the machine's own loopback interface rather than a port
+    /// mapping.
     pub is_loopback: bool,
 }
 
@@ -423,8 +433,8 @@ pub struct ZooKeeper {
     pub properties: Vec<Property>,
     /// The simulated version.
     pub release: &'static ZooKeeperRelease,
-    /// The version whose syntax the server uses to parse `zoo.cfg`. It may differ from the
-    /// simulated one.
+    /// The version whose `zoo.cfg` syntax the server accepts. It may differ from the simulated
+    /// version.
     pub syntax: ZooCfgSyntax,
     /// The reason why the container never starts the server (`ZOOKEEPER_CLIENT_PORT is
     /// required`).
@@ -434,7 +444,7 @@ pub struct ZooKeeper {
 }
 
 impl ZooKeeper {
-    /// `secureClientPort`. The simulated server accepts clients there without TLS.
+    /// The `secureClientPort`. The simulated server accepts clients on it without TLS.
     pub fn secure_client_port(&self) -> Option<u16> {
         let mut lines = self.properties.iter().rev();
         let line = lines.find(|line| line.key == "secureClientPort")?;
@@ -442,28 +452,32 @@ impl ZooKeeper {
     }
 
     /// # Errors
-    /// The errors of [`QuorumPeerConfig::from_properties`]. The server exits with this message at
+    /// Fails like [`QuorumPeerConfig::from_properties`]. The server exits with this message on
     /// startup.
     pub fn config(
         &self,
         release: &'static ZooKeeperRelease,
         mechanisms: Mechanisms,
     ) -> Result<(QuorumPeerConfig, Vec<ConfigWarning>), ConfigError> {
-        let properties: Vec<_> =
-            self.properties.iter().map(|one| (one.key.clone(), one.value.clone())).collect();
+        let properties: Vec<_> = self
+            .properties
+            .iter()
+            .map(|property| (property.key.clone(), property.value.clone()))
+            .collect();
         let myid = self.myid.as_ref().map(|myid| &*myid.value);
         QuorumPeerConfig::from_properties_as(self.syntax, &properties, myid, release, mechanisms)
     }
 }
 
-/// The key of settings that come from the file `myid` in `dataDir`.
+/// The pseudo-key for the value of the `myid` file in `dataDir`.
 pub const MYID: &str = "dataDir/myid";
 
 /// The key under which the cluster id of a KRaft node is reported.
 pub const CLUSTER_ID: &str = "meta.properties/cluster.id";
 
-/// Keys that tell the nodes apart. Dedicated controllers do not take them over from brokers.
-pub fn is_key_of_one_node(key: &str) -> bool {
+/// Whether a key is specific to one node. Dedicated controllers do not inherit these keys from
+/// brokers.
+pub fn is_node_specific_key(key: &str) -> bool {
     matches!(key, "broker.id" | "node.id" | "broker.rack" | "process.roles" | "port")
         || ["listener", "advertised.", "host.name", "log.dir", "inter.broker."]
             .iter()
@@ -480,11 +494,12 @@ pub struct Broker {
     pub properties: Vec<Property>,
     /// Whether `broker.id` is generated (-1 in the files).
     pub has_generated_id: bool,
-    /// The major and minor version in the files, for which `release` may only stand in.
+    /// The major and minor version specified in the files. `release` may only approximate it.
     pub stated_version: Option<(u32, u32)>,
     /// The bootstrap address for clients, if it is not the first advertised listener.
     pub bootstrap_address: Option<String>,
-    /// Whether it advertises the IP address of its container. Here that is the name of its host.
+    /// Whether the broker advertises its container's IP address, which the simulation represents by
+    /// the host name.
     pub advertises_container_address: bool,
     /// How long the container waits for ZooKeeper before it starts the broker or exits.
     pub zookeeper_wait_ms: Option<u64>,
@@ -521,12 +536,14 @@ impl Broker {
         }
     }
 
-    /// A broker with the settings of this one, on a host with its own name. It is no controller.
+    /// Creates a broker with the same settings but a new name, id and host. The new broker is never
+    /// a controller.
     pub fn like(&self, name: &str, id: i32, origin: &Origin) -> Self {
         let config = self.config(self.mechanisms()).ok();
         let listeners = config.iter().flat_map(|(config, _)| &config.listeners);
-        let listeners: Vec<String> =
-            listeners.map(|one| format!("{}://{name}:{}", one.name, one.port)).collect();
+        let listeners: Vec<String> = listeners
+            .map(|listener| format!("{}://{name}:{}", listener.name, listener.port))
+            .collect();
         let mut own = vec![("listeners", listeners.join(",")), ("log.dirs", "/kafka".to_owned())];
         if self.is_kraft() {
             own.extend([("node.id", id.to_string()), ("process.roles", "broker".to_owned())]);
@@ -536,7 +553,7 @@ impl Broker {
         let is_shared = |key: &str| {
             key.starts_with("listener.")
                 || key.starts_with("inter.broker.")
-                || (!is_key_of_one_node(key) && key != "metadata.log.dir")
+                || (!is_node_specific_key(key) && key != "metadata.log.dir")
         };
         let mut properties = self.properties.clone();
         properties.retain(|line| is_shared(&line.key));
@@ -546,19 +563,19 @@ impl Broker {
         Self { properties, format, ..Self::new(name, self.release) }
     }
 
-    /// Replaces all lines with the key of this one.
+    /// Sets a property, replacing all existing lines with the same key.
     pub fn set(&mut self, property: Property) {
         self.properties.retain(|line| line.key != property.key);
         self.properties.push(property);
     }
 
-    /// The mechanisms of its release.
+    /// The mechanisms of the broker's Kafka release.
     pub fn mechanisms(&self) -> broker::mechanism::Mechanisms {
         broker::mechanism::Mechanisms::of(self.release)
     }
 
-    /// Whether it needs at most as many in-sync replicas as a partition has replicas, whatever
-    /// `min.insync.replicas` says. That is so since Kafka 3.7 (`Partition.effectiveMinIsr`).
+    /// Whether the broker caps `min.insync.replicas` at the partition's replica count, as Kafka
+    /// does since 3.7 (`Partition.effectiveMinIsr`).
     pub fn caps_min_isr(&self) -> bool {
         self.mechanisms().high_watermark_under_min_isr == HighWatermarkUnderMinIsr::Stays
     }
@@ -572,8 +589,7 @@ impl Broker {
     /// The parsed settings, and warnings about them.
     ///
     /// # Errors
-    /// The errors of [`KafkaConfig::from_properties`]. The broker exits with this message at
-    /// startup.
+    /// Fails like [`KafkaConfig::from_properties`]. The broker exits with this message on startup.
     pub fn config(
         &self,
         mechanisms: broker::mechanism::Mechanisms,
@@ -617,7 +633,7 @@ impl Broker {
         node_id.or(self.property("broker.id"))?.value.trim().parse().ok()
     }
 
-    /// Whether it has `process.roles`.
+    /// Whether the node has `process.roles`.
     pub fn is_kraft(&self) -> bool {
         self.list("process.roles").next().is_some()
     }
@@ -626,12 +642,12 @@ impl Broker {
         self.list(kafka::MIGRATION_ENABLE).any(|value| value.eq_ignore_ascii_case("true"))
     }
 
-    /// Whether it is a KRaft controller, dedicated or combined.
+    /// Whether the node is a KRaft controller, dedicated or combined.
     pub fn is_controller(&self) -> bool {
         self.list("process.roles").any(|role| role == "controller")
     }
 
-    /// Whether it serves clients: every node but a dedicated controller.
+    /// Whether the node serves clients. True for every node except a dedicated controller.
     pub fn is_broker(&self) -> bool {
         !self.is_controller() || self.list("process.roles").any(|role| role == "broker")
     }
@@ -642,8 +658,8 @@ impl Broker {
         value.split(',').map(str::trim).filter(|entry| !entry.is_empty())
     }
 
-    /// The first address in `advertised.listeners`, or else in `listeners`, that belongs to the
-    /// controller or to the broker.
+    /// The first controller or broker address in `advertised.listeners`, falling back to
+    /// `listeners`.
     fn first_address(&self, of_controller: bool) -> Option<String> {
         let is_of_controller = |name: &str| {
             self.list("controller.listener.names").any(|known| known.eq_ignore_ascii_case(name))
@@ -656,13 +672,13 @@ impl Broker {
         Some(format!("{host}:{port}"))
     }
 
-    /// The address of a controller's listener, as for `--bootstrap-controller`.
+    /// The controller listener's address, as passed to `--bootstrap-controller`.
     pub fn controller_address(&self) -> Option<String> {
         self.first_address(true)
     }
 
-    /// The bootstrap address for clients: chosen by the import, or else the first address of
-    /// `advertised.listeners`, or else of `listeners`.
+    /// The bootstrap address for clients: the address that the importer chose, or the first address
+    /// in `advertised.listeners` or `listeners`.
     pub fn client_address(&self) -> String {
         let address = self.bootstrap_address.clone().or_else(|| self.first_address(false));
         address.unwrap_or_else(|| format!("{}:9092", self.host))
@@ -683,7 +699,7 @@ pub struct Topic {
     /// The replicas of each partition; the first one is the preferred leader. Empty if the cluster
     /// assigns them.
     pub assignment: SortedMap<i32, Vec<i32>>,
-    /// The bytes with which partitions begin. The others are empty.
+    /// The initial size in bytes, keyed by partition. Unlisted partitions start empty.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub sizes: SortedMap<i32, u64>,
     /// The topic configs (`min.insync.replicas`).
@@ -700,7 +716,7 @@ pub struct Property {
 }
 
 impl Property {
-    /// Secrets are masked: no report and no saved file contains them.
+    /// Creates a property. Secrets are masked, so they never appear in reports or saved files.
     pub fn new(key: &str, value: &str, origin: Origin) -> Self {
         Self { key: key.to_owned(), value: mask_value(key, value), origin }
     }

@@ -1,14 +1,15 @@
-//! Masks passwords, keys and tokens, so that no report and no saved file contains them.
+//! Masks passwords, keys and tokens, so that they never appear in reports or saved files.
 
 use std::ops::Range;
 
-/// Takes the place of a secret.
+/// The replacement text for a secret.
 pub const MASK: &str = "******";
 
-/// Keeps the search for the `@` of a login linear in the length of a line.
+/// Bounds the search for the `@` after URL credentials, which keeps scanning linear in the line
+/// length.
 const LOGIN_BYTES_MAX: usize = 256;
 
-/// The ends of words that name a secret.
+/// Word suffixes that indicate a secret.
 const SECRET_WORDS: [&str; 12] = [
     "apikey",
     "credentials",
@@ -24,24 +25,25 @@ const SECRET_WORDS: [&str; 12] = [
     "token",
 ];
 
-/// Decides where a value ends.
+/// The syntax of the scanned text, which determines where a value ends.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Syntax {
-    /// One value or argument: `NAME=VALUE` at its start extends to the end of the line.
+    /// A single value or argument. A leading `NAME=VALUE` extends to the end of the line.
     Text,
-    /// In addition, `NAME: VALUE` is a setting, and a value may be on the following lines.
+    /// Like `Text`, but `NAME: VALUE` is also a setting, and a value may continue on the following
+    /// lines.
     File,
-    /// A command follows `NAME=VALUE`.
+    /// A shell script, in which a command may follow `NAME=VALUE`.
     Shell,
 }
 
-/// Whether the name of a setting says that its value is no secret.
+/// Whether a setting's name shows that its value is not a secret.
 pub fn is_harmless(name: &str) -> bool {
     let last = name.rsplit('.').next().unwrap_or_default();
     is_harmless_end(last) || matches!(last, "mechanisms" | "protocol" | "protocols")
 }
 
-/// A name that ends with one of these words is about a secret and does not contain it
+/// Whether a name that ends with this word only describes a secret rather than containing it
 /// (`password.encoder.iterations`, `ssl.keystore.password.file`).
 fn is_harmless_end(word: &str) -> bool {
     matches!(
@@ -99,22 +101,22 @@ pub fn mask_value(name: &str, value: &str) -> String {
     if is_secret(name) && !value.is_empty() { MASK.to_owned() } else { mask_text(value) }
 }
 
-/// Masks passwords in URLs, and the values of `NAME=VALUE` if the name is that of a secret.
+/// Masks passwords in URLs, and the value in `NAME=VALUE` if the name indicates a secret.
 pub fn mask_text(text: &str) -> String {
     mask(text, &find_secrets(text), |_| MASK.to_owned())
 }
 
-/// Where [`mask_text`] finds secrets, in order.
+/// The ranges that [`mask_text`] masks, in order.
 pub fn find_secrets(text: &str) -> Vec<Range<usize>> {
     secret_ranges(text, Syntax::Text)
 }
 
-/// As [`find_secrets`], for a shell script.
-pub fn find_secrets_in_script(script: &str) -> Vec<Range<usize>> {
-    secret_ranges(script, Syntax::Shell)
+/// Like [`find_secrets`], but for a shell script.
+pub fn find_secrets_in_script(scenario: &str) -> Vec<Range<usize>> {
+    secret_ranges(scenario, Syntax::Shell)
 }
 
-/// Masks the secrets in a file without changing the place of anything else.
+/// Masks the secrets in a file while preserving all offsets.
 pub fn mask_source(text: &str) -> String {
     mask(text, &secret_ranges(text, Syntax::File), |secret| {
         let stars = secret.len().min(MASK.len());
@@ -138,7 +140,7 @@ fn mask(text: &str, secrets: &[Range<usize>], masked: impl Fn(&str) -> String) -
 fn secret_ranges(text: &str, syntax: Syntax) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     let mut start = 0;
-    // The indentation of a secret whose value follows on the next lines.
+    // The indentation of a secret's key, if its value follows on the next lines.
     let mut block: Option<usize> = None;
     for line in text.split_inclusive('\n') {
         let content = line.trim_end();
@@ -165,7 +167,7 @@ fn secret_ranges(text: &str, syntax: Syntax) -> Vec<Range<usize>> {
 struct LineScanner<'t> {
     line: &'t str,
     syntax: Syntax,
-    /// Everything before was scanned.
+    /// The offset up to which the line has been scanned.
     at: usize,
 }
 
@@ -178,7 +180,8 @@ fn login_length(text: &str) -> Option<usize> {
     let is_end = |letter: char| letter.is_whitespace() || matches!(letter, ',' | '"' | '\'');
     let url = text[..text.floor_char_boundary(LOGIN_BYTES_MAX << 4)].split(is_end).next()?;
     let authority = url.split('/').next()?;
-    // What is no port is the start of a password with an unescaped `/`.
+    // If the text after the colon is not a port, it starts a password that contains an unescaped
+    // `/`.
     let is_port =
         |text: &str| text.starts_with('$') || text.trim_end_matches(']').parse::<u16>().is_ok();
     let has_password = authority.rsplit_once(':').is_some_and(|(_, last)| !is_port(last));
@@ -235,7 +238,7 @@ impl LineScanner<'_> {
     fn value_of(&self, name: &Range<usize>) -> Option<Range<usize>> {
         let before = &self.line[..name.start];
         let after = &self.line[name.end..];
-        // Most words are followed by nothing that could introduce a value.
+        // Fast path: most words are not followed by a value separator.
         let is_port =
             after.strip_prefix(':').is_some_and(|rest| rest.starts_with(char::is_numeric));
         if after.is_empty() || is_port {
@@ -310,7 +313,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_of_secrets() {
+    fn recognises_secret_names() {
         let secret = "ssl.keystore.password SSL_KEY_PASSWORD ZOO_SERVER_PASSWORDS \
                       sasl.jaas.config listener.name.client.plain.sasl.jaas.config \
                       delegation.token.master.key password.encoder.old.secret \
@@ -325,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_in_values() {
+    fn masks_secrets_in_values() {
         for (text, expected) in [
             ("http://me:hunter2@registry/x", "http://me:******@registry/x"),
             ("https://ghp_12@host/a b@c", "https://******@host/a b@c"),
@@ -357,11 +360,11 @@ mod tests {
     }
 
     #[test]
-    fn secrets_in_files_keep_their_place() {
-        let file = "a:\n  DB_PASSWORD: hunter2 and more\n  - B_PASSWORD=x\n  f: { C_TOKEN: abc, D: 1 }\n  \
-                    JAAS: |\n    one two\n\n    three\n  E: ${F_SECRET:-abcdefgh}\n";
-        let masked = "a:\n  DB_PASSWORD: ******          \n  - B_PASSWORD=*\n  f: { C_TOKEN: ***, D: 1 }\n  \
-                      JAAS: *\n    ****** \n\n    *****\n  E: ${F_SECRET:-******  }\n";
+    fn masking_a_file_preserves_offsets() {
+        let file = "a:\n  DB_PASSWORD: hunter2 and more\n  - B_PASSWORD=x\n  f: { C_TOKEN: abc, \
+             D: 1 }\n  JAAS: |\n    one two\n\n    three\n  E: ${F_SECRET:-abcdefgh}\n";
+        let masked = "a:\n  DB_PASSWORD: ******          \n  - B_PASSWORD=*\n  f: { C_TOKEN: \
+             ***, D: 1 }\n  JAAS: *\n    ****** \n\n    *****\n  E: ${F_SECRET:-******  }\n";
         assert_eq!(mask_source(file), masked);
     }
 }

@@ -1,4 +1,4 @@
-//! All settings of a cluster: the value on each node, its origin, and how far the simulator
+//! Describes every cluster setting: its value on each node, its origin, and how fully the simulator
 //! supports it.
 
 use broker::config::{broker_key_default, broker_keys_of, has_broker_key, is_listed_key};
@@ -39,18 +39,19 @@ pub fn settings_by_version(cluster: &Cluster) -> Vec<SettingsGroup> {
     groups.iter().map(|nodes| settings_group(nodes)).collect()
 }
 
-/// The keys that have an effect on a simulated node of the cluster. None is that of a secret.
+/// The keys that affect at least one simulated node. None of them holds a secret.
 pub fn modelled_keys(cluster: &Cluster) -> SortedSet<String> {
     let settings = settings_by_version(cluster).into_iter().flat_map(|group| group.settings);
-    let is_modelled = |one: &Setting| matches!(one.modelled, Modelled::Fully | Modelled::Partly);
-    settings.filter(is_modelled).map(|one| one.key).collect()
+    let is_modelled =
+        |setting: &Setting| matches!(setting.modelled, Modelled::Fully | Modelled::Partly);
+    settings.filter(is_modelled).map(|setting| setting.key).collect()
 }
 
 /// The software and version, which determine the known settings and their defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Software {
     ZooKeeper(&'static ZooKeeperRelease, ZooCfgSyntax),
-    /// A broker with ZooKeeper.
+    /// A broker in ZooKeeper mode.
     Kafka(&'static KafkaRelease),
     KRaft(&'static KafkaRelease),
 }
@@ -73,7 +74,7 @@ impl Software {
         }
     }
 
-    /// `Kafka 2.5`
+    /// The display name, such as `Kafka 2.5`.
     fn name(self) -> String {
         match self {
             Self::ZooKeeper(release, _) => format!("ZooKeeper {release}"),
@@ -81,7 +82,7 @@ impl Software {
         }
     }
 
-    /// The version of Kafka, if the table has no column for it.
+    /// The Kafka release, if the settings table has no column for it.
     fn later_release(self) -> Option<&'static KafkaRelease> {
         let (Self::Kafka(release) | Self::KRaft(release)) = self else { return None };
         VersionGroup::of_kafka(release).is_none().then_some(release)
@@ -91,7 +92,7 @@ impl Software {
         self.later_release().is_none_or(|release| broker_keys_of(release).any(|key| key == name))
     }
 
-    /// Whether the key is for ZooKeeper on a KRaft node, or the other way round.
+    /// Whether the key is a ZooKeeper-mode setting on a KRaft node, or vice versa.
     fn is_of_other_mode(self, name: &str) -> bool {
         let prefixes = match self {
             Self::ZooKeeper(..) => return false,
@@ -123,7 +124,7 @@ impl Software {
             .filter(|(_, default)| *default != DefaultValue::NoSuchKey)
     }
 
-    /// How far an undocumented key is simulated, according to the warnings of the node.
+    /// How fully an undocumented key is simulated, based on the node's configuration warnings.
     fn modelled_if_undocumented(self, key: &str, value: &str) -> (Modelled, String) {
         let pairs = |required: [(&str, &str); 2]| {
             let all = required.into_iter().chain([(key, value)]);
@@ -149,11 +150,11 @@ impl Software {
             }
             Self::Kafka(release) | Self::KRaft(release) => {
                 let (modelled, limitation) = if !has_broker_key(key, release) {
-                    (Modelled::Ignored, "not a setting of Kafka; a plug-in may read it")
+                    (Modelled::Ignored, "not a Kafka setting; a plug-in may read it")
                 } else if broker_keys_of(release).all(|known| known != key) {
-                    (Modelled::Not, "known to Kafka, not modelled")
+                    (Modelled::Not, "valid Kafka setting, but not modelled")
                 } else if self.is_of_other_mode(key) {
-                    (Modelled::Not, "a setting of the other mode, ZooKeeper or KRaft")
+                    (Modelled::Not, "does not apply in this node's mode (ZooKeeper or KRaft)")
                 } else {
                     return fully;
                 };
@@ -166,7 +167,7 @@ impl Software {
 struct NodeSettings<'c> {
     name: &'c str,
     software: Software,
-    /// In file order; `myid` comes first.
+    /// The node's settings in file order, with `myid` first.
     properties: Vec<&'c Property>,
 }
 
@@ -190,7 +191,7 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
     for name in &names {
         let mut setting = describe_setting(nodes, name);
         let mut overridden = overridden_lines(nodes, name);
-        // Nothing tells whether the value of an unknown key, such as a plug-in's, is a secret.
+        // Mask the values of unknown keys, such as plug-in settings, because they may be secrets.
         if software.key(name).is_none() && is_unknown(nodes, name, setting.modelled) {
             overridden.iter_mut().chain([&mut setting]).for_each(mask_values);
         }
@@ -200,7 +201,7 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
     let unset = software.keys().iter().map(|key| key.name).filter(|name| !names.contains(name));
     let unset =
         unset.filter(|name| software.key(name).is_some() && software.has_known_default(name));
-    // Each of these two is the default of the other.
+    // `broker.id` and `node.id` default to each other.
     let is_id = |name: &&str| matches!(*name, "broker.id" | "node.id");
     let unset = unset.filter(|name| !is_id(name) || !names.iter().any(is_id));
     settings.extend(unset.map(|name| describe_setting(nodes, name)));
@@ -208,7 +209,7 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
     SettingsGroup { version: software.name(), nodes, settings }
 }
 
-/// Whether the values of an undocumented key could be anything.
+/// Whether an undocumented key may hold arbitrary values, including secrets.
 fn is_unknown(nodes: &[NodeSettings<'_>], name: &str, modelled: Modelled) -> bool {
     let is_plain = |text: &str| text.parse::<i64>().is_ok() || text.parse::<bool>().is_ok();
     let mut lines = nodes.iter().flat_map(|node| node.lines(name));
@@ -229,12 +230,12 @@ fn mask_values(setting: &mut Setting) {
     }
 }
 
-/// The variables and fields without effect. Their values are masked, because most of them are
-/// unknown to the importer and could be secrets.
+/// The variables and fields that have no effect. Their values are masked, because most are unknown
+/// to the importer and could be secrets.
 pub fn ignored_settings(cluster: &Cluster) -> Vec<IgnoredSetting> {
     let mut settings = cluster.ignored_settings.clone();
     for setting in &mut settings {
-        // Compose's obsolete `version` is in most files, and is no secret.
+        // Compose's obsolete `version` field is common and never a secret.
         if !setting.value.is_empty() && setting.name != "version" {
             MASK.clone_into(&mut setting.value);
         }
@@ -284,7 +285,8 @@ fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> Setting {
     }
 }
 
-/// The lines that a later line on the same node overrides, as a separate setting.
+/// Describes the lines that a later line on the same node overrides. They are listed as a separate
+/// setting.
 fn overridden_lines(nodes: &[NodeSettings<'_>], name: &str) -> Option<Setting> {
     let mut values = Vec::new();
     for node in nodes {
@@ -299,22 +301,23 @@ fn overridden_lines(nodes: &[NodeSettings<'_>], name: &str) -> Option<Setting> {
         is_default: false,
         affects_failures: false,
         modelled: Modelled::Ignored,
-        limitation: "a later line wins".to_owned(),
+        limitation: "overridden by a later line".to_owned(),
     })
 }
 
-/// Adds a node to the others with the same value.
+/// Records a node's value, grouping it with other nodes that have the same value.
 fn add_value(
     values: &mut Vec<SettingValue>,
     node: &NodeSettings<'_>,
     value: Option<&str>,
     origin: Option<&Origin>,
 ) {
-    let place = values.iter().position(|one| one.value.as_deref() == value).unwrap_or_else(|| {
-        let value = value.map(str::to_owned);
-        values.push(SettingValue { nodes: Vec::new(), value, origins: Vec::new() });
-        values.len() - 1
-    });
+    let place =
+        values.iter().position(|entry| entry.value.as_deref() == value).unwrap_or_else(|| {
+            let value = value.map(str::to_owned);
+            values.push(SettingValue { nodes: Vec::new(), value, origins: Vec::new() });
+            values.len() - 1
+        });
     values[place].nodes.push(node.name.to_owned());
     if let Some(origin) = origin.filter(|origin| !values[place].origins.contains(origin)) {
         values[place].origins.push(origin.clone());

@@ -1,12 +1,13 @@
-//! The macro `rehearsal::tests!`: generates one `#[test]` for each scenario file in a folder. The
-//! files are listed at compile time; an additional test fails if files were added or removed since.
+//! The `rehearsal::tests!` macro, which generates one `#[test]` per scenario file in a directory.
+//! The files are listed at compile time, and an extra test fails if files were added or removed
+//! since then.
 
 use std::path::{Path, PathBuf};
 
 use proc_macro::{TokenStream, TokenTree};
 
-/// Generates a test for every scenario file (`*.toml`) in a folder. The path is relative to the
-/// root of the package.
+/// Generates a test for every scenario file (`*.toml`) in a directory. The path is relative to the
+/// package root.
 ///
 /// ```ignore
 /// rehearsal::tests!("tests/scenarios");
@@ -23,99 +24,105 @@ use proc_macro::{TokenStream, TokenTree};
 /// recompiled when the file changes.
 #[proc_macro]
 pub fn tests(input: TokenStream) -> TokenStream {
-    let made = MacroInput::parse(input).and_then(|call| call.expand());
-    let text = made.unwrap_or_else(|wrong| format!("compile_error!({wrong:?});"));
-    text.parse().expect("what is generated here is Rust")
+    let expanded = MacroInput::parse(input).and_then(|call| call.expand());
+    let text = expanded.unwrap_or_else(|message| format!("compile_error!({message:?});"));
+    text.parse().expect("the generated code is valid Rust")
 }
 
 /// The parsed arguments of the macro.
 struct MacroInput {
-    folder: String,
-    /// Calls of `Scenario` methods, in order: `seeds(1..=20)`.
+    directory: String,
+    /// The `Scenario` method calls to apply, in order, such as `seeds(1..=20)`.
     methods: Vec<String>,
 }
 
 impl MacroInput {
     fn parse(input: TokenStream) -> Result<Self, String> {
-        let usage =
-            "write the folder of the scenario files: rehearsal::tests!(\"tests/scenarios\")";
+        let usage = "expected the scenario directory as a string literal: \
+             rehearsal::tests!(\"tests/scenarios\")";
         let mut tokens = input.into_iter();
-        let folder = match tokens.next() {
+        let directory = match tokens.next() {
             Some(TokenTree::Literal(literal)) => literal.to_string(),
             _ => return Err(usage.to_owned()),
         };
-        let folder = folder.strip_prefix('"').and_then(|folder| folder.strip_suffix('"'));
-        let folder = folder.filter(|folder| !folder.contains('\\')).ok_or(usage)?.to_owned();
-        let mut asked = vec![TokenStream::new()];
+        let directory =
+            directory.strip_prefix('"').and_then(|directory| directory.strip_suffix('"'));
+        let directory =
+            directory.filter(|directory| !directory.contains('\\')).ok_or(usage)?.to_owned();
+        let mut calls = vec![TokenStream::new()];
         for token in tokens {
             match &token {
-                TokenTree::Punct(sign) if sign.as_char() == ',' => asked.push(TokenStream::new()),
-                _ => asked.last_mut().expect("there is one").extend([token]),
+                TokenTree::Punct(punct) if punct.as_char() == ',' => calls.push(TokenStream::new()),
+                _ => calls.last_mut().expect("the list is never empty").extend([token]),
             }
         }
-        if !asked[0].is_empty() {
-            return Err("write a comma behind the folder".to_owned());
+        if !calls[0].is_empty() {
+            return Err("expected a comma after the directory".to_owned());
         }
-        let asked = asked.iter().filter(|one| !one.is_empty()).map(ToString::to_string);
-        Ok(Self { folder, methods: asked.collect() })
+        let calls = calls.iter().filter(|tokens| !tokens.is_empty()).map(ToString::to_string);
+        Ok(Self { directory, methods: calls.collect() })
     }
 
     fn expand(&self) -> Result<String, String> {
         let package = std::env::var("CARGO_MANIFEST_DIR")
-            .map_err(|_| "cargo did not say where the package is".to_owned())?;
-        let files = scenario_files(&Path::new(&package).join(&self.folder))?;
-        let asked: String = self.methods.iter().map(|one| format!(".{one}")).collect();
+            .map_err(|_| "CARGO_MANIFEST_DIR is not set".to_owned())?;
+        let files = scenario_files(&Path::new(&package).join(&self.directory))?;
+        let calls: String = self.methods.iter().map(|method| format!(".{method}")).collect();
         let mut text = String::new();
         let mut names: Vec<String> = Vec::new();
         for file in &files {
             let name = file.file_name().and_then(|name| name.to_str()).unwrap_or_default();
             let test = test_name(name);
             if names.contains(&test) {
-                return Err(format!("two files of `{}` make a test `{test}`", self.folder));
+                return Err(format!(
+                    "two files in `{}` map to the same test name `{test}`",
+                    self.directory
+                ));
             }
-            let relative = format!("{}/{name}", self.folder);
+            let relative = format!("{}/{name}", self.directory);
             let absolute = file.display();
             text.push_str(&format!(
                 "#[test] fn {test}() {{
                     const _: &str = include_str!({absolute:?});
                     match ::rehearsal::Scenario::open({relative:?}) {{
-                        Ok(scenario) => {{ scenario{asked}.assert_holds(); }}
-                        Err(wrong) => panic!(\"{{wrong}}\"),
+                        Ok(scenario) => {{ scenario{calls}.assert_holds(); }}
+                        Err(error) => panic!(\"{{error}}\"),
                     }}
                 }}\n",
                 absolute = absolute.to_string(),
             ));
             names.push(test);
         }
-        let folder = &self.folder;
+        let directory = &self.directory;
         let count = files.len();
         text.push_str(&format!(
             "#[test] fn every_scenario_file_has_its_test() {{
-                let found = ::std::fs::read_dir({folder:?})
+                let found = ::std::fs::read_dir({directory:?})
                     .into_iter()
                     .flatten()
                     .flatten()
-                    .filter(|entry| entry.path().extension().is_some_and(|it| it == \"toml\"))
+                    .filter(|entry| entry.path().extension().is_some_and(|extension| extension == \"toml\"))
                     .count();
-                assert_eq!(found, {count}, \"files came to or left `{{}}` since this test was \\
-                    compiled: save the file that calls rehearsal::tests! again\", {folder:?});
+                assert_eq!(found, {count}, \"files in `{{}}` were added or removed since this test was \\
+                    compiled; touch the file that calls rehearsal::tests! to rebuild it\", {directory:?});
             }}\n"
         ));
         Ok(text)
     }
 }
 
-/// The scenario files of a folder, sorted.
-fn scenario_files(folder: &Path) -> Result<Vec<PathBuf>, String> {
-    let shown = folder.display();
+/// Returns the sorted scenario files in a directory.
+fn scenario_files(directory: &Path) -> Result<Vec<PathBuf>, String> {
+    let shown = directory.display();
     let entries =
-        std::fs::read_dir(folder).map_err(|error| format!("cannot read `{shown}`: {error}"))?;
+        std::fs::read_dir(directory).map_err(|error| format!("cannot read `{shown}`: {error}"))?;
     let paths = entries.filter_map(|entry| entry.ok().map(|entry| entry.path()));
-    let mut files: Vec<_> =
-        paths.filter(|path| path.extension().is_some_and(|ending| ending == "toml")).collect();
+    let mut files: Vec<_> = paths
+        .filter(|path| path.extension().is_some_and(|extension| extension == "toml"))
+        .collect();
     files.sort();
     if files.is_empty() {
-        return Err(format!("there is no scenario file (*.toml) in `{shown}`"));
+        return Err(format!("no scenario files (*.toml) found in `{shown}`"));
     }
     Ok(files)
 }

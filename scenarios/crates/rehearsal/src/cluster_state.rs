@@ -1,4 +1,5 @@
-//! The actual state of a running cluster. Brokers are identified by id, nodes and clients by name.
+//! The global state of a running cluster. Brokers are identified by id, and nodes and clients by
+//! name.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,8 +11,8 @@ use runner::cluster_view::ClusterView;
 use scenario::cluster_query::{ClusterQuery, KafkaQuery};
 use scenario::selector::NodeState;
 
-/// The actual state of a running cluster, regardless of what single nodes believe. The state of
-/// Kafka is what ZooKeeper or the KRaft controllers have committed.
+/// The global state of a running cluster, independent of any single node's view. Kafka metadata is
+/// the state committed in ZooKeeper or by the KRaft controllers.
 pub struct ClusterState<'a>(pub(crate) &'a ClusterView<'a>);
 
 impl ClusterState<'_> {
@@ -29,7 +30,7 @@ impl ClusterState<'_> {
         self.0.has_quorum()
     }
 
-    /// The ZooKeeper server that leads with a quorum.
+    /// The ZooKeeper leader, if it has a quorum. Returns `None` in KRaft mode.
     pub fn zookeeper_leader(&self) -> Option<String> {
         if self.0.metadata_owner() == MetadataOwner::ZooKeeper {
             self.quorum_leader()
@@ -38,17 +39,17 @@ impl ClusterState<'_> {
         }
     }
 
-    /// The ZooKeeper server or KRaft controller that leads with a quorum.
+    /// The ZooKeeper leader or the active KRaft controller, if it has a quorum.
     pub fn quorum_leader(&self) -> Option<String> {
         ClusterQuery::leader(self.0)
     }
 
-    /// The epoch of the last such leader; 0 before the first.
+    /// The epoch of the most recent quorum leader, or 0 before the first election.
     pub fn quorum_epoch(&self) -> u64 {
         self.0.epoch()
     }
 
-    /// The ZooKeeper servers or KRaft controllers that vote.
+    /// The names of the voting ZooKeeper servers or KRaft controllers.
     pub fn voters(&self) -> Vec<String> {
         self.0.voters().cloned().collect()
     }
@@ -63,12 +64,12 @@ impl ClusterState<'_> {
         numbers(self.kafka().elr(topic, partition))
     }
 
-    /// The controller.
+    /// The node id of the active controller, if there is one.
     pub fn controller(&self) -> Option<i32> {
         self.0.controller().and(self.kafka().controller()).map(|id| id.0)
     }
 
-    /// The ids of the registered brokers, ascending.
+    /// The ids of the registered brokers, in ascending order.
     pub fn registered_brokers(&self) -> Vec<i32> {
         self.kafka().registered_brokers.iter().map(|id| id.0).collect()
     }
@@ -88,7 +89,7 @@ impl ClusterState<'_> {
         self.kafka().leader_epoch(topic, partition).map(|epoch| epoch.0)
     }
 
-    /// The ISR of a partition, in the order stored in ZooKeeper.
+    /// The ISR of a partition, in the order stored in the cluster metadata.
     pub fn isr(&self, topic: &str, partition: i32) -> Vec<i32> {
         numbers(self.kafka().isr(topic, partition))
     }
@@ -108,27 +109,28 @@ impl ClusterState<'_> {
         self.0.log_end_offset(&TopicPartition::new(topic, partition))
     }
 
-    /// The number of acknowledged records of a topic that are missing on the current leaders.
+    /// The number of acknowledged records in a topic that are missing from the current leaders.
     pub fn lost_records(&self, topic: &str) -> u64 {
         self.0.lost_records(topic)
     }
 
-    /// Whether the process of a node is running and not paused.
+    /// Whether a node's process is running and not paused.
     pub fn is_up(&self, node: &str) -> bool {
         self.0.has_role(node, NodeState::Up)
     }
 
-    /// Whether a ZooKeeper server serves clients.
+    /// Whether a ZooKeeper server is serving clients.
     pub fn is_serving(&self, server: &str) -> bool {
         self.0.has_role(server, NodeState::Serving)
     }
 
-    /// The number of acknowledged operations of a client, or acknowledged batches of a producer.
+    /// The number of a client's operations that were acknowledged. For a producer, this counts
+    /// batches.
     pub fn acked(&self, client: &str) -> u64 {
         self.0.acked(client)
     }
 
-    /// The number of failed operations of a client, or failed batches of a producer.
+    /// The number of a client's operations that failed. For a producer, this counts batches.
     pub fn failed(&self, client: &str) -> u64 {
         self.0.failed(client)
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use render::{html, text};
 use report::run::{Run, Verdict};
-use report::style::Style;
+use report::style::{Style, pluralize};
 
 use crate::ScenarioError;
 use crate::seeds::{SEED_VARIABLE, SEEDS_VARIABLE};
@@ -18,50 +18,51 @@ pub struct ScenarioFailure {
     text: String,
 }
 
-/// What kept a scenario from passing.
+/// The reason why a scenario did not pass.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum FailureKind {
     /// This run failed or was inconclusive.
     Run(Box<Run>),
-    /// All runs passed, but none reached this coverage mark, which `sometimes` expects.
-    MarkNotReached(String),
+    /// All runs passed, but none reached this coverage point, which `sometimes` requires.
+    PointNotReached(String),
     /// Nothing was run: the scenario, its cluster or its seeds are invalid.
     Invalid(ScenarioError),
 }
 
 impl ScenarioFailure {
-    /// A failed run, after `passed` runs that did not fail. `command` reproduces it outside of the
-    /// test.
+    /// Creates the failure for `run`, which followed `passed` passing runs. `command` reproduces it
+    /// outside the test.
     pub(crate) fn new(run: Run, command: Option<String>, passed: usize) -> Self {
         let commands: Vec<_> = std::iter::once(run.reproduce.clone()).chain(command).collect();
         let mut text = text::failure(&run, &commands, &Style::default());
         if passed > 0 {
-            text = format!("{passed} seeds passed before this one:\n{text}");
+            let seeds = pluralize(passed as u64, "seed", "seeds");
+            text = format!("{seeds} passed before this one:\n{text}");
         }
-        if let (Some(folder), Some(page)) = (report_folder(), html::page(&run)) {
-            let path = folder.join(format!("{}-{}.html", run.scenario, run.seed));
+        if let (Some(directory), Some(page)) = (report_directory(), html::page(&run)) {
+            let path = directory.join(format!("{}-{}.html", run.scenario, run.seed));
             let written =
-                std::fs::create_dir_all(&folder).and_then(|()| std::fs::write(&path, page));
+                std::fs::create_dir_all(&directory).and_then(|()| std::fs::write(&path, page));
             let path = path.display();
             text.push_str(&match written {
-                Ok(()) => format!("\nTo look at it: {path}\n"),
+                Ok(()) => format!("\nHTML report: {path}\n"),
                 Err(error) => format!("\nThe report {path} could not be written: {error}\n"),
             });
         }
         Self { kind: FailureKind::Run(Box::new(run)), text }
     }
 
-    pub(crate) fn mark_not_reached(mark: &str, runs: usize) -> Self {
+    pub(crate) fn point_not_reached(coverage_point: &str, runs: usize) -> Self {
         let text = format!(
-            "INCONCLUSIVE  none of {runs} runs reached the mark `{mark}`\n\
-             The scenario expects that some run does: try more seeds ({SEEDS_VARIABLE}=1..500), or \
-             correct the scenario.\n"
+            "INCONCLUSIVE  none of {runs} runs reached the coverage point \
+             `{coverage_point}`\nThe scenario expects at least one run to reach it. Try more \
+             seeds ({SEEDS_VARIABLE}=1..500), or fix the scenario.\n"
         );
-        Self { kind: FailureKind::MarkNotReached(mark.to_owned()), text }
+        Self { kind: FailureKind::PointNotReached(coverage_point.to_owned()), text }
     }
 
-    /// What kept the scenario from passing.
+    /// The reason why the scenario did not pass.
     pub fn kind(&self) -> &FailureKind {
         &self.kind
     }
@@ -70,7 +71,7 @@ impl ScenarioFailure {
     pub fn run(&self) -> Option<&Run> {
         match &self.kind {
             FailureKind::Run(run) => Some(run),
-            FailureKind::MarkNotReached(_) | FailureKind::Invalid(_) => None,
+            FailureKind::PointNotReached(_) | FailureKind::Invalid(_) => None,
         }
     }
 
@@ -79,8 +80,8 @@ impl ScenarioFailure {
         self.run().map(|run| run.seed)
     }
 
-    /// Returns `true` if a check or an expectation failed, and `false` if the run was inconclusive
-    /// or could not be started.
+    /// Returns `true` if an invariant or an expectation was violated, and `false` if the run was
+    /// inconclusive or could not be started.
     pub fn is_broken(&self) -> bool {
         self.run().is_some_and(|run| run.verdict == Verdict::Fail)
     }
@@ -106,8 +107,8 @@ impl fmt::Debug for ScenarioFailure {
 
 impl std::error::Error for ScenarioFailure {}
 
-/// The folder for reports about failed tests, if one is set in the environment.
-pub(crate) fn report_folder() -> Option<PathBuf> {
+/// The directory for HTML reports of failed tests, if `REHEARSAL_HTML` is set.
+pub(crate) fn report_directory() -> Option<PathBuf> {
     std::env::var_os("REHEARSAL_HTML").map(PathBuf::from)
 }
 

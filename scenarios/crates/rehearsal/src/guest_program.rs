@@ -1,4 +1,4 @@
-//! Guest programs: async code of the user that runs as a node in the simulated network.
+//! Guest programs: user-supplied async code that runs as a node in the simulated network.
 
 use std::io;
 use std::rc::Rc;
@@ -23,8 +23,8 @@ pub struct Net {
 }
 
 impl Net {
-    /// Connects to `host:port`, using the host names of the cluster. Latency, cuts and packet loss
-    /// of the simulated network apply.
+    /// Connects to `host:port`, using the cluster's host names. The connection is subject to
+    /// simulated latency, network partitions and packet loss.
     ///
     /// # Errors
     /// The same errors as a real socket: connection refused, unknown host, timeout, reset.
@@ -37,7 +37,7 @@ impl Net {
         &self.brokers
     }
 
-    /// The connect string of the ZooKeeper servers.
+    /// The ZooKeeper connection string.
     pub fn zookeeper(&self) -> &str {
         &self.zookeeper
     }
@@ -48,10 +48,10 @@ impl Net {
     }
 }
 
-/// The return type of a guest program: `()` if it may run until the end, or a `Result`. If the run
-/// ends before the result is available, it is inconclusive.
+/// The return type of a guest program. A program that returns `()` may run until the scenario ends.
+/// A program that returns a `Result` must finish before then, or the run is inconclusive.
 pub trait GuestOutcome: Send + 'static {
-    /// The error with which the program can fail.
+    /// The program's error type.
     type Error: std::fmt::Display;
 
     /// Whether the program must finish before the scenario ends.
@@ -139,7 +139,7 @@ pub(crate) fn add_guests(
 }
 
 fn handler(machine: GuestMachine) -> GuestHandler {
-    // Clones of the machine share their state.
+    // Clones of `machine` share their state.
     Rc::new(move |input, cx| machine.clone().handle(input, cx, NodeEvent::Guest))
 }
 

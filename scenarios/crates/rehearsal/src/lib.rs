@@ -1,6 +1,7 @@
-//! Failures of a Kafka cluster in `cargo test`: deterministic, checked after every step, and
-//! repeatable by seed. The servers are this project's own implementation of Kafka's and ZooKeeper's
-//! protocols, on a simulated network, disk and clock.
+//! A deterministic cluster simulator and test harness for Apache Kafka. Use this crate to inject
+//! faults into a simulated cluster from `cargo test`. Invariants are checked after every event, and
+//! any run can be replayed from its seed. The nodes are an independent implementation of the Kafka
+//! and ZooKeeper protocols, running on a simulated network, disk and clock.
 //!
 //! ```
 //! # fn main() -> Result<(), rehearsal::ScenarioError> {
@@ -18,18 +19,18 @@
 //! # }
 //! ```
 //!
-//! | | |
+//! | Item | Purpose |
 //! |---|---|
-//! | [`Scenario`] | a cluster, clients, failures and expectations: from a file, a string or [`build`] |
-//! | [`tests!`] | one test for each scenario file of a folder |
+//! | [`Scenario`] | a cluster, clients, faults and expectations, from a file, a string or [`build`] |
+//! | [`tests!`] | generates one test per scenario file in a directory |
 //! | [`Sim`] | a run that the test drives step by step |
-//! | [`Run`] | the result: verdict, violations, interruptions |
+//! | [`Run`] | the result of a run: verdict, violations and outages |
 //!
 //! This crate follows semantic versioning. The other `rehearsal-…` crates are internal and may
 //! change in any release.
 //!
-//! With many seeds, let Cargo optimise the simulation. That makes the first build several times
-//! longer, and each run several times faster:
+//! If you run many seeds, enable optimisation for dependencies. The first build takes several times
+//! longer, but each run is several times faster:
 //!
 //! ```toml
 //! [profile.dev.package."*"]
@@ -65,7 +66,7 @@ pub mod build {
     pub use scenario::build::*;
 }
 
-/// The types of the fields of a [`Run`].
+/// The types that make up a [`Run`].
 pub mod results {
     #[doc(inline)]
     pub use render::search::{PointOutcome, Search, TriedPoint};
@@ -73,7 +74,7 @@ pub mod results {
     pub use report::application::{ApplicationReport, ClientProfile, OutputLine};
     #[doc(inline)]
     pub use report::diagnosis::{
-        Cause, CausingStep, DecidingSetting, Diagnosis, Outcome, Reason, Remedy, Subject,
+        Cause, CausingStep, DecidingSetting, Diagnosis, Mitigation, Outcome, Reason, Subject,
     };
     #[doc(inline)]
     pub use report::failure_id::{FailureId, FailureReason};
@@ -81,16 +82,16 @@ pub mod results {
     pub use report::impact::{
         Impact, LowestRedundancy, PartitionOutage, PartitionState, RecordLoss, Redundancy,
     };
-    pub use report::known::{KnownBehaviourInfo, ViolationKind};
+    pub use report::known::{KnownIssueInfo, ViolationKind};
     #[doc(inline)]
     pub use report::not_simulated::NotSimulated;
     #[doc(inline)]
     pub use report::origin::{Location, Origin};
     #[doc(inline)]
     pub use report::run::{
-        AllowedLoss, AllowedMetadataLoss, ClientSummary, ExecutedStep, Expectation,
+        AllowedLoss, AllowedMetadataLoss, ClientSummary, ExecutedStep, ExemptPeriod, Expectation,
         ExpectationKind, ExpectationStatus, InconclusiveKind, InconclusiveReason, Outage,
-        ReaderSummary, Statistics, StepEffect, Suspension, Symptom, Table, Violation, Work,
+        ReaderSummary, Statistics, StepEffect, Symptom, Table, Violation, Work,
     };
 }
 

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use cluster::Cluster;
 use render::search::Search;
-use report::recording;
 use report::run::{Run, Verdict};
+use report::run_data;
 use scenario::plan::{self, Plan};
 
 use crate::build::Builder;
@@ -23,9 +23,9 @@ use explore::search::{self, SearchOptions};
 use runner::RunObserver;
 use runner::add_cluster_errors;
 use runner::interactive::InteractiveRun;
-use scenario::move_to_platform;
+use scenario::move_to_variant;
 
-/// A scenario that can be run. It is opened from a file, parsed from a string, or built in Rust.
+/// A runnable scenario, loaded from a file, parsed from a string or built in Rust.
 ///
 /// ```
 /// # fn main() -> Result<(), rehearsal::ScenarioError> {
@@ -44,7 +44,7 @@ use scenario::move_to_platform;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    script: scenario::Scenario,
+    scenario: scenario::Scenario,
     /// The path of the file, if the scenario was opened from one.
     path: Option<PathBuf>,
     target: TargetCluster,
@@ -63,7 +63,7 @@ impl Scenario {
         let path = path.as_ref();
         let name = path.display().to_string();
         let text = std::fs::read_to_string(path).map_err(|error| {
-            let help = "tests run in the folder of their package; paths are relative to it";
+            let help = "relative paths in tests are resolved from the package root";
             ScenarioError::new(&name, format!("cannot read `{name}`: {error}"), help)
         })?;
         let scenario = Self::parse_named(&text, &name)?;
@@ -104,41 +104,42 @@ impl Scenario {
         Ok(Self::new(scenario::parse(text, name)?))
     }
 
-    fn new(script: scenario::Scenario) -> Self {
+    fn new(scenario: scenario::Scenario) -> Self {
         Self {
             path: None,
             target: TargetCluster::FromScenario,
-            seeds: script.seed.map_or(1..=1, |seed| seed..=seed),
+            seeds: scenario.seed.map_or(1..=1, |seed| seed..=seed),
             is_chaos: false,
-            script,
+            scenario,
             #[cfg(feature = "guests")]
             guests: Vec::new(),
         }
     }
 
-    /// The text of an equivalent scenario file, for the `rehearsal` command. It has no comments, and
-    /// not the cluster, seeds or guests that other methods have set.
+    /// Returns an equivalent scenario file for the `rehearsal` command. It omits comments, as well
+    /// as any cluster, seeds or guest programs set through other methods.
     pub fn to_toml(&self) -> String {
-        self.script.to_toml()
+        self.scenario.to_toml()
     }
 
     /// Runs the scenario on this cluster instead of its own. Accepts the paths of one or more
-    /// files to import. Errors in these files are reported by the run.
+    /// cluster files. Errors in these files are reported when the scenario is run.
     #[must_use]
     pub fn on(mut self, cluster: impl Into<TargetCluster>) -> Self {
         self.target = cluster.into();
         self
     }
 
-    /// Moves the cluster to a platform such as `kafka-4.1-kraft`. The scenario's expectations
-    /// apply there too.
+    /// Switches the cluster to another Kafka version and mode, such as `4.1-kraft`. The scenario's
+    /// expectations still apply.
     ///
     /// # Errors
-    /// There is no such platform, or the scenario needs something that it does not have.
-    pub fn on_platform(mut self, name: &str) -> Result<Self, ScenarioError> {
-        let unknown = |help: String| ScenarioError::new("", format!("no platform `{name}`"), &help);
-        let platform = name.parse().map_err(unknown)?;
-        self.script = move_to_platform(&self.script, &self.cluster()?, platform)?;
+    /// The version is unknown, or the scenario uses a feature that it does not support.
+    pub fn on_kafka(mut self, name: &str) -> Result<Self, ScenarioError> {
+        let unknown =
+            |help: String| ScenarioError::new("", format!("unknown Kafka version `{name}`"), &help);
+        let kafka_variant = name.parse().map_err(unknown)?;
+        self.scenario = move_to_variant(&self.scenario, &self.cluster()?, kafka_variant)?;
         Ok(self)
     }
 
@@ -149,15 +150,16 @@ impl Scenario {
         self.seeds(seed..=seed)
     }
 
-    /// Replaces the timeline and the expectations by random faults, drawn by each seed. All
-    /// guarantees are checked, and in the end everything must work again.
+    /// Replaces the timeline and expectations with random faults generated from each seed. All
+    /// invariants are checked, and the cluster must recover by the end of the run.
     #[must_use]
     pub fn chaos(mut self) -> Self {
         self.is_chaos = true;
         self
     }
 
-    /// Runs the scenario once with each of these seeds. With an empty range, running it is an error.
+    /// Sets the range of seeds. The scenario runs once per seed. An empty range is reported as an
+    /// error when the scenario is run.
     #[must_use]
     pub fn seeds(mut self, seeds: RangeInclusive<u64>) -> Self {
         self.seeds = seeds;
@@ -172,9 +174,9 @@ impl Scenario {
     /// The run fails if the program panics or returns an error. If its return type is a `Result`,
     /// it must finish before the run ends.
     ///
-    /// Use the time, tasks and randomness of madsim ([`crate::guest`]). The program must not depend
-    /// on anything else, or its runs are not reproducible. See
-    /// `scenarios/examples/health-check` for a complete test.
+    /// Use madsim's time, task and random number APIs ([`crate::guest`]). Any other source of
+    /// nondeterminism makes runs unreproducible. See `scenarios/examples/health-check` for a
+    /// complete test.
     #[cfg(feature = "guests")]
     #[must_use]
     pub fn guest<F, L>(mut self, name: &str, program: F) -> Self
@@ -184,8 +186,8 @@ impl Scenario {
     {
         self.guests.retain(|guest| guest.name != name);
         self.guests.push(GuestSpec::new(name, program));
-        if !self.script.guests.iter().any(|guest| guest.value == name) {
-            self.script.guests.push(name.to_owned().into());
+        if !self.scenario.guests.iter().any(|guest| guest.value == name) {
+            self.scenario.guests.push(name.to_owned().into());
         }
         self
     }
@@ -193,8 +195,8 @@ impl Scenario {
     /// Runs the scenario with every seed, and returns all runs regardless of their verdicts.
     ///
     /// # Errors
-    /// The cluster's files are invalid, the scenario refers to something that the cluster does not
-    /// have, or the seeds are invalid.
+    /// The cluster files or the seeds are invalid, or the scenario refers to something that does
+    /// not exist in the cluster.
     pub fn run(&self) -> Result<Vec<Run>, ScenarioError> {
         let cluster = self.cluster()?;
         Ok(seeds_to_run(&self.seeds)?.map(|seed| self.run_on(&cluster, seed)).collect())
@@ -202,8 +204,8 @@ impl Scenario {
 
     /// Runs the scenario with every seed and stops at the first failure.
     ///
-    /// With more than one seed, at least one run must reach each coverage mark expected by
-    /// `sometimes`.
+    /// With more than one seed, each coverage point listed in `sometimes` must be reached by at
+    /// least one run.
     ///
     /// # Errors
     /// The first run whose verdict is not [`Verdict::Pass`], or the reason why nothing could be
@@ -218,11 +220,15 @@ impl Scenario {
             }
             runs.push(run);
         }
-        let is_missing =
-            |mark: &str| runs.iter().all(|run| run.marks.iter().all(|one| one != mark));
-        let mut marks = self.script.expect.sometimes.iter();
-        match marks.find(|mark| runs.len() > 1 && is_missing(mark)) {
-            Some(mark) => Err(ScenarioFailure::mark_not_reached(mark, runs.len())),
+        let is_missing = |coverage_point: &str| {
+            runs.iter()
+                .all(|run| run.coverage_points.iter().all(|reached| reached != coverage_point))
+        };
+        let mut coverage_points = self.scenario.expect.sometimes.iter();
+        match coverage_points.find(|coverage_point| runs.len() > 1 && is_missing(coverage_point)) {
+            Some(coverage_point) => {
+                Err(ScenarioFailure::point_not_reached(coverage_point, runs.len()))
+            }
             None => Ok(PassedRuns(runs)),
         }
     }
@@ -231,14 +237,14 @@ impl Scenario {
     /// that reproduce it.
     #[track_caller]
     pub fn assert_holds(&self) -> PassedRuns {
-        // A closure would hide the place of the caller.
+        // A closure would lose the caller's location from `#[track_caller]`.
         match self.holds() {
             Ok(runs) => runs,
             Err(failure) => panic!("{failure}"),
         }
     }
 
-    /// Starts a run that is controlled by the test.
+    /// Starts a run that the test controls step by step.
     ///
     /// ```
     /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -252,36 +258,38 @@ impl Scenario {
     /// let mut sim = scenario.start(1)?;
     /// sim.step_until(|state| state.has_quorum())?;
     /// let dead = sim.kill("zk.leader");
-    /// sim.step_until(|state| state.has_quorum() && state.zookeeper_leader().as_ref() != dead.first())?;
+    /// sim.step_until(|state| {
+    ///     state.has_quorum() && state.zookeeper_leader().as_ref() != dead.first()
+    /// })?;
     /// # Ok(())
     /// # }
     /// ```
     ///
     /// # Errors
-    /// The cluster's files are invalid, or the scenario refers to something that the cluster does
-    /// not have.
+    /// The cluster files are invalid, or the scenario refers to something that does not exist in
+    /// the cluster.
     pub fn start(&self, seed: u64) -> Result<Sim, ScenarioError> {
         let cluster = self.cluster()?;
         let run = self.interactive(&cluster, seed, failure::rerun_command(seed));
-        Ok(Sim::new(run, self.script.clone(), cluster, seed))
+        Ok(Sim::new(run, self.scenario.clone(), cluster, seed))
     }
 
-    /// Tries the scenario's application with one fault after the other, as `rehearsal test` does,
-    /// with the first seed. If the scenario has steps, only those are played.
+    /// Tests the scenario's application by injecting one fault at a time, as `rehearsal test` does,
+    /// using the first seed. If the scenario has steps, only those steps are run.
     ///
     /// # Errors
-    /// The scenario has no application, or does not fit its cluster.
+    /// The scenario has no application, or is invalid for its cluster.
     pub fn search(&self) -> Result<Search, ScenarioError> {
         let seed = *seeds_to_run(&self.seeds)?.start();
         search::search(
-            &self.script,
+            &self.scenario,
             &self.target,
             &SearchOptions { seed, ..SearchOptions::default() },
         )
     }
 
     fn cluster(&self) -> Result<Cluster, ScenarioError> {
-        self.target.resolve(&self.script)
+        self.target.resolve(&self.scenario)
     }
 
     fn run_on(&self, cluster: &Cluster, seed: u64) -> Run {
@@ -289,9 +297,10 @@ impl Scenario {
         let command = failure::rerun_command(seed);
         let mut run = with_large_stack(|| {
             let run = self.interactive(cluster, seed, command.clone()).finish();
-            // The page says why. That takes further runs, which must not repeat a test's guests.
-            let has_page = run.verdict == Verdict::Fail && recording::story(&run).is_some();
-            if has_page && run.application.is_none() && !self.has_guests() {
+            // The HTML report includes a diagnosis. That needs extra runs, which must not execute
+            // the test's guest programs or application again.
+            let has_report = run.verdict == Verdict::Fail && run_data::recording(&run).is_some();
+            if has_report && run.application.is_none() && !self.has_guests() {
                 return diagnosis::run(&self.plan(cluster, seed), cluster, &mut observer(command));
             }
             run
@@ -311,12 +320,16 @@ impl Scenario {
     }
 
     fn plan(&self, cluster: &Cluster, seed: u64) -> Plan {
-        let drawn = self.is_chaos.then(|| {
-            let base = (Box::new(self.script.clone()), Box::new(cluster.clone()));
-            let drawn = ChaosSource::Scenario(base.0, base.1).draw(seed);
-            drawn.unwrap_or_else(|error| panic!("seed {seed} drew a wrong scenario: {error}")).0
+        let generated = self.is_chaos.then(|| {
+            let base = (Box::new(self.scenario.clone()), Box::new(cluster.clone()));
+            let generated = ChaosSource::Scenario(base.0, base.1).generate(seed);
+            generated
+                .unwrap_or_else(|error| {
+                    panic!("seed {seed} generated an invalid scenario: {error}")
+                })
+                .0
         });
-        plan::make_plan(drawn.as_ref().unwrap_or(&self.script), cluster, seed)
+        plan::make_plan(generated.as_ref().unwrap_or(&self.scenario), cluster, seed)
     }
 
     fn has_guests(&self) -> bool {
@@ -326,9 +339,9 @@ impl Scenario {
         false
     }
 
-    /// The shell command that runs the scenario outside of tests, if there is one.
+    /// The shell command that runs the scenario outside a test, if there is one.
     fn command(&self, seed: u64) -> Option<String> {
-        if !self.script.guests.is_empty() {
+        if !self.scenario.guests.is_empty() {
             return None;
         }
         let file = self.path.as_ref()?.display();
@@ -341,15 +354,16 @@ impl Scenario {
             TargetCluster::Cluster(_) => return None,
         };
         let chaos = if self.is_chaos { " --chaos" } else { "" };
-        let platform = self.script.cluster_section.platform;
-        let platform = platform.map(|name| format!(" --platform {name}")).unwrap_or_default();
-        Some(format!("rehearsal run {file}{chaos} --seed {seed}{platform}{cluster}"))
+        let kafka_variant = self.scenario.cluster_section.kafka_variant;
+        let kafka_variant =
+            kafka_variant.map(|name| format!(" --kafka-version {name}")).unwrap_or_default();
+        Some(format!("rehearsal run {file}{chaos} --seed {seed}{kafka_variant}{cluster}"))
     }
 }
 
 fn observer(reproduce_command: String) -> RunObserver<'static> {
-    let records_story = failure::report_folder().is_some();
-    RunObserver { reproduce_command, records_story, ..RunObserver::default() }
+    let builds_recording = failure::report_directory().is_some();
+    RunObserver { reproduce_command, builds_recording, ..RunObserver::default() }
 }
 
 /// Calls `run` on a thread with a stack large enough for unoptimised builds, because test threads
@@ -357,7 +371,7 @@ fn observer(reproduce_command: String) -> RunObserver<'static> {
 fn with_large_stack<R: Send>(run: impl FnOnce() -> R + Send) -> R {
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().stack_size(STACK_SIZE).spawn_scoped(scope, run);
-        let result = thread.expect("the system has room for one more thread").join();
+        let result = thread.expect("the OS can spawn a thread").join();
         result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
 }
@@ -367,15 +381,15 @@ pub trait Build {
     /// Finishes the scenario.
     ///
     /// # Errors
-    /// The scenario is invalid. Each error names the step, client or topic that has it.
+    /// The scenario is invalid. Each error names the affected step, client or topic.
     fn build(&self) -> Result<Scenario, ScenarioError>;
 }
 
 impl Build for Builder {
     fn build(&self) -> Result<Scenario, ScenarioError> {
-        let script = scenario::Scenario::try_from(self.clone())?;
-        script.validate()?;
-        Ok(Scenario::new(script))
+        let scenario = scenario::Scenario::try_from(self.clone())?;
+        scenario.validate()?;
+        Ok(Scenario::new(scenario))
     }
 }
 
@@ -391,7 +405,7 @@ impl std::ops::Deref for PassedRuns {
     }
 }
 
-/// Shows only the seeds, because a run is too long.
+/// Shows only the seeds, because the debug output of a run is too long.
 impl std::fmt::Debug for PassedRuns {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let seeds: Vec<_> = self.0.iter().map(|run| run.seed).collect();

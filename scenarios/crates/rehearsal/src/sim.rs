@@ -1,4 +1,4 @@
-//! A run that is controlled by a test, step by step.
+//! A run that a test controls step by step.
 
 use std::fmt;
 use std::time::Duration;
@@ -20,8 +20,8 @@ use crate::cluster_state::ClusterState;
 /// How long a test waits for a condition by default.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A run in progress. Simulated time advances only in the methods of this type; the steps planned
-/// by the scenario are executed as it does.
+/// A run in progress. Simulated time advances only when you call methods on this type. The
+/// scenario's own steps are executed as their times are reached.
 ///
 /// ```
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -44,7 +44,7 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 /// ```
 pub struct Sim {
     run: InteractiveRun,
-    script: Scenario,
+    scenario: Scenario,
     cluster: Cluster,
     seed: u64,
     timeout: Duration,
@@ -53,7 +53,7 @@ pub struct Sim {
 /// A condition did not become true in time. The message includes the state of the cluster.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TimedOut {
-    /// The condition as the message names it.
+    /// The description of the condition in the error message.
     condition: String,
     waited: Duration,
     has_scenario_ended: bool,
@@ -61,8 +61,13 @@ pub struct TimedOut {
 }
 
 impl Sim {
-    pub(crate) fn new(run: InteractiveRun, script: Scenario, cluster: Cluster, seed: u64) -> Self {
-        Self { run, script, cluster, seed, timeout: DEFAULT_TIMEOUT }
+    pub(crate) fn new(
+        run: InteractiveRun,
+        scenario: Scenario,
+        cluster: Cluster,
+        seed: u64,
+    ) -> Self {
+        Self { run, scenario, cluster, seed, timeout: DEFAULT_TIMEOUT }
     }
 
     /// Sets how long to wait for a condition, in simulated time. The default is 60 s.
@@ -70,9 +75,9 @@ impl Sim {
         self.timeout = timeout;
     }
 
-    /// The current state of the cluster.
-    pub fn inspect<R>(&self, look: impl FnOnce(&ClusterState<'_>) -> R) -> R {
-        look(&ClusterState(&self.run.view()))
+    /// Calls `read` with the current cluster state and returns its result.
+    pub fn inspect<R>(&self, read: impl FnOnce(&ClusterState<'_>) -> R) -> R {
+        read(&ClusterState(&self.run.view()))
     }
 
     /// The simulated time since the start of the run.
@@ -80,7 +85,7 @@ impl Sim {
         Duration::from_micros(self.run.now().as_micros())
     }
 
-    /// Advances until the condition is true. It is evaluated after every event.
+    /// Advances the simulation until `is_true` returns `true`. It is called after every event.
     ///
     /// # Errors
     /// The condition did not become true in time, or the scenario ended first.
@@ -91,8 +96,8 @@ impl Sim {
         self.advance_until("the condition", &mut |view| is_true(&ClusterState(view)))
     }
 
-    /// Advances until a condition of the scenario language is true (`leader(orders-0) is kafka-2
-    /// and zk.quorum`).
+    /// Advances the simulation until a scenario language condition is true, such as
+    /// `leader(orders-0) is kafka-2 and zk.quorum`.
     ///
     /// # Errors
     /// The errors of [`Self::step_until`].
@@ -101,33 +106,33 @@ impl Sim {
     /// If the condition is invalid or refers to something unknown.
     #[track_caller]
     pub fn run_until(&mut self, condition: &str) -> Result<(), TimedOut> {
-        let script = self.script.with_condition(condition, &self.cluster);
-        let script = script.unwrap_or_else(|error| panic!("{}", ScenarioError::from(error)));
-        let expectations = plan::make_plan(&script, &self.cluster, self.seed).expectations;
+        let scenario = self.scenario.with_condition(condition, &self.cluster);
+        let scenario = scenario.unwrap_or_else(|error| panic!("{}", ScenarioError::from(error)));
+        let expectations = plan::make_plan(&scenario, &self.cluster, self.seed).expectations;
         let wanted = &expectations.finally[0].condition;
         self.advance_until(&format!("`{condition}`"), &mut |view| wanted.is_true(view))
     }
 
-    /// Advances by this time, but not beyond the end of the scenario.
+    /// Advances the simulation by `span`, but not beyond the end of the scenario.
     pub fn run_for(&mut self, span: Duration) {
         self.run.run_until(self.after(span), &mut |_| false);
     }
 
-    /// Executes this step immediately, ignoring its time, and returns the nodes to which it was
-    /// applied. [`crate::build`] has a function for every verb.
+    /// Executes this step immediately, ignoring its scheduled time, and returns the affected nodes.
+    /// [`crate::build`] has a function for every action.
     ///
     /// # Errors
     /// The step is invalid.
     pub fn perform<Kind>(&mut self, step: Step<Kind>) -> Result<Vec<String>, ScenarioError> {
-        let script = Builder::from(self.script.clone()).step(step.immediately());
-        let script = Scenario::try_from(script)?;
-        check_can_be_added(script.steps.last().expect("it was just added"))?;
-        let problems = script.check(&self.cluster);
+        let scenario = Builder::from(self.scenario.clone()).step(step.immediately());
+        let scenario = Scenario::try_from(scenario)?;
+        check_can_be_added(scenario.steps.last().expect("the step was just added"))?;
+        let problems = scenario.check(&self.cluster);
         if !problems.is_empty() {
             return Err(problems.into());
         }
-        let mut plan = plan::make_plan(&script, &self.cluster, self.seed);
-        self.script = script;
+        let mut plan = plan::make_plan(&scenario, &self.cluster, self.seed);
+        self.scenario = scenario;
         let step = plan.steps.pop().expect("the step that was added comes last");
         Ok(self.run.run_step(step))
     }
@@ -137,7 +142,7 @@ impl Sim {
         let mut run = self.run.finish();
         add_cluster_errors(&mut run, &self.cluster);
         // The test may have added steps since the plan was made.
-        run.not_simulated = self.script.not_simulated(&self.cluster);
+        run.not_simulated = self.scenario.not_simulated(&self.cluster);
         run
     }
 
@@ -164,20 +169,22 @@ impl Sim {
     }
 }
 
-/// Rejects the steps that have to be planned before the run.
+/// Rejects steps that must be planned before the run starts.
 fn check_can_be_added(step: &StepEntry) -> Result<(), ScenarioError> {
     let message = match step.action.kind {
-        ActionKind::AddMembers { .. } => "a run cannot get new clients",
-        ActionKind::Request { .. } => "this step waits for a request",
+        ActionKind::AddMembers { .. } => "cannot add clients to a run in progress",
+        ActionKind::Request { .. } => {
+            "cannot add a step that waits for a request to a run in progress"
+        }
         _ => return Ok(()),
     };
-    Err(ScenarioError::new("", message, "put the step into the timeline of the scenario"))
+    Err(ScenarioError::new("", message, "add the step to the scenario's timeline instead"))
 }
 
 macro_rules! actions {
-    ($($(#[$about:meta])* $name:ident($($side:ident),+);)*) => {
+    ($($(#[$description:meta])* $name:ident($($side:ident),+);)*) => {
         impl Sim {
-            $($(#[$about])*
+            $($(#[$description])*
             ///
             /// # Panics
             /// If the selector is invalid or refers to something unknown.
@@ -190,26 +197,26 @@ macro_rules! actions {
 }
 
 actions! {
-    /// Kills the processes of these nodes, given as names or selectors (`leader(orders-0)`, `any 2
-    /// of zk-*`).
+    /// Kills these nodes (SIGKILL). `nodes` is a list of names or selectors, such as
+    /// `leader(orders-0)` or `any 2 of zk-*`.
     kill(nodes);
-    /// Stops the processes (SIGTERM).
+    /// Shuts down these nodes gracefully (SIGTERM).
     stop(nodes);
-    /// Restarts dead processes.
-    restart(nodes);
-    /// Pauses the processes (SIGSTOP).
+    /// Starts nodes that are down.
+    start(nodes);
+    /// Pauses these nodes (SIGSTOP).
     pause(nodes);
-    /// Resumes paused processes.
+    /// Resumes paused nodes.
     resume(nodes);
-    /// Powers off the hosts of the nodes.
+    /// Powers off the hosts that run these nodes.
     power_loss(nodes);
     /// Disconnects the nodes from all others.
     isolate(nodes);
     /// Reconnects isolated nodes.
-    rejoin(nodes);
-    /// Drops all packets between two sides.
-    cut(from, to);
-    /// Reconnects two sides.
+    reconnect(nodes);
+    /// Creates a network partition between two sets of nodes.
+    partition(from, to);
+    /// Heals the network partition between two sets of nodes.
     heal(from, to);
 }
 
@@ -234,8 +241,8 @@ impl fmt::Display for TimedOut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { condition, waited, has_scenario_ended, cluster_state } = self;
         let waited = waited.as_secs_f64();
-        let over = if *has_scenario_ended { ", and the scenario is over" } else { "" };
-        write!(f, "{condition} did not come true in {waited:.3} s{over}\n{cluster_state}")
+        let over = if *has_scenario_ended { ", and the scenario has ended" } else { "" };
+        write!(f, "{condition} did not become true within {waited:.3} s{over}\n{cluster_state}")
     }
 }
 

@@ -1,7 +1,7 @@
-//! Leads the user's application through a run, which lasts as long as that takes.
+//! Drives the user's application through a run. The run continues until the application is done.
 //!
 //! ```text
-//! Starting ──it fetches──► Working ──the story is over──► CatchingUp ──► Stopping ──► Done
+//! Starting ─first fetch──► Working ──the scenario ends──► CatchingUp ──► Stopping ──► Done
 //!                             ▲   input flows               │ one last record    SIGTERM
 //!                             └──────── a late step ────────┘ for each partition
 //! ```
@@ -9,9 +9,9 @@
 use std::rc::Rc;
 
 use application::BridgeConfig;
-use application::verdict::{self, Judgement, RunEnd};
+use application::verdict::{self, OutputVerdict, RunEnd};
 use history::WorldQuery;
-use invariants::CheckFailure;
+use invariants::InvariantFailure;
 use kafka_client::cluster_contents::Visibility;
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{Offset, TransactionResult};
@@ -29,15 +29,17 @@ use crate::restart_manager::RestartManager;
 use crate::run_log::RunLog;
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How long a program may take for its first request.
+/// The time within which the application must send its first request.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long the input waits for a program that fetches only some of the partitions.
+/// How long the input is held back while the application fetches from only some of the partitions.
 const ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(10);
-/// On the real clock: how long a missing result is waited for after those of the last records.
+/// How long to wait for a missing result after the results of the last records have arrived.
+/// Applies only to applications that use the real clock.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(15);
-/// The default of `metadata.max.age.ms`: how long a client may take to notice a new partition.
+/// The default `metadata.max.age.ms`, which bounds how long a client takes to discover a new
+/// partition.
 const METADATA_AGE_MAX: Duration = Duration::from_secs(300);
-/// From the last SIGTERM to SIGKILL, as with `docker stop`.
+/// The time between the final SIGTERM and SIGKILL, as with `docker stop`.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -49,8 +51,8 @@ enum Phase {
     Done,
 }
 
-/// How far the timeline is.
-pub(crate) struct StoryProgress {
+/// The progress of the scenario's timeline.
+pub(crate) struct TimelineProgress {
     /// The scenario's `duration` has passed, or its cluster has recovered.
     pub is_over: bool,
     pub has_pending_steps: bool,
@@ -60,19 +62,20 @@ pub(crate) struct StoryProgress {
 pub(crate) struct ApplicationRun {
     site: Rc<BridgeConfig>,
     phase: Phase,
-    /// When the phase began.
+    /// When the current phase started.
     since: Instant,
-    /// How many records the feeder was given, and how many of them before the last ones.
+    /// The number of records offered to the input producer. `offered_before_last` excludes the
+    /// final probe records.
     offered: u64,
     offered_before_last: u64,
     in_transaction: Vec<u64>,
-    /// Inputs whose results are still to come.
+    /// The input records whose results are still outstanding.
     awaited: Vec<u64>,
-    /// Of the input, when it began to flow.
+    /// The number of input partitions when the input producer started.
     initial_partitions: usize,
     has_stalled: bool,
-    obstacle: Option<String>,
-    /// Why the run says nothing about the program.
+    blocker: Option<String>,
+    /// The reason why the application cannot be evaluated, if any.
     problem: Option<String>,
 }
 
@@ -88,7 +91,7 @@ impl ApplicationRun {
             awaited: Vec::new(),
             initial_partitions: 0,
             has_stalled: false,
-            obstacle: None,
+            blocker: None,
             problem: None,
         }
     }
@@ -114,37 +117,43 @@ impl ApplicationRun {
         }
     }
 
-    /// Returns what has to be done to its nodes.
+    /// Advances the phase, and returns the faults to apply to the application's nodes.
     pub fn poll(
         &mut self,
-        story: &StoryProgress,
+        timeline: &TimelineProgress,
         deployment: &Deployment,
         containers: &RestartManager,
     ) -> Vec<Fault> {
         let world = &deployment.world;
         let now = world.now();
-        let is_disturbed = !story.is_over
-            && (story.has_pending_steps
-                || deployment.copies.iter().any(|it| SimWorldQuery(world).has_request_fault(*it)));
+        let is_faulted = !timeline.is_over
+            && (timeline.has_pending_steps
+                || deployment
+                    .instances
+                    .iter()
+                    .any(|node| SimWorldQuery(world).has_request_fault(*node)));
         let next = match self.phase {
             _ if self.site.journal.borrow().problem.is_some() => Some(Phase::Done),
-            Phase::Starting => self.after_start(story, deployment),
+            Phase::Starting => self.after_start(timeline, deployment),
             Phase::Working => {
-                (!is_disturbed && self.has_worked(story, deployment)).then_some(Phase::CatchingUp)
+                (!is_faulted && self.has_worked(timeline, deployment)).then_some(Phase::CatchingUp)
             }
-            Phase::CatchingUp if story.last_step_at > Some(self.since) => Some(Phase::Working),
+            Phase::CatchingUp if timeline.last_step_at > Some(self.since) => Some(Phase::Working),
             Phase::CatchingUp => {
-                self.has_caught_up_or_stalled(story, deployment).then_some(Phase::Stopping)
+                self.has_caught_up_or_stalled(timeline, deployment).then_some(Phase::Stopping)
             }
             Phase::Stopping | Phase::Done => {
-                let has_exited = deployment.copies.iter().all(|it| world.machine(*it).is_none());
+                let has_exited =
+                    deployment.instances.iter().all(|node| world.machine(*node).is_none());
                 (has_exited || now > self.since + STOP_TIMEOUT).then_some(Phase::Done)
             }
         };
         let mut faults = next.map(|phase| self.enter(phase, deployment)).unwrap_or_default();
-        if self.phase == Phase::CatchingUp && !story.has_pending_steps {
-            // Neither a step nor the backoff after earlier crashes is to use up its time.
-            for node in deployment.copies.iter().copied().filter(|it| world.machine(*it).is_none())
+        if self.phase == Phase::CatchingUp && !timeline.has_pending_steps {
+            // Restart stopped instances now, so that neither a step nor the crash backoff uses up
+            // the application's recovery time.
+            for node in
+                deployment.instances.iter().copied().filter(|node| world.machine(*node).is_none())
             {
                 if containers.is_stopped(node) || next.is_some() && containers.is_waiting(node) {
                     faults.push(Fault::Restart { node });
@@ -157,7 +166,7 @@ impl ApplicationRun {
     fn enter(&mut self, phase: Phase, deployment: &Deployment) -> Vec<Fault> {
         let previous = std::mem::replace(&mut self.phase, phase);
         self.since = deployment.world.now();
-        let copies = deployment.copies.iter().copied();
+        let instances = deployment.instances.iter().copied();
         match phase {
             Phase::Working if previous == Phase::Starting => {
                 self.initial_partitions = self.input_partitions(deployment);
@@ -171,21 +180,25 @@ impl ApplicationRun {
                 deployment.feed(Feed::Last { first_number: self.offered + 1, records })
             }
             Phase::Stopping => {
-                self.obstacle = self.find_obstacle(deployment);
-                copies.map(|node| Fault::Stop { node }).collect()
+                self.blocker = self.find_blocker(deployment);
+                instances.map(|node| Fault::Stop { node }).collect()
             }
             Phase::Done => {
-                copies.chain(deployment.feeder).map(|node| Fault::Kill { node }).collect()
+                instances.chain(deployment.feeder).map(|node| Fault::Kill { node }).collect()
             }
         }
     }
 
     fn input_partitions(&self, deployment: &Deployment) -> usize {
         let partitions = deployment.history.kafka.partitions.iter();
-        partitions.filter(|it| self.site.application.is_input(&it.name.topic)).count()
+        partitions.filter(|partition| self.site.application.is_input(&partition.name.topic)).count()
     }
 
-    fn after_start(&mut self, story: &StoryProgress, deployment: &Deployment) -> Option<Phase> {
+    fn after_start(
+        &mut self,
+        timeline: &TimelineProgress,
+        deployment: &Deployment,
+    ) -> Option<Phase> {
         let application = &self.site.application;
         let journal = self.site.journal.borrow();
         let now = deployment.world.now();
@@ -200,31 +213,34 @@ impl ApplicationRun {
             Some(topic) => format!("read from {topic}"),
             None => format!("written to {}", application.output.as_deref().unwrap_or_default()),
         };
-        let calm_since = story.last_step_at.unwrap_or(self.since).max(self.since);
-        let has_timed_out = now > calm_since + application.recovers_within;
-        let problem = if is_ready && story.is_over {
-            format!("had not {work} before {now}, when the scenario was over: raise its `duration`")
+        let fault_free_since = timeline.last_step_at.unwrap_or(self.since).max(self.since);
+        let has_timed_out = now > fault_free_since + application.recovers_within;
+        let problem = if is_ready && timeline.is_over {
+            format!(
+                "had not {work} until {now}, after the scenario had ended; increase the \
+                 scenario's `duration`"
+            )
         } else if is_ready {
             return Some(Phase::Working);
-        } else if story.has_pending_steps && story.last_step_at.is_some() {
+        } else if timeline.has_pending_steps && timeline.last_step_at.is_some() {
             return None;
-        } else if story.last_step_at.is_some() && !journal.client.requests.is_empty() {
+        } else if timeline.last_step_at.is_some() && !journal.client.requests.is_empty() {
             return has_timed_out.then_some(Phase::Working);
         } else if let Some((_, code)) = journal.processes.iter().find_map(|process| process.exit) {
             format!("exited with code {code} before it had {work}")
         } else if journal.client.requests.is_empty()
-            && now > calm_since + CONNECT_TIMEOUT.min(application.recovers_within)
+            && now > fault_free_since + CONNECT_TIMEOUT.min(application.recovers_within)
         {
-            "never connected. It gets the brokers in KAFKA_BOOTSTRAP_SERVERS, and in the place of \
-             `{bootstrap}` in its arguments"
+            "never connected. The broker addresses are passed in KAFKA_BOOTSTRAP_SERVERS, and \
+             substituted for `{bootstrap}` in the command's arguments"
                 .to_owned()
-        } else if has_timed_out && let Some(obstacle) = self.find_obstacle(deployment) {
-            format!("has not {work}: {obstacle}")
+        } else if has_timed_out && let Some(blocker) = self.find_blocker(deployment) {
+            format!("has not {work}: {blocker}")
         } else if has_timed_out {
             let topics =
                 Vec::from_iter(journal.client.topics.iter().map(String::as_str)).join(", ");
             format!(
-                "has not {work} in {}; the topics that it asked for: [{topics}]",
+                "has not {work} within {}; topics requested: [{topics}]",
                 application.recovers_within
             )
         } else {
@@ -234,9 +250,9 @@ impl ApplicationRun {
         Some(Phase::Done)
     }
 
-    fn has_worked(&self, story: &StoryProgress, deployment: &Deployment) -> bool {
+    fn has_worked(&self, timeline: &TimelineProgress, deployment: &Deployment) -> bool {
         let application = &self.site.application;
-        let Some(records) = application.records else { return story.is_over };
+        let Some(records) = application.records else { return timeline.is_over };
         let has_all_records = match deployment.feeder {
             Some(feeder) => self.has_fed(feeder, deployment),
             None => {
@@ -244,7 +260,7 @@ impl ApplicationRun {
                 deployment.world.now() >= self.since + time
             }
         };
-        story.is_over || has_all_records
+        timeline.is_over || has_all_records
     }
 
     fn has_fed(&self, feeder: NodeId, deployment: &Deployment) -> bool {
@@ -253,14 +269,18 @@ impl ApplicationRun {
             && self.in_transaction.is_empty()
     }
 
-    fn has_caught_up_or_stalled(&mut self, story: &StoryProgress, deployment: &Deployment) -> bool {
+    fn has_caught_up_or_stalled(
+        &mut self,
+        timeline: &TimelineProgress,
+        deployment: &Deployment,
+    ) -> bool {
         let application = &self.site.application;
         let journal = self.site.journal.borrow();
         let world = &deployment.world;
         let mut progress_at = self.since;
-        let mut patience = application.recovers_within;
+        let mut timeout = application.recovers_within;
         if self.input_partitions(deployment) > self.initial_partitions {
-            patience = patience + METADATA_AGE_MAX;
+            timeout = timeout + METADATA_AGE_MAX;
         }
         let has_recovered;
         if let Some(feeder) = deployment.feeder {
@@ -271,30 +291,33 @@ impl ApplicationRun {
         } else {
             let has_finished = |node: &NodeId| matches!(world.exit_of(*node), Some((0, _)));
             has_recovered = journal.last_result_at > Some(self.since)
-                || deployment.copies.iter().all(has_finished);
+                || deployment.instances.iter().all(has_finished);
         }
-        if has_recovered && self.awaited.iter().all(|it| journal.is_settled(&it.to_string())) {
+        if has_recovered
+            && self.awaited.iter().all(|number| journal.is_settled(&number.to_string()))
+        {
             return true;
         }
         if has_recovered && application.has_real_clock {
-            patience = patience.min(STRAGGLER_TIMEOUT);
+            timeout = timeout.min(STRAGGLER_TIMEOUT);
         }
-        if world.now() <= progress_at + patience {
+        if world.now() <= progress_at + timeout {
             return false;
         }
         self.has_stalled = !has_recovered;
-        if story.last_step_at.is_none()
+        if timeline.last_step_at.is_none()
             && journal.last_result_at.is_none()
             && deployment.feeder.is_some()
         {
             self.problem = Some(match &application.output {
                 Some(topic) => format!(
-                    "has no result in {topic} even without a fault. Does it understand values such \
-                     as {}? `samples` gives it others",
+                    "produced no output to {topic}, even without faults. Check that it accepts \
+                     input values such as {}, or set `samples` to provide different values",
                     application.samples[0].replace("{id}", "17")
                 ),
                 None => {
-                    "reports no result: name its `output`, or let it print `rehearsal: done ID`"
+                    "reported no results: set its `output` topic, or have it print `rehearsal: \
+                     done ID`"
                         .to_owned()
                 }
             });
@@ -302,14 +325,20 @@ impl ApplicationRun {
         true
     }
 
-    /// A fault that has not ended, or a partition that the cluster has not brought back.
-    fn find_obstacle(&self, deployment: &Deployment) -> Option<String> {
+    /// Describes what blocks the application: an active fault, or a partition that has not
+    /// recovered.
+    fn find_blocker(&self, deployment: &Deployment) -> Option<String> {
         let world = SimWorldQuery(&deployment.world);
         let kafka = &deployment.history.kafka;
         if self.site.journal.borrow().client.requests.contains_key("FindCoordinator")
-            && !kafka.partitions.iter().any(|it| topic_names::is_internal(&it.name.topic))
+            && !kafka
+                .partitions
+                .iter()
+                .any(|partition| topic_names::is_internal(&partition.name.topic))
         {
-            return Some("the cluster could not create the topic of its coordinator".to_owned());
+            return Some(
+                "the cluster could not create the coordinator's internal topic".to_owned(),
+            );
         }
         for partition in &kafka.partitions {
             let name = &partition.name;
@@ -319,18 +348,18 @@ impl ApplicationRun {
             }
             let leader = kafka.leader(&name.topic, name.partition).and_then(|id| kafka.node_of(id));
             let Some(leader) = leader.filter(|node| world.is_healthy(*node)) else {
-                return Some(format!("{name} had no leader that worked"));
+                return Some(format!("{name} had no healthy leader"));
             };
             if partition.isr.len() < kafka.effective_min_isr(partition) {
                 return Some(format!("{name} had too few in-sync replicas"));
             }
-            for copy in deployment.copies.iter().copied() {
-                let is_held_up =
-                    deployment.world.machine(copy).is_some() && !world.is_healthy(copy);
-                if is_held_up || !world.has_healthy_connection(copy, leader) {
+            for instance in deployment.instances.iter().copied() {
+                let is_stalled =
+                    deployment.world.machine(instance).is_some() && !world.is_healthy(instance);
+                if is_stalled || !world.has_healthy_connection(instance, leader) {
                     return Some(format!(
-                        "a fault of {} had not ended",
-                        deployment.world.name_of(copy)
+                        "a fault on {} was still active",
+                        deployment.world.name_of(instance)
                     ));
                 }
             }
@@ -338,8 +367,9 @@ impl ApplicationRun {
         None
     }
 
-    /// Why the logs that were read back do not tell what the program has achieved.
-    fn why_undecided(&self, log: &RunLog, deployment: &Deployment) -> Option<String> {
+    /// Returns the reason why the logs that were read back cannot be used to evaluate the
+    /// application, if any.
+    fn inconclusive_reason(&self, log: &RunLog, deployment: &Deployment) -> Option<String> {
         let application = &self.site.application;
         let name = &application.name;
         let journal = self.site.journal.borrow();
@@ -350,60 +380,67 @@ impl ApplicationRun {
             return Some(format!("{name} {problem}"));
         }
         if !self.is_done() || log.read_back.is_none() {
-            return Some(format!(
-                "{name} was not judged, because something else has failed before"
-            ));
+            return Some(format!("{name} was not evaluated because of an earlier failure"));
         }
         if deployment.feeder.is_some() && self.offered == self.offered_before_last {
-            return Some("the last records of the input could not be written".to_owned());
+            return Some("the final input records could not be produced".to_owned());
         }
-        let partitions = deployment.history.kafka.partitions.iter().map(|it| &it.name);
-        for partition in partitions.filter(|it| application.topics().any(|own| *own == *it.topic)) {
+        let partitions =
+            deployment.history.kafka.partitions.iter().map(|partition| &partition.name);
+        for partition in
+            partitions.filter(|name| application.topics().any(|own| *own == *name.topic))
+        {
             let Some(read) = log.application_logs.get(partition) else {
                 return Some(format!("{partition} could not be read back"));
             };
             if read.batches.iter().any(|batch| batch.visibility == Visibility::Unstable) {
-                return Some(format!("a transaction in {partition} has never ended"));
+                return Some(format!("a transaction in {partition} never completed"));
             }
-            if Offset(read.batches.iter().map(|it| i64::from(it.records)).sum()) != read.end {
-                return Some(format!("retention or compaction has removed records of {partition}"));
+            if Offset(read.batches.iter().map(|batch| i64::from(batch.records)).sum()) != read.end {
+                return Some(format!("retention or compaction removed records from {partition}"));
             }
         }
         None
     }
 
-    fn judge(&self, log: &RunLog, deployment: &Deployment) -> Judgement {
-        let logs = self.why_undecided(log, deployment).map_or(Ok(&log.application_logs), Err);
-        let ending =
-            RunEnd { logs, has_stalled: self.has_stalled, obstacle: self.obstacle.clone() };
-        let mut judgement =
-            verdict::judge(&self.site.application, &self.site.journal.borrow(), &ending);
-        if self.has_stalled && judgement.violations.is_empty() && judgement.undecided.is_empty() {
-            let why = "the last records had no results until the program got SIGTERM. Does it wait \
-                for a full batch or for a lock, or keep its lines in a buffer?";
-            judgement.undecided.push(why.to_owned());
+    fn evaluate(&self, log: &RunLog, deployment: &Deployment) -> OutputVerdict {
+        let logs = self.inconclusive_reason(log, deployment).map_or(Ok(&log.application_logs), Err);
+        let ending = RunEnd { logs, has_stalled: self.has_stalled, blocker: self.blocker.clone() };
+        let mut output_verdict =
+            verdict::evaluate(&self.site.application, &self.site.journal.borrow(), &ending);
+        if self.has_stalled
+            && output_verdict.violations.is_empty()
+            && output_verdict.inconclusive.is_empty()
+        {
+            let why = "the application produced no results for the final records until it received \
+                 SIGTERM. It may be waiting for a full batch or a lock, or buffering its output";
+            output_verdict.inconclusive.push(why.to_owned());
         }
-        judgement
+        output_verdict
     }
 }
 
-/// Adds the violations of the application, after its topics have been read back. `started` is
-/// `None` if the run has ended before the application's start.
+/// Adds the application's violations after its topics have been read back. `started` is `None` if
+/// the run ended before the application started.
 pub(crate) fn finish(
     started: Option<Box<ApplicationRun>>,
     end: Instant,
     deployment: &Deployment,
     log: &mut RunLog,
-    undecided: &mut Vec<InconclusiveReason>,
+    inconclusive: &mut Vec<InconclusiveReason>,
 ) -> Option<Box<ApplicationReport>> {
     let site = deployment.site.clone()?;
     let application = started.unwrap_or_else(|| ApplicationRun::new(site, end).into());
-    let judgement = application.judge(log, deployment);
-    for (check, message) in judgement.violations {
+    let output_verdict = application.evaluate(log, deployment);
+    for (invariant, message) in output_verdict.violations {
         let message = Message::Verbatim(message);
-        log.add_violation(CheckFailure::new(check, FailureReason::default(), message), end, false);
+        log.add_violation(
+            InvariantFailure::new(invariant, FailureReason::default(), message),
+            end,
+            false,
+        );
     }
-    let messages = judgement.undecided.into_iter();
-    undecided.splice(0..0, messages.map(|message| InconclusiveKind::Application.with(message)));
-    Some(Box::new(judgement.report))
+    let messages = output_verdict.inconclusive.into_iter();
+    inconclusive.splice(0..0, messages.map(|message| InconclusiveKind::Application.with(message)));
+    Some(Box::new(output_verdict.report))
 }

@@ -1,4 +1,4 @@
-//! How errors in a cluster's files affect a run.
+//! Reports errors in a cluster's configuration files as violations of a run.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use report::run::{Run, Violation};
 pub fn add_cluster_errors(run: &mut Run, cluster: &Cluster) {
     let errors = cluster.simulated_errors();
     let violations = errors.map(|finding| {
-        let rule = "The cluster's files describe a cluster that works.".to_owned();
+        let rule = "The configuration files describe a working cluster.".to_owned();
         let message = format!("{} ({})", finding.message, finding.location);
         Violation::new(
             finding.rule.to_owned(),

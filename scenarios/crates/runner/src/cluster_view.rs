@@ -1,6 +1,6 @@
-//! The state of a running cluster for conditions, selectors and tests. The actual state is what
-//! ZooKeeper or the KRaft controllers have committed; the view of a single node is what that node
-//! believes.
+//! Exposes the state of a running cluster to conditions, selectors and tests. The actual state is
+//! the state that ZooKeeper or the KRaft controllers have committed. A single node's view is that
+//! node's local, possibly stale, state.
 
 use std::cmp::Reverse;
 
@@ -34,7 +34,7 @@ pub struct StepFiring {
     pub at: Instant,
     /// The nodes to which the step was applied.
     pub targets: Vec<String>,
-    /// The nodes on the other side.
+    /// The nodes at the other end of the affected links, for a network fault.
     pub peers: Vec<String>,
 }
 
@@ -48,7 +48,7 @@ pub struct ClusterView<'a> {
     pub firings: &'a StepFirings,
 }
 
-/// Answers the queries of checks about the simulated world.
+/// Implements the invariants' queries about the simulated world.
 pub struct SimWorldQuery<'a>(pub &'a World<Node>);
 
 impl WorldQuery for SimWorldQuery<'_> {
@@ -123,7 +123,7 @@ impl ClusterView<'_> {
         self.plan.servers.iter().filter(|name| self.has_role(name, NodeState::Voter))
     }
 
-    /// Why a KRaft cluster has no active controller; `None` if it has one.
+    /// Returns the reason why a KRaft cluster has no active controller, or `None` if it has one.
     pub(crate) fn why_no_controller(&self) -> Option<Message> {
         if self.controller().is_some() {
             return None;
@@ -139,7 +139,7 @@ impl ClusterView<'_> {
         };
         Some(match (up().count(), voters.len()) {
             (up, all) if 2 * up <= all => {
-                message!("voters-down", "only {up} of {all} voters are running")
+                message!("voters-down", "the quorum has only {up} of {all} voters running")
             }
             _ if !up().any(reaches_majority) => {
                 message!("voters-partitioned", "no voter can reach a majority")
@@ -160,7 +160,8 @@ impl ClusterView<'_> {
         self.kafka().node_of(id).map(|node| self.name(node))
     }
 
-    /// An id that no node has any more is shown as it is: it still counts as a replica.
+    /// Maps broker ids to node names. An id that no longer belongs to any node is shown as a
+    /// number, because it still counts as a replica.
     fn broker_names(&self, ids: &[BrokerId]) -> Vec<String> {
         let name = |id: &BrokerId| self.broker_name(*id).unwrap_or_else(|| id.to_string());
         ids.iter().map(name).collect()
@@ -179,7 +180,7 @@ impl ClusterView<'_> {
         ensembles.max_by_key(size).unwrap_or_default()
     }
 
-    /// Why the process of a node has ended, if it does not run.
+    /// Returns the reason why a node's process exited, if it is not running.
     pub(crate) fn exit_reason(&self, name: &str) -> Option<String> {
         let node = self.node(name)?;
         let (code, why) = self.deployment.world.exit_of(node)?;
@@ -190,10 +191,11 @@ impl ClusterView<'_> {
         self.kafka().topics_to_be_deleted.contains(topic)
     }
 
-    /// How many in-sync replicas a partition needs for acks=all.
+    /// The number of in-sync replicas that a partition needs for acks=all.
     pub(crate) fn effective_min_isr(&self, name: &TopicPartition) -> usize {
         let partition = self.kafka().find_partition(&name.topic, name.partition);
-        self.kafka().effective_min_isr(partition.expect("its topic lists it"))
+        self.kafka()
+            .effective_min_isr(partition.expect("the partition is in its topic's assignment"))
     }
 
     fn last_firing(&self, step: &str) -> Option<&StepFiring> {
@@ -217,7 +219,8 @@ impl ClusterQuery for ClusterView<'_> {
         let server = self.server(name);
         let state = server.map(|server| server.state);
         let raft = self.raft_replica(name).and_then(|replica| replica.state);
-        let is_controller = server.is_none() && self.plan.servers.iter().any(|one| one == name)
+        let is_controller = server.is_none()
+            && self.plan.servers.iter().any(|server_name| server_name == name)
             || self.deployment.controllers.contains(&node);
         let has_leader = matches!(raft, Some(RaftRole::Leader | RaftRole::Follower));
         match role {
@@ -304,7 +307,7 @@ impl ClusterQuery for ClusterView<'_> {
         match metric {
             MigrationMetric::ZkWriteLag => self.kafka().migration.as_ref()?.write_lag(),
             MigrationMetric::ZkBrokers => {
-                Some(brokers.filter(|it| it.is_migrating_zk_broker).count() as u64)
+                Some(brokers.filter(|broker| broker.is_migrating_zk_broker).count() as u64)
             }
             MigrationMetric::KRaftEpoch => u64::try_from(self.state().raft.epoch().0).ok(),
         }
@@ -313,7 +316,9 @@ impl ClusterQuery for ClusterView<'_> {
     fn leader_seen_by(&self, name: &str) -> Option<String> {
         if let Some(replica) = self.raft_replica(name) {
             let mut controllers = self.kafka().controllers.iter();
-            return controllers.find(|it| Some(it.id) == replica.leader).map(|it| it.name.clone());
+            return controllers
+                .find(|controller| Some(controller.id) == replica.leader)
+                .map(|controller| controller.name.clone());
         }
         let server = self.server(name)?;
         match server.state {
@@ -356,9 +361,9 @@ impl ClusterQuery for ClusterView<'_> {
         self.last_firing(step).map(|firing| firing.peers.clone()).unwrap_or_default()
     }
 
-    fn marked(&self, step: &str) -> Option<String> {
+    fn trigger_node(&self, step: &str) -> Option<String> {
         self.deployment
-            .marked_nodes
+            .trigger_nodes
             .get(step)
             .map(|node| self.deployment.world.name_of(*node).to_owned())
     }
@@ -392,7 +397,7 @@ impl ClusterQuery for ClusterView<'_> {
     fn failed(&self, client: &str) -> u64 {
         let kafka = self
             .kafka_client(client)
-            .map_or(0, |client| client.counts.refused + client.counts.given_up);
+            .map_or(0, |client| client.counts.rejected + client.counts.given_up);
         self.zk_client(client).map_or(kafka, |client| client.failed)
     }
 
@@ -566,6 +571,8 @@ impl KafkaQuery for ClusterView<'_> {
 
     fn may_have_lost_records(&self, topic: &str) -> bool {
         let mut partitions = self.kafka().active_partitions().map(|(_, partition)| partition);
-        partitions.any(|it| *it.name.topic == *topic && self.kafka().may_have_lost_records(it))
+        partitions.any(|partition| {
+            *partition.name.topic == *topic && self.kafka().may_have_lost_records(partition)
+        })
     }
 }

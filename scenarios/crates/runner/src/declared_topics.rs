@@ -1,5 +1,5 @@
-//! Compares the topics of the scenario with those that the setup has created. A run with other
-//! topics says nothing about the declared ones, so it is inconclusive.
+//! Compares the topics that the scenario declares with the topics that the setup phase created. If
+//! they differ, the run did not test the declared topics and is inconclusive.
 
 use cluster::Topic;
 use history::KafkaState;
@@ -13,13 +13,13 @@ use crate::deploy::Deployment;
 
 #[derive(Default)]
 pub(crate) struct DeclaredTopics {
-    /// Those that the setup has tried to create, as indices into the plan.
+    /// The topics that the setup phase has tried to create, as indices into the plan's topics.
     attempted: SortedSet<usize>,
     problems: Vec<String>,
 }
 
 impl DeclaredTopics {
-    /// Looks at a topic when the tool that creates it has exited. Later, steps may change it.
+    /// Verifies a topic when the admin tool that creates it exits, before any step can change it.
     pub fn process_exited(&mut self, node: NodeId, plan: &Plan, deployment: &Deployment) {
         let Ok(index) = deployment.topic_creators.binary_search(&node) else { return };
         let topic = &plan.topics[index];
@@ -35,7 +35,7 @@ impl DeclaredTopics {
         });
     }
 
-    /// Why the run is inconclusive.
+    /// Returns the reasons why the run is inconclusive.
     pub fn finish(mut self, plan: &Plan, deployment: &Deployment) -> Vec<InconclusiveReason> {
         let is_missing = |topic: &&Topic| {
             !plan.best_effort_topics.contains(&topic.name)
@@ -54,7 +54,7 @@ impl DeclaredTopics {
     }
 }
 
-/// How the cluster's topic of this name differs from the declared one.
+/// Describes how the actual topic differs from the declared topic, if it does.
 fn difference(topic: &Topic, kafka: &KafkaState) -> Option<String> {
     let Some(actual) = kafka.topics.get(topic.name.as_str()).filter(|known| known.exists) else {
         return Some("does not exist when the clients start".to_owned());

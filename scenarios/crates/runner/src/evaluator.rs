@@ -4,42 +4,45 @@
 use cluster::Cluster;
 use guarantees::{KafkaModel, ServerProperties};
 use history::{History, NodeEvent};
-use invariants::{ALL_CHECKS, CHECKS_OF_REAL_RUNS, CheckFailure, CheckSet, KnownCauses};
+use invariants::{
+    ALL_INVARIANTS, InvariantFailure, InvariantSet, KnownCauses, REAL_RUN_INVARIANTS,
+};
 use machine::{Duration, Instant, SortedSet};
 use report::run::{
-    AllowedLoss, AllowedMetadataLoss, Expectation, InconclusiveKind, InconclusiveReason, Outage,
-    Suspension, Violation,
+    AllowedLoss, AllowedMetadataLoss, ExemptPeriod, Expectation, InconclusiveKind,
+    InconclusiveReason, Outage, Violation,
 };
 use report::time::Micros;
 use scenario::action::Action;
-use scenario::known_behaviour::IssueTrigger;
+use scenario::known_issue::IssueTrigger;
 use scenario::plan::{Client, Plan, Trigger};
 use world::{NodeId, Panic};
 
-use crate::check_list::RECOVERY;
 use crate::cluster_view::{ClusterView, SimWorldQuery};
 use crate::declared_topics::DeclaredTopics;
 use crate::deploy::{Deployment, Processes};
 use crate::expectations::{ExpectationResults, ExpectationTracker};
 use crate::impact::PartitionLog;
+use crate::invariant_list::RECOVERY;
 use crate::metadata_loss::MetadataLoss;
-use crate::outages::{self, JudgedOutages};
+use crate::outages::{self, EvaluatedOutages};
 use crate::read_back::{self, ReadBack};
 use crate::recovery::RecoveryTracker;
 use crate::run_log::{Attribution, RunLog, panic_failure};
 use crate::step_executor::StepExecutor;
 use crate::verdict;
 
-/// Clients may start this much later than a step without missing anything of note.
+/// The run is inconclusive if clients start more than this long after both their planned start and
+/// the first step.
 const LATE_START: Duration = Duration::from_secs(5);
 
-/// Adds the violations that it finds to the [`RunLog`].
+/// Evaluates a run, and adds the violations that it finds to the [`RunLog`].
 pub(crate) struct Evaluator {
-    pub checks: CheckSet,
+    pub invariants: InvariantSet,
     known: KnownCauses,
-    /// Whether an assertion of a node has failed, which ends the run.
+    /// Whether an assertion in a node has failed, which aborts the run.
     is_cut_short: bool,
-    /// Why clients have missed a part of the story.
+    /// Set if clients started too late to experience part of the scenario.
     late_start: Option<InconclusiveReason>,
     expectations: ExpectationTracker,
     recovery: RecoveryTracker,
@@ -50,22 +53,26 @@ pub(crate) struct Evaluator {
     pub unfinished_guests: SortedSet<String>,
 }
 
-/// The results of a run besides its violations.
+/// The results of a run, other than its violations.
 pub(crate) struct Evaluation {
     pub expectations: Vec<Expectation>,
-    pub exemptions: Vec<Suspension>,
+    pub exemptions: Vec<ExemptPeriod>,
     pub outages: Vec<Outage>,
     pub losses: Vec<AllowedLoss>,
     pub metadata_loss: Option<AllowedMetadataLoss>,
-    /// Why the run is inconclusive.
-    pub undecided: Vec<InconclusiveReason>,
+    /// The reasons why the run is inconclusive.
+    pub inconclusive: Vec<InconclusiveReason>,
 }
 
 impl Evaluator {
     pub fn new(plan: &Plan, cluster: &Cluster, processes: Processes) -> Self {
-        let checks = if processes == Processes::Real { CHECKS_OF_REAL_RUNS } else { ALL_CHECKS };
+        let invariants =
+            if processes == Processes::Real { REAL_RUN_INVARIANTS } else { ALL_INVARIANTS };
         Self {
-            checks: CheckSet::with_model(checks, KafkaModel::new(server_properties(cluster, plan))),
+            invariants: InvariantSet::with_model(
+                invariants,
+                KafkaModel::new(server_properties(cluster, plan)),
+            ),
             known: KnownCauses::new(
                 cluster.zookeepers.iter().map(|server| server.release).collect(),
             ),
@@ -85,7 +92,7 @@ impl Evaluator {
         self.is_cut_short
     }
 
-    /// Whether the rest of the scenario is left out.
+    /// Whether the rest of the scenario is skipped.
     #[inline]
     pub fn ends_early(&self) -> bool {
         self.is_cut_short || self.recovery.ends_run()
@@ -93,28 +100,28 @@ impl Evaluator {
 
     // -- during the run
 
-    /// Checks an event that the history already includes. The failures are for
-    /// [`Self::add_failures`].
+    /// Evaluates the invariants for an event that has already been applied to the history. Pass the
+    /// returned failures to [`Self::add_failures`].
     #[inline]
     pub fn check_event(
         &mut self,
         node: NodeId,
         event: &NodeEvent,
         deployment: &Deployment,
-    ) -> Vec<CheckFailure> {
+    ) -> Vec<InvariantFailure> {
         let history = &deployment.history;
         let world = SimWorldQuery(&deployment.world);
         self.known.on_event(node, event, history);
-        let mut failures = self.checks.on_event(node, event, history, &world);
+        let mut failures = self.invariants.on_event(node, event, history, &world);
         if let NodeEvent::KafkaClient(event) = event {
-            failures.extend(self.checks.on_kafka_client_event(node, event, history, &world));
+            failures.extend(self.invariants.on_kafka_client_event(node, event, history, &world));
         }
         failures
     }
 
     pub fn add_failures(
         &mut self,
-        failures: Vec<CheckFailure>,
+        failures: Vec<InvariantFailure>,
         at: Instant,
         is_event: bool,
         deployment: &Deployment,
@@ -125,12 +132,12 @@ impl Evaluator {
                 return;
             }
             let history = &deployment.history;
-            let name = failure.check.name;
-            let Some(failure) = self.metadata_loss.judge(failure, at, history) else {
+            let name = failure.invariant.name;
+            let Some(failure) = self.metadata_loss.evaluate(failure, at, history) else {
                 log.allowed_violations.insert(name);
                 continue;
             };
-            if invariants::metadata_loss::explains(failure.check, at, history) {
+            if invariants::metadata_loss::explains(failure.invariant, at, history) {
                 log.add_violation(failure, at, is_event);
                 continue;
             }
@@ -144,7 +151,8 @@ impl Evaluator {
         }
     }
 
-    /// The node has stopped in the middle of an input, so nothing that follows can be judged.
+    /// Records a panic and aborts the run. The node stopped while handling an input, so nothing
+    /// after this point can be evaluated.
     #[cold]
     pub fn node_panicked(
         &mut self,
@@ -158,10 +166,10 @@ impl Evaluator {
         self.is_cut_short = true;
     }
 
-    /// Whether a time limit can have passed.
+    /// Whether a time limit may have expired.
     #[inline(always)]
     pub fn is_due(&self, now: Instant) -> bool {
-        self.checks.is_tick_due(now) || self.recovery.is_due(now)
+        self.invariants.is_tick_due(now) || self.recovery.is_due(now)
     }
 
     pub fn check_time_limits(
@@ -172,15 +180,15 @@ impl Evaluator {
         steps: &StepExecutor,
         log: &mut RunLog,
     ) {
-        let Deployment { history, world, obstacles, .. } = deployment;
-        let is_tick = self.checks.is_tick_due(now);
+        let Deployment { history, world, blockers, .. } = deployment;
+        let is_tick = self.invariants.is_tick_due(now);
         let world = SimWorldQuery(world);
         if is_tick {
-            obstacles.update(history, &world);
+            blockers.update(history, &world);
         }
-        let failures = self.checks.on_time_advanced(history, &world);
+        let failures = self.invariants.on_time_advanced(history, &world);
         if is_tick {
-            self.partitions.sample(&self.checks, history, &world);
+            self.partitions.sample(&self.invariants, history, &world);
         }
         self.add_failures(failures, now, false, deployment, log);
 
@@ -216,7 +224,7 @@ impl Evaluator {
         }
         let clients = deployment.clients.iter().zip(&plan.clients);
         for (_, Client { work, .. }) in clients.filter(|(client, _)| **client == node) {
-            self.checks.kafka_client_started(node, work.written_topics().chain(work.topic()));
+            self.invariants.kafka_client_started(node, work.written_topics().chain(work.topic()));
         }
     }
 
@@ -233,16 +241,16 @@ impl Evaluator {
         self.known.process_exited(node, history);
     }
 
-    /// A client that was due at `start` has missed a part of the story, because its topics only
-    /// existed at `at`.
+    /// Marks the run as inconclusive if a client that was due at `start` missed part of the
+    /// scenario because its topics did not exist until `at`.
     pub fn note_late_start(&mut self, start: Instant, at: Instant, plan: &Plan, log: &RunLog) {
         let is_scripted =
-            |id: &String| plan.steps.iter().any(|it| it.id == *id && !it.is_best_effort);
+            |id: &String| plan.steps.iter().any(|step| step.id == *id && !step.is_best_effort);
         if let Some(step) = log.steps.iter().find(|step| is_scripted(&step.id))
             && start.max(Instant::from_micros(step.at.micros())) + LATE_START < at
         {
             let message = format!(
-                "clients started only at {at}, because step `{}` came before their topics were \
+                "clients did not start until {at}, because step `{}` ran before their topics were \
                  created",
                 step.id
             );
@@ -268,22 +276,28 @@ impl Evaluator {
         let outages = finish_outages(&view, &mut expectations, log);
         let metadata_loss = self.finish_metadata_loss(deployment, log);
 
-        let mut undecided = std::mem::take(&mut self.declared_topics).finish(plan, deployment);
-        undecided.extend(steps.finish(deployment, log));
+        let mut inconclusive = std::mem::take(&mut self.declared_topics).finish(plan, deployment);
+        inconclusive.extend(steps.finish(deployment, log));
         if is_complete {
-            undecided.extend(unfinished_steps(plan, deployment, steps, self.recovery.ends_run()));
+            inconclusive.extend(unfinished_steps(
+                plan,
+                deployment,
+                steps,
+                self.recovery.ends_run(),
+            ));
             for client in &plan.clients {
                 if let Some(start) = client.start.filter(|start| *start >= end) {
-                    let message = format!("client `{}` would only start at {start}", client.id);
-                    undecided.push(InconclusiveKind::ClientStartedLate.with(message));
+                    let message =
+                        format!("client `{}` was not due to start until {start}", client.id);
+                    inconclusive.push(InconclusiveKind::ClientStartedLate.with(message));
                 }
             }
         }
-        undecided.extend(self.late_start.take());
-        undecided.dedup();
-        undecided.extend(self.finish_guests(plan, deployment));
+        inconclusive.extend(self.late_start.take());
+        inconclusive.dedup();
+        inconclusive.extend(self.finish_guests(plan, deployment));
         let exemptions = self.recovery.exemptions();
-        Evaluation { expectations, exemptions, outages, losses, metadata_loss, undecided }
+        Evaluation { expectations, exemptions, outages, losses, metadata_loss, inconclusive }
     }
 
     fn finish_invariants(
@@ -293,11 +307,11 @@ impl Evaluator {
         deployment: &mut Deployment,
         log: &mut RunLog,
     ) -> Vec<AllowedLoss> {
-        let Deployment { history, world, obstacles, .. } = deployment;
-        obstacles.update(history, &SimWorldQuery(world));
-        let failures = self.checks.finish(history, &SimWorldQuery(world));
+        let Deployment { history, world, blockers, .. } = deployment;
+        blockers.update(history, &SimWorldQuery(world));
+        let failures = self.invariants.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false, deployment, log);
-        verdict::evaluate_losses(plan, &mut self.checks, log)
+        verdict::evaluate_losses(plan, &mut self.invariants, log)
     }
 
     fn finish_expectations(
@@ -311,7 +325,7 @@ impl Evaluator {
             self.check_conditions(end, view, log);
             self.check_recovery(end, view, log);
         }
-        let (admin_steps, failed_steps) = verdict::judge_admin_steps(view);
+        let (admin_steps, failed_steps) = verdict::evaluate_admin_steps(view);
         let ExpectationResults { mut expectations, failed } =
             self.expectations.evaluate(view, is_complete);
         expectations.extend(admin_steps);
@@ -319,7 +333,9 @@ impl Evaluator {
             log.add_violation(failure, end, false);
         }
         if let Some(mut recovery) = self.recovery.expectation(view) {
-            let has = |list: &[Violation]| list.iter().any(|it| it.check == RECOVERY.name);
+            let has = |list: &[Violation]| {
+                list.iter().any(|violation| violation.invariant == RECOVERY.name)
+            };
             recovery.is_accepted = has(&log.accepted) && !has(&log.violations);
             expectations.push(recovery);
         }
@@ -334,17 +350,19 @@ impl Evaluator {
         let (metadata_loss, failures) = self.metadata_loss.finish(deployment);
         for (failure, at) in failures {
             log.add_violation(failure, at, false);
-            // What follows from the loss comes after it.
+            // Sort so that the consequences of the loss are listed after it.
             log.violations.sort_by_key(|violation| violation.at);
         }
         metadata_loss
     }
 
-    /// The guests that make the run inconclusive.
+    /// Returns an inconclusive reason for each guest that is still running.
     fn finish_guests(&self, plan: &Plan, deployment: &mut Deployment) -> Vec<InconclusiveReason> {
         for guest in &plan.guests {
             if !deployment.nodes.contains_key(guest) {
-                let notice = format!("guest `{guest}` is a program of a test and did not run");
+                let notice = format!(
+                    "guest `{guest}` did not run, because its code is provided by a Rust test"
+                );
                 deployment.notices.push(notice);
             }
         }
@@ -353,67 +371,68 @@ impl Evaluator {
         messages.map(|message| InconclusiveKind::GuestUnfinished.with(message)).collect()
     }
 
-    /// Adds the violations that a read-back shows, and returns what it could not judge. Afterwards
-    /// the world is later than the history.
+    /// Reads the cluster back, adds any violations, and returns the parts that could not be
+    /// evaluated. Afterwards, the simulated clock is ahead of the history.
     pub fn read_back(
         &mut self,
         plan: &Plan,
         deployment: &mut Deployment,
         log: &mut RunLog,
-        undecided: &mut Vec<InconclusiveReason>,
-    ) -> Vec<Suspension> {
-        // After a violation it would only show the consequences.
+        inconclusive: &mut Vec<InconclusiveReason>,
+    ) -> Vec<ExemptPeriod> {
+        // After a violation, a read-back would only show its consequences.
         if deployment.brokers.is_empty() || !log.violations.is_empty() || self.is_cut_short {
             return Vec::new();
         }
         let end = deployment.world.now();
-        // Guests need their test to go on, so nothing can be read.
+        // The simulation cannot advance without the test that drives the guests, so nothing can be
+        // read back.
         if !deployment.guests.is_empty() {
-            return read_back::suspensions(log, deployment, end);
+            return read_back::exempt_periods(log, deployment, end);
         }
         let history_at_end = deployment.history.clone();
-        let Self { checks, known, .. } = self;
+        let Self { invariants, known, .. } = self;
         let client = deployment.add_final_read_back();
-        let failures = ReadBack { plan, deployment, checks, known, log }.run(client);
+        let failures = ReadBack { plan, deployment, invariants, known, log }.run(client);
         self.add_failures(failures, end, false, deployment, log);
-        undecided.extend(read_back::unexplained_gap(client, deployment, &self.known, log));
-        let suspensions = read_back::suspensions(log, deployment, end);
+        inconclusive.extend(read_back::unexplained_gap(client, deployment, &self.known, log));
+        let exempt_periods = read_back::exempt_periods(log, deployment, end);
         deployment.history = history_at_end;
-        suspensions
+        exempt_periods
     }
 }
 
-/// The rolls that have not ended and the steps that were never executed, if they make the run
-/// inconclusive.
+/// Returns the inconclusive reasons for unfinished rolling restarts and for steps that were never
+/// executed.
 fn unfinished_steps(
     plan: &Plan,
     deployment: &mut Deployment,
     steps: &StepExecutor,
     has_recovered: bool,
 ) -> Vec<InconclusiveReason> {
-    let mut undecided = Vec::new();
+    let mut inconclusive = Vec::new();
     for step in &plan.steps {
         if let Some(status) = deployment.unfinished_rolls.get(&step.id) {
-            let message = format!("the roll `{}` has not ended: it {status}", step.id);
+            let message = format!("rolling restart `{}` did not finish: it {status}", step.id);
             if step.is_best_effort {
                 deployment.notices.push(message);
             } else {
-                undecided.push(InconclusiveKind::RollUnfinished.with(message));
+                inconclusive.push(InconclusiveKind::RollUnfinished.with(message));
             }
         }
         let may_miss = step.is_best_effort
             && (has_recovered
                 || matches!(
                     step.trigger,
-                    Trigger::OnMark { .. } | Trigger::OnRequest { .. } | Trigger::When { .. }
+                    Trigger::OnPoint { .. } | Trigger::OnRequest { .. } | Trigger::When { .. }
                 ));
         if !steps.firings.contains_key(&step.id) && !may_miss {
             let message =
                 format!("step `{}` was never executed: its trigger did not fire", step.id);
-            undecided.push(InconclusiveKind::StepNotExecuted.with(message));
+            inconclusive.push(InconclusiveKind::StepNotExecuted.with(message));
         }
     }
-    undecided
+    inconclusive
 }
 
 fn finish_outages(
@@ -421,8 +440,8 @@ fn finish_outages(
     expectations: &mut Vec<Expectation>,
     log: &mut RunLog,
 ) -> Vec<Outage> {
-    let JudgedOutages { outages, timeline, expectations: results, never_worked, unexpected } =
-        outages::judge(view);
+    let EvaluatedOutages { outages, timeline, expectations: results, never_worked, unexpected } =
+        outages::evaluate(view);
     expectations.extend(results);
     timeline.into_iter().for_each(|entry| log.timeline.add(entry));
     for (at, failure) in never_worked.into_iter().chain(unexpected) {
@@ -431,17 +450,21 @@ fn finish_outages(
     outages
 }
 
-/// Those of the beginning, and all that steps could make of them.
+/// Returns the initial server properties, and every variant that the steps could produce.
 fn server_properties(cluster: &Cluster, plan: &Plan) -> ServerProperties {
-    let of_server = |server: &cluster::Broker| {
-        server.properties.iter().map(|it| (it.key.clone(), it.value.clone())).collect()
+    let properties_of = |server: &cluster::Broker| {
+        server
+            .properties
+            .iter()
+            .map(|property| (property.key.clone(), property.value.clone()))
+            .collect()
     };
     let mut all = Vec::new();
     for mut server in cluster.brokers.iter().chain(&cluster.controllers).cloned() {
-        all.push(of_server(&server));
+        all.push(properties_of(&server));
         for change in plan.steps.iter().flat_map(|step| &step.action.change) {
             change.apply_to(&mut server, cluster, "");
-            all.push(of_server(&server));
+            all.push(properties_of(&server));
         }
     }
     ServerProperties(all)

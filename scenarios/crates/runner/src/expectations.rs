@@ -1,7 +1,8 @@
-//! Evaluates the conditions of a scenario after every state change and at the end of the run. A
-//! condition holds only if it was evaluated, and only for the part of its window that was run.
+//! Evaluates a scenario's conditions after every state change and at the end of the run. A
+//! condition holds only if it was evaluated, and only for the part of its window that the run
+//! covered.
 
-use invariants::CheckFailure;
+use invariants::InvariantFailure;
 use locales::{Message, message};
 use machine::{Duration, Instant};
 use report::failure_id::FailureReason;
@@ -11,17 +12,17 @@ use scenario::condition::{NumericExpr, StatedCondition};
 use scenario::plan::{Plan, WindowedCondition};
 use scenario::time::{Anchor, TimePoint, Window};
 
-use crate::check_list::EXPECT;
 use crate::cluster_view::ClusterView;
+use crate::invariant_list::EXPECT;
 
 #[derive(Debug)]
 pub struct ExpectationTracker {
     eventually: Vec<Observations>,
-    /// For each `never`, and then each `always`.
+    /// The observations for each `never` condition, followed by those for each `always` condition.
     throughout: Vec<Observations>,
 }
 
-/// What was seen of a condition in its window.
+/// The observations of one condition within its window.
 #[derive(Clone, Debug, Default)]
 struct Observations {
     was_evaluated: bool,
@@ -29,21 +30,21 @@ struct Observations {
     decided_at: Option<Instant>,
     /// The actual values at the violation, or when the window of an `eventually` closed.
     values: String,
-    /// The number that left it open when it was last evaluated.
+    /// The unknown value that left the condition undecided at its last evaluation.
     unknown: Option<NumericExpr>,
 }
 
 #[derive(Debug, Default)]
 pub struct ExpectationResults {
     pub expectations: Vec<Expectation>,
-    pub failed: Vec<CheckFailure>,
+    pub failed: Vec<InvariantFailure>,
 }
 
 /// Conditions that must be true or false throughout a window, each with its keyword and the
 /// required value.
 fn throughout(plan: &Plan) -> impl Iterator<Item = (&WindowedCondition, &str, bool)> {
-    let never = plan.expectations.never.iter().map(|one| (one, "never", false));
-    never.chain(plan.expectations.always.iter().map(|one| (one, "always", true)))
+    let never = plan.expectations.never.iter().map(|condition| (condition, "never", false));
+    never.chain(plan.expectations.always.iter().map(|condition| (condition, "always", true)))
 }
 
 impl ExpectationTracker {
@@ -57,13 +58,14 @@ impl ExpectationTracker {
     /// The times at which windows begin and end. Windows relative to a step that has not fired yet
     /// are omitted.
     pub fn evaluation_times(plan: &Plan, fired: impl Fn(&str) -> Option<Instant>) -> Vec<Instant> {
-        let windows = plan.expectations.eventually.iter().chain(throughout(plan).map(|one| one.0));
+        let windows =
+            plan.expectations.eventually.iter().chain(throughout(plan).map(|entry| entry.0));
         let moments = windows.flat_map(|(_, window)| [&window.value.from, &window.value.to]);
         moments.filter_map(|moment| plan.time_of(moment, &fired)).collect()
     }
 
     /// Evaluates all expectations that apply now. Returns new violations.
-    pub fn check_now(&mut self, now: Instant, view: &ClusterView<'_>) -> Vec<CheckFailure> {
+    pub fn check_now(&mut self, now: Instant, view: &ClusterView<'_>) -> Vec<InvariantFailure> {
         let eventually = self.eventually.iter_mut().zip(&view.plan.expectations.eventually);
         for (seen, (expected, window)) in eventually {
             if seen.decided_at.is_none() && is_in_window(now, window, view) {
@@ -94,7 +96,8 @@ impl ExpectationTracker {
                     };
                     failed.push(unmet(keyword, &expected.text, &why));
                 } else if is_first || time_of(&window.to, view) != Some(now) {
-                    // A step that closes the window does not make all of it unknown.
+                    // A value that becomes unknown only because of the step that closes the window
+                    // does not invalidate the whole window.
                     seen.unknown = expected.condition.unknown_value(view).cloned();
                 }
             }
@@ -107,7 +110,8 @@ impl ExpectationTracker {
         !self.eventually.is_empty() || !self.throughout.is_empty()
     }
 
-    /// The results at the end of the run. `is_complete`: whether it ended as the scenario says.
+    /// Returns the results at the end of the run. `is_complete` is set if the run reached the end
+    /// of the scenario.
     pub fn evaluate(&self, view: &ClusterView<'_>, is_complete: bool) -> ExpectationResults {
         use ExpectationStatus::{Held, NotEvaluated, Violated};
         let mut results = ExpectationResults::default();
@@ -149,7 +153,7 @@ impl ExpectationTracker {
         }
         for expected in &expected.finally {
             let (status, explanation) = if !is_complete {
-                (NotEvaluated, "the run did not reach its end".to_owned())
+                (NotEvaluated, "the run ended early".to_owned())
             } else if expected.condition.is_true(view) {
                 match expected.condition.unknown_value(view) {
                     Some(number) => (NotEvaluated, format!("{number} is unknown at the end")),
@@ -171,7 +175,7 @@ impl ExpectationTracker {
 }
 
 impl Observations {
-    /// Why the run does not decide the condition for the whole window; `None` if it does.
+    /// Returns the reason why the condition could not be evaluated over its whole window, if any.
     fn why_incomplete(
         &self,
         window: &Window,
@@ -182,7 +186,7 @@ impl Observations {
         let has_closed = time_of(&window.to, view).is_some_and(|to| to <= end)
             || is_complete && is_end_of_run(&window.to, view.plan);
         if !self.was_evaluated {
-            Some(format!("no part of the run, which ended at {end}, was in {window}"))
+            Some(format!("the run ended at {end} without entering {window}"))
         } else if !has_closed {
             Some(format!("the run ended at {end}, before the end of {window}"))
         } else {
@@ -192,7 +196,8 @@ impl Observations {
     }
 }
 
-/// Whether a time is `end`, which comes before `duration` if a run ends with a recovery.
+/// Returns `true` if a time point is `end`, which precedes `duration` if the run stops once the
+/// cluster has recovered.
 fn is_end_of_run(point: &TimePoint, plan: &Plan) -> bool {
     point.anchor == Anchor::End
         && plan.time_of(point, |_| None) == Some(Instant::ZERO + plan.duration)
@@ -206,24 +211,25 @@ impl ExpectationResults {
     }
 }
 
-/// The values that decide a condition, as the end of a sentence.
+/// Formats the values that determine a condition's result, as a suffix for a message.
 fn actual_values(expected: &StatedCondition, view: &ClusterView<'_>) -> String {
     let values = expected.condition.deciding_values(view);
     if values.is_empty() { String::new() } else { format!(": {}", values.join(", ")) }
 }
 
-/// Each expectation of a scenario is a separate reason.
-fn unmet(keyword: &str, condition: &str, explanation: &Message) -> CheckFailure {
+/// Creates the failure for an unmet expectation. Each expectation has its own failure reason.
+fn unmet(keyword: &str, condition: &str, explanation: &Message) -> InvariantFailure {
     let expectation = format!("{keyword} `{condition}`");
     let message = Message::join([Message::verbatim(&expectation), explanation.clone()], ": ");
-    CheckFailure::new(&EXPECT, FailureReason::named(expectation), message)
+    InvariantFailure::new(&EXPECT, FailureReason::named(expectation), message)
 }
 
 fn time_of(moment: &TimePoint, view: &ClusterView<'_>) -> Option<Instant> {
     view.plan.time_of(moment, |step| view.last_fired_at(step))
 }
 
-/// A window without a known end is open: the step that ends it has not fired yet.
+/// Returns `true` if `now` is within the window. If the step that ends the window has not fired
+/// yet, the window is still open.
 fn is_in_window(now: Instant, window: &Window, view: &ClusterView<'_>) -> bool {
     time_of(&window.from, view).is_some_and(|from| from <= now)
         && time_of(&window.to, view).is_none_or(|to| now <= to)

@@ -1,4 +1,4 @@
-//! Translates the actions of steps into faults of the simulated world.
+//! Translates step actions into faults in the simulated world.
 
 use history::faults::{DEFAULT_LINK_LATENCY, DEFAULT_SYNC_LATENCY};
 use kafka_proxy::RequestPattern;
@@ -11,7 +11,8 @@ use world::{ClockFault, DiskFault, Fault, HostId, NodeId};
 
 use crate::deploy::Deployment;
 
-/// The faults that apply an action to `targets`, with `peers` on the other side.
+/// Returns the faults that apply an action to `targets`. For a network fault, `peers` are the nodes
+/// at the other end of the links.
 pub fn faults_of(
     action: &ActionKind,
     targets: &[String],
@@ -26,8 +27,8 @@ pub fn faults_of(
         deployment.world.nodes().filter(|node| !nodes.contains(node)).collect()
     };
     let host = |node: &NodeId| deployment.world.host_of(*node);
-    // Every link from one side to the other, and back if `both`. Nodes on the same host cannot be
-    // disconnected.
+    // Creates a fault for every link from one side to the other, and for the reverse links if
+    // `both` is set. Nodes on the same host cannot be disconnected.
     let links =
         |from: &[NodeId], to: &[NodeId], both: bool, make: &dyn Fn(HostId, HostId) -> Fault| {
             let mut faults = Vec::new();
@@ -47,8 +48,10 @@ pub fn faults_of(
     match action {
         ActionKind::Kill => each(&|node| Fault::Kill { node }),
         ActionKind::Stop => each(&|node| Fault::Stop { node }),
-        ActionKind::Restart | ActionKind::AddMembers { .. } => {
-            each(&|node| Fault::Restart { node })
+        ActionKind::Start | ActionKind::AddMembers { .. } => each(&|node| Fault::Restart { node }),
+        // `StepEffects` defers each start until the process has exited.
+        ActionKind::Restart => {
+            [each(&|node| Fault::Stop { node }), each(&|node| Fault::Restart { node })].concat()
         }
         ActionKind::Pause => each(&|node| Fault::Pause { node }),
         ActionKind::Resume => each(&|node| Fault::Resume { node }),
@@ -68,7 +71,7 @@ pub fn faults_of(
         ActionKind::ForceStandalone => {
             [each(&|node| Fault::Kill { node }), each(&|node| Fault::Restart { node })].concat()
         }
-        ActionKind::Cut { one_way } => {
+        ActionKind::Partition { one_way } => {
             links(&nodes, &others, !one_way, &|from, to| Fault::Cut { from, to })
         }
         ActionKind::Heal => links(&nodes, &others, true, &|from, to| Fault::Heal { from, to }),
@@ -79,12 +82,12 @@ pub fn faults_of(
         | ActionKind::Nothing
         | ActionKind::Request { .. } => Vec::new(),
         ActionKind::Isolate => links(&nodes, &rest(), true, &|from, to| Fault::Cut { from, to }),
-        ActionKind::Rejoin => links(&nodes, &rest(), true, &|from, to| Fault::Heal { from, to }),
+        ActionKind::Reconnect => links(&nodes, &rest(), true, &|from, to| Fault::Heal { from, to }),
         ActionKind::Latency { bounds } => {
             let (low, high) = bounds.unwrap_or(DEFAULT_LINK_LATENCY);
             links(&nodes, &others, true, &|from, to| Fault::Latency { from, to, low, high })
         }
-        ActionKind::Loss { per_million } => {
+        ActionKind::PacketLoss { per_million } => {
             let per_million = *per_million;
             links(&nodes, &others, true, &|from, to| Fault::Loss { from, to, per_million })
         }
@@ -109,12 +112,12 @@ pub fn faults_of(
     }
 }
 
-/// The hosts that are isolated. They stay so when another one rejoins.
+/// The isolated hosts. They stay isolated when another host reconnects.
 #[derive(Default)]
 pub struct Isolations(SortedSet<HostId>);
 
 impl Isolations {
-    /// Notes an action, and removes those of its faults that would end the isolation of others.
+    /// Records an action, and removes any of its faults that would end another host's isolation.
     pub fn apply(
         &mut self,
         action: &ActionKind,
@@ -127,7 +130,7 @@ impl Isolations {
         match action {
             ActionKind::Isolate => self.0.extend(hosts),
             ActionKind::HealAll => self.0.clear(),
-            ActionKind::Rejoin => {
+            ActionKind::Reconnect => {
                 hosts.for_each(|host| _ = self.0.remove(&host));
                 faults.retain(|fault| match fault {
                     Fault::Heal { from, to } => !self.0.contains(from) && !self.0.contains(to),
@@ -160,7 +163,7 @@ fn disk_fault(action: &DiskAction) -> DiskFault {
     }
 }
 
-/// The same action, limited to exactly these nodes.
+/// Returns a copy of the action that targets exactly these nodes.
 pub fn with_fixed_targets(action: &Action, targets: &[String], peers: &[String]) -> Action {
     Action {
         kind: action.kind.clone(),
@@ -172,23 +175,28 @@ pub fn with_fixed_targets(action: &Action, targets: &[String], peers: &[String])
 
 /// Describes the action for the timeline, with the names of all nodes.
 pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]) -> Message {
-    let from = targets.join(", ");
+    // Brackets show which nodes are on the same side of a link.
+    let side = |names: &[String]| match names {
+        [name] => name.clone(),
+        _ => format!("[{}]", names.join(", ")),
+    };
+    let from = side(targets);
     let nodes = match action {
         _ if targets.is_empty() => message!("no-node", "no node"),
-        _ if peers.is_empty() => Message::Verbatim(from),
-        ActionKind::Cut { one_way: true } | ActionKind::CorruptPacket => {
-            message!("link-one-way", "{from} to {to}", to = peers.join(", "))
+        _ if peers.is_empty() => Message::Verbatim(targets.join(", ")),
+        ActionKind::Partition { one_way: true } | ActionKind::CorruptPacket => {
+            message!("link-one-way", "{from} to {to}", to = side(peers))
         }
         _ => {
             let mut others = peers.to_vec();
             others.retain(|peer| peers.len() == 1 || *peer != from);
-            message!("link-both-ways", "{from} and {to}", to = others.join(", "))
+            message!("link-both-ways", "{from} and {to}", to = side(&others))
         }
     };
     action.message(&nodes)
 }
 
-/// Adds the request of `client` that has triggered the step to its description.
+/// Extends a step's description with the request from `client` that triggered the step.
 pub fn with_request(
     description: &Message,
     action: &ActionKind,
@@ -202,7 +210,7 @@ pub fn with_request(
         }
         ActionKind::Request { fault, lasts } => message!(
             "request-fault-lasting",
-            "{@first}, and the next ones for {lasts}",
+            "{@first}, and subsequent requests for {lasts}",
             first = request_fault_message(*fault, &request)
         ),
         _ => message!("step-at-request", "{@description} at {@request}"),

@@ -1,10 +1,11 @@
-//! The goal state of `recovers`: what a cluster and its clients must have reached after the last
-//! fault, and the few reasons why a part of it is not owed ([`NotOwed`]).
+//! The goal state of `recovers`: the state that a cluster and its clients must reach after the last
+//! fault, and the few reasons why part of it may be waived ([`RecoveryExemption`]).
 //!
-//! The quorum has a leader and there is a controller. Every node that takes part serves, and every
-//! such broker is registered. Every partition has a leader and a full ISR. No reassignment, topic
-//! deletion or migration copy is in progress, and no transaction is open beyond its timeout. No
-//! client has crashed or is waiting: for an acknowledgement, an assignment or a committed record.
+//! In the goal state, the quorum has a leader and there is a controller. Every node that is
+//! expected to recover is serving, and every such broker is registered. Every partition has a
+//! leader and a full ISR. No reassignment, topic deletion or migration copy is in progress, and no
+//! transaction is open beyond its timeout. No client has crashed, or is waiting for an
+//! acknowledgement, an assignment or a committed record.
 
 use broker::event::TransactionState;
 use broker::topic_names::TRANSACTION_STATE;
@@ -24,9 +25,9 @@ use crate::cluster_view::ClusterView;
 use crate::deploy::{Deployment, NodeView};
 use crate::outages;
 
-/// Why a part of the goal state cannot be reached, by the design of Kafka or ZooKeeper.
+/// A reason why, by the design of Kafka or ZooKeeper, part of the goal state cannot be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NotOwed {
+pub(crate) enum RecoveryExemption {
     TornWrite,
     LastReplicaLost,
     ReplicasLost,
@@ -39,7 +40,7 @@ pub(crate) enum NotOwed {
     NewPartition,
 }
 
-impl NotOwed {
+impl RecoveryExemption {
     pub fn name(self) -> &'static str {
         match self {
             Self::TornWrite => "torn-write",
@@ -58,16 +59,22 @@ impl NotOwed {
     pub fn reason(self) -> &'static str {
         match self {
             Self::TornWrite => "ZooKeeper does not start after a torn write",
-            Self::LastReplicaLost => "it stays offline, because its last in-sync replica is lost",
-            Self::ReplicasLost => "it needs a partition that has lost too many replicas",
-            Self::TransactionStateLost => "the log of its coordinator has lost the transaction",
-            Self::TopicBeingDeleted => "its topic is being deleted",
-            Self::StateOfDeletedTopic => "it keeps positions or leader epochs of a deleted topic",
-            Self::KnownBrokersLost => "it knows only brokers that are lost (KIP-899)",
-            Self::ClientStopped => "a step has stopped or paused it",
-            Self::NewPartition => "it finds a new partition only after metadata.max.age.ms",
+            Self::LastReplicaLost => {
+                "the partition stays offline because its last in-sync replica is lost"
+            }
+            Self::ReplicasLost => "recovery depends on a partition that has lost too many replicas",
+            Self::TransactionStateLost => "the transaction was lost from the coordinator's log",
+            Self::TopicBeingDeleted => "the client's topic is being deleted",
+            Self::StateOfDeletedTopic => {
+                "the client still has positions or leader epochs from a deleted topic"
+            }
+            Self::KnownBrokersLost => "all brokers in the client's metadata are down (KIP-899)",
+            Self::ClientStopped => "a step stopped or paused the client",
+            Self::NewPartition => {
+                "the consumer discovers a new partition only after metadata.max.age.ms"
+            }
             Self::ProducerReplaced => {
-                "it has exited, and another producer has its transactional id"
+                "the producer exited, and another producer took over its transactional id"
             }
         }
     }
@@ -78,37 +85,40 @@ impl NotOwed {
 pub(crate) struct Shortfall {
     /// The name of its [`report::failure_id::FailureReason`].
     pub reason: &'static str,
-    /// `None` if no known issue can lead to it.
+    /// `None` if no known issue can cause this unmet condition.
     pub anomaly: Option<Anomaly>,
     pub text: Message,
 }
 
-/// How a cluster differs from the goal state at one moment.
+/// The differences between a cluster and the goal state at one point in time.
 #[derive(Debug, Default)]
 pub(crate) struct GoalState {
-    /// The quorum comes before brokers, partitions and clients, whose failures it may cause.
+    /// The unmet conditions. Those of the quorum come first, because they may be the cause of the
+    /// broker, partition and client problems.
     pub shortfalls: Vec<Shortfall>,
-    /// Each with the name of its node, partition or client.
-    pub not_owed: Vec<(NotOwed, String)>,
-    /// Why the nodes that take part cannot form a quorum. Nothing else is evaluated then.
+    /// The exemptions that apply, each with the name of the affected node, partition or client.
+    pub exempt: Vec<(RecoveryExemption, String)>,
+    /// The reason why the participating nodes cannot form a quorum. If set, nothing else is
+    /// evaluated.
     pub no_quorum: Option<String>,
-    /// A node with a lasting fault that the cluster may not have detected yet.
+    /// A node with an ongoing fault that the cluster may not have detected yet.
     pub undetected_fault: Option<String>,
-    /// Whether a transaction from before the window of `recovers` is still open.
+    /// Whether a transaction that started before the `recovers` window is still open.
     pub has_old_transaction: bool,
 }
 
-/// The time in which a coordinator completes a transaction that it has found to be expired.
+/// The time that a coordinator needs to abort a transaction after detecting its timeout.
 const ABORT_TIME: Duration = Duration::from_secs(10);
 
-/// For this long after a batch of acks=0 that was never stored, its producer counts as unavailable.
-const UNANSWERED_TIME: Duration = Duration::from_secs(10);
+/// How long a producer counts as unavailable after an acks=0 batch that was never stored.
+const ACKS_ZERO_LOSS_TIME: Duration = Duration::from_secs(10);
 
-/// The time in which a healthy migration driver writes a change to ZooKeeper.
+/// The time that a healthy migration driver needs to write a change to ZooKeeper.
 const DUAL_WRITE_TIME: Duration = Duration::from_secs(1);
 
 impl GoalState {
-    /// `nodes` take part, and the others may be lost permanently. The window began at `from`.
+    /// Compares the cluster with the goal state. `nodes` are the nodes that must recover; the
+    /// others may be lost permanently. The window started at `from`.
     pub fn compare(
         view: &ClusterView<'_>,
         nodes: Vec<String>,
@@ -118,7 +128,7 @@ impl GoalState {
         let mut goal = Self::default();
         let mut nodes: SortedSet<String> = nodes.into_iter().collect();
         for server in view.plan.servers.iter().filter(|server| has_torn_write(server, view)) {
-            goal.not_owed.push((NotOwed::TornWrite, server.clone()));
+            goal.exempt.push((RecoveryExemption::TornWrite, server.clone()));
             nodes.remove(server);
         }
         goal.compare_quorum(view, &nodes);
@@ -143,14 +153,15 @@ impl GoalState {
         if view.metadata_owner() == MetadataOwner::KRaft {
             let Deployment { history, world, .. } = view.deployment;
             let why = view.why_no_controller();
-            // An only voter that is lost goes on leading, and fences all brokers.
-            let leads_nobody = view.controller().is_some_and(|name| !nodes.contains(&name))
+            // A sole voter keeps leading even if it is permanently unreachable, and then fences all
+            // brokers.
+            let has_no_brokers = view.controller().is_some_and(|name| !nodes.contains(&name))
                 && !view.plan.brokers.iter().any(|broker| view.is_registered(broker));
-            let takes_part = |node| nodes.contains(world.name_of(node));
-            if (why.is_some() || leads_nobody)
-                && let Some(obstacle) = history.raft.election_obstacle(&takes_part)
+            let is_participating = |node| nodes.contains(world.name_of(node));
+            if (why.is_some() || has_no_brokers)
+                && let Some(blocker) = history.raft.election_blocker(&is_participating)
             {
-                self.no_quorum = Some(format!("no active controller: {obstacle}"));
+                self.no_quorum = Some(format!("no active controller: {blocker}"));
             } else if let Some(why) = why {
                 self.add(
                     "no-controller",
@@ -164,8 +175,10 @@ impl GoalState {
             let back = servers.iter().filter(|server| nodes.contains(*server)).count();
             let all = servers.len();
             if 2 * back <= all {
-                self.no_quorum =
-                    Some(format!("{back} of {all} ZooKeeper servers are not a majority"));
+                self.no_quorum = Some(format!(
+                    "only {back} of {all} ZooKeeper servers are expected to recover, which is \
+                     not a majority"
+                ));
             } else {
                 self.add(
                     "no-zookeeper-leader",
@@ -229,7 +242,8 @@ impl GoalState {
             if back.len() < view.effective_min_isr(&partition).min(replicas.len()) {
                 degraded.insert(partition.clone());
             }
-            if let Some(leader) = view.partition_leader(&partition).filter(|it| nodes.contains(it))
+            if let Some(leader) =
+                view.partition_leader(&partition).filter(|name| nodes.contains(name))
             {
                 // A follower of an idle partition stays in the ISR without fetching.
                 let follows =
@@ -243,7 +257,8 @@ impl GoalState {
                 continue;
             }
             degraded.insert(partition.clone());
-            // The first of these that is not empty can lead: any replica a new partition.
+            // The leader must come from the first non-empty list. Any replica can lead a new
+            // partition.
             let mut elr = view.elr(&partition, false);
             elr.retain(|broker| replicas.contains(broker));
             let choices = [[isr, elr].concat(), view.elr(&partition, true), replicas];
@@ -252,13 +267,13 @@ impl GoalState {
                 let text = message!("goal-leader", "{partition} has no leader");
                 self.add("no-partition-leader", Some(Anomaly::NoLeader(partition)), text);
             } else {
-                self.not_owed.push((NotOwed::LastReplicaLost, partition.to_string()));
+                self.exempt.push((RecoveryExemption::LastReplicaLost, partition.to_string()));
             }
         }
         degraded
     }
 
-    /// Reassignments and topic deletions.
+    /// Verifies that reassignments and topic deletions have completed.
     fn compare_operations(
         &mut self,
         view: &ClusterView<'_>,
@@ -266,43 +281,44 @@ impl GoalState {
         degraded: &SortedSet<TopicPartition>,
     ) {
         let kafka = &view.deployment.history.kafka;
-        let takes_part = |id: &BrokerId| takes_part(*id, view.deployment, nodes);
+        let is_participating = |id: &BrokerId| is_participating(*id, view.deployment, nodes);
         for (name, topic) in kafka.topics.iter().filter(|(_, topic)| topic.exists) {
             if kafka.topics_to_be_deleted.contains(name) {
-                if topic.assignment.values().flatten().all(takes_part) {
+                if topic.assignment.values().flatten().all(is_participating) {
                     self.add(
                         "deletion-unfinished",
                         None,
                         message!("goal-deletion", "{name} is still being deleted"),
                     );
                 } else {
-                    self.not_owed.push((NotOwed::ReplicasLost, name.to_string()));
+                    self.exempt.push((RecoveryExemption::ReplicasLost, name.to_string()));
                 }
                 continue;
             }
             for number in topic.reassignments.keys() {
                 let partition = TopicPartition::new(name.clone(), *number);
                 let target = topic.target_replicas(*number);
-                if target.iter().all(takes_part) && !degraded.contains(&partition) {
+                if target.iter().all(is_participating) && !degraded.contains(&partition) {
                     let text =
                         message!("goal-reassignment", "{partition} is still being reassigned");
                     let anomaly = Anomaly::ReassignmentUnfinished(partition);
                     self.add("reassignment-unfinished", Some(anomaly), text);
                 } else {
-                    self.not_owed.push((NotOwed::ReplicasLost, partition.to_string()));
+                    self.exempt.push((RecoveryExemption::ReplicasLost, partition.to_string()));
                 }
             }
         }
     }
 
-    /// A migration rests in dual write, or before or after it.
+    /// Verifies that a migration is in a stable phase: before the copy, in dual write, or
+    /// finalized.
     fn compare_migration(&mut self, view: &ClusterView<'_>) {
         let history = &view.deployment.history;
         let Some(migration) = &history.kafka.migration else { return };
         let is_late = |(_, since): (_, Instant)| since + DUAL_WRITE_TIME < history.now;
         let text = match migration.phase(&history.kafka.metadata) {
             MigrationPhase::Copying => {
-                phrase!("goal-dual-write", "the migration has not reached dual write")
+                phrase!("goal-dual-write", "the migration has not reached the dual-write phase")
             }
             MigrationPhase::DualWrite if migration.unwritten.is_some_and(is_late) => {
                 phrase!(
@@ -335,9 +351,10 @@ impl GoalState {
             let mut needed = kafka.partitions_of_transaction(id).into_iter();
             let log = kafka.transaction_state_partition(id).map(|key| kafka.partition(key));
             if log.is_some_and(|log| log.taints().any(|taint| taint.until >= stored.changed_at)) {
-                self.not_owed.push((NotOwed::TransactionStateLost, id.to_string()));
+                self.exempt.push((RecoveryExemption::TransactionStateLost, id.to_string()));
             } else if needed.any(|key| degraded.contains(&kafka.partition(key).name)) {
-                self.not_owed.extend(is_overdue.then(|| (NotOwed::ReplicasLost, id.to_string())));
+                self.exempt
+                    .extend(is_overdue.then(|| (RecoveryExemption::ReplicasLost, id.to_string())));
             } else if is_overdue {
                 let anomaly = stored.producer.map(|producer| Anomaly::TransactionOpen(producer.id));
                 self.add(
@@ -361,14 +378,14 @@ impl GoalState {
         for client in &view.plan.clients {
             let node = view.deployment.nodes[&client.id];
             let mut faults = view.deployment.history.faults.active_on(node);
-            if faults.any(|it| matches!(it, FaultKind::Down | FaultKind::Paused)) {
-                self.not_owed.push((NotOwed::ClientStopped, client.id.clone()));
+            if faults.any(|fault| matches!(fault, FaultKind::Down | FaultKind::Paused)) {
+                self.exempt.push((RecoveryExemption::ClientStopped, client.id.clone()));
             }
         }
         let history = &view.deployment.history;
-        let mut unavailable = outages::interrupted_now(view);
+        let mut unavailable = outages::unavailable_now(view);
         for client in &history.kafka.clients {
-            let since = history.now - UNANSWERED_TIME;
+            let since = history.now - ACKS_ZERO_LOSS_TIME;
             if !history.kafka.partitions_losing_records(client, since, history.now).is_empty()
                 && unavailable.iter().all(|(name, _)| *name != client.name)
             {
@@ -378,7 +395,7 @@ impl GoalState {
         }
         for reader in &history.kafka.readers {
             if history.kafka.has_unnoticed_partition(reader) {
-                self.not_owed.push((NotOwed::NewPartition, reader.name.to_string()));
+                self.exempt.push((RecoveryExemption::NewPartition, reader.name.to_string()));
             }
         }
         for (client, service) in unavailable {
@@ -386,20 +403,19 @@ impl GoalState {
                 continue;
             }
             let node = view.deployment.nodes[client];
-            // A step has stopped it since it crashed.
-            if view.deployment.history.faults.active_on(node).any(|it| it == FaultKind::Down) {
+            // A step has stopped the client since it crashed.
+            if view.deployment.history.faults.active_on(node).any(|fault| fault == FaultKind::Down)
+            {
                 continue;
             }
-            if is_cut_off(node, view, nodes) {
+            if is_partitioned(node, view, nodes) {
                 self.add(
                     "client-cut-off",
                     None,
                     message!("goal-client-cut-off", "{service} cannot reach the cluster"),
                 );
-            } else if let Some(reason) =
-                why_client_is_not_owed(client, view, nodes, degraded, causes)
-            {
-                self.not_owed.push((reason, service));
+            } else if let Some(reason) = client_exemption(client, view, nodes, degraded, causes) {
+                self.exempt.push((reason, service));
             } else if let Some(why) = view.exit_reason(client) {
                 let anomaly = Anomaly::ProducerFailed(node);
                 self.add(
@@ -409,46 +425,46 @@ impl GoalState {
                 );
             } else {
                 let text = message!("goal-client-outage", "{service} is unavailable");
-                self.add("client-unavailable", Some(Anomaly::Interrupted(node)), text);
+                self.add("client-unavailable", Some(Anomaly::Unavailable(node)), text);
             }
         }
     }
 }
 
-fn takes_part(broker: BrokerId, deployment: &Deployment, nodes: &SortedSet<String>) -> bool {
+fn is_participating(broker: BrokerId, deployment: &Deployment, nodes: &SortedSet<String>) -> bool {
     let node = deployment.history.kafka.node_of(broker);
     node.is_some_and(|node| nodes.contains(deployment.world.name_of(node)))
 }
 
-fn is_connected(one: &str, other: &str, view: &ClusterView<'_>) -> bool {
+fn is_connected(node: &str, other: &str, view: &ClusterView<'_>) -> bool {
     let Deployment { world, nodes, .. } = view.deployment;
-    let [one, other] = [one, other].map(|name| world.host_of(nodes[name]));
-    world.reachable(one, other) && world.reachable(other, one)
+    let [host, other] = [node, other].map(|name| world.host_of(nodes[name]));
+    world.reachable(host, other) && world.reachable(other, host)
 }
 
-/// Whether a network partition separates a client from all nodes that take part.
-fn is_cut_off(client: NodeId, view: &ClusterView<'_>, nodes: &SortedSet<String>) -> bool {
+/// Returns `true` if a network partition separates a client from all participating nodes.
+fn is_partitioned(client: NodeId, view: &ClusterView<'_>, nodes: &SortedSet<String>) -> bool {
     let world = &view.deployment.world;
     let own = world.host_of(client);
     let mut hosts = nodes.iter().map(|name| world.host_of(view.deployment.nodes[name]));
     !hosts.any(|host| world.reachable(own, host) && world.reachable(host, own))
 }
 
-fn why_client_is_not_owed(
+fn client_exemption(
     client: &str,
     view: &ClusterView<'_>,
     nodes: &SortedSet<String>,
     degraded: &SortedSet<TopicPartition>,
     causes: &KnownCauses,
-) -> Option<NotOwed> {
+) -> Option<RecoveryExemption> {
     let deployment = view.deployment;
     let kafka = &deployment.history.kafka;
     let work = &view.plan.clients.iter().find(|planned| planned.id == client)?.work;
     let topic = work.topic()?;
-    // An open transaction holds it up until the coordinator can write the outcome.
+    // An open transaction blocks the consumer until the coordinator can write the outcome.
     let reads_committed = matches!(work, ClientWorkload::Consume(work) if work.read_committed);
     let transactions = reads_committed.then_some(TRANSACTION_STATE);
-    // A batch that cannot be delivered also holds up those for other partitions.
+    // An undeliverable batch also blocks the batches for other partitions.
     let topics: Vec<_> = work.written_topics().chain([topic]).chain(transactions).collect();
     let offsets = work.group().and_then(|group| kafka.offsets_partition(group));
     let is_needed = |partition: &TopicPartition| {
@@ -458,17 +474,17 @@ fn why_client_is_not_owed(
     let node = deployment.nodes[client];
     let knows_leader = |partition: &_| causes.knows_leader(node, partition);
     if view.exit_reason(client).is_some() && kafka.has_successor(node) {
-        Some(NotOwed::ProducerReplaced)
+        Some(RecoveryExemption::ProducerReplaced)
     } else if degraded.iter().any(is_needed) {
-        Some(NotOwed::ReplicasLost)
+        Some(RecoveryExemption::ReplicasLost)
     } else if view.is_being_deleted(topic) {
-        Some(NotOwed::TopicBeingDeleted)
+        Some(RecoveryExemption::TopicBeingDeleted)
     } else if deployment.history.keeps_state_of_deleted_topic(node, topic, knows_leader) {
-        Some(NotOwed::StateOfDeletedTopic)
+        Some(RecoveryExemption::StateOfDeletedTopic)
     } else if !known.is_empty()
-        && !known.iter().any(|id| takes_part(BrokerId(*id), deployment, nodes))
+        && !known.iter().any(|id| is_participating(BrokerId(*id), deployment, nodes))
     {
-        Some(NotOwed::KnownBrokersLost)
+        Some(RecoveryExemption::KnownBrokersLost)
     } else {
         None
     }
@@ -481,7 +497,8 @@ fn client_view(client: &str, deployment: &Deployment) -> Option<KafkaClientView>
     }
 }
 
-/// Whether a ZooKeeper server fails to start after it has lost power with a disk that tears writes.
+/// Returns `true` if a ZooKeeper server fails to start after a power loss on a disk with torn
+/// writes.
 fn has_torn_write(server: &String, view: &ClusterView<'_>) -> bool {
     let node = view.deployment.nodes.get(server);
     let observed = node.and_then(|node| view.deployment.history.servers.get(node));
@@ -494,8 +511,8 @@ fn has_torn_write(server: &String, view: &ClusterView<'_>) -> bool {
     firings.any(|firing| firing.targets.contains(server))
 }
 
-/// A cluster looks healthy until its timeouts have detected a fault. Returns a node whose fault
-/// lasts, and is younger than the longest of these timeouts.
+/// Returns a node with an ongoing fault that has lasted less than the longest failure detection
+/// timeout. A cluster looks healthy until its timeouts detect the fault.
 fn undetected_fault(
     view: &ClusterView<'_>,
     nodes: &SortedSet<String>,

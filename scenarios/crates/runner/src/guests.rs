@@ -1,26 +1,28 @@
-//! The interface through which a test's guest programs share the world and its clock.
+//! The interface through which guest programs (a test's own async code) share the simulated world
+//! and its clock.
 //!
-//! Their executor is a trait object, so that this crate and everything above it are compiled the
-//! same way with and without madsim.
+//! The guest executor is a trait object, so that this crate and its dependents compile identically
+//! with and without madsim.
 
-use invariants::CheckFailure;
+use invariants::InvariantFailure;
 use locales::{message, verbatim};
 use machine::Instant;
 use report::failure_id::FailureReason;
 use report::timeline::TimelineKind;
 use world::{Fault, NodeId, World};
 
-use crate::check_list;
 use crate::cluster_view::ClusterView;
 use crate::deploy::{GuestHandler, Node};
+use crate::invariant_list;
 use crate::runner::{Runner, StepOutcome};
 
-/// Evaluated after every step.
+/// A condition that stops the run. It is evaluated after every simulation step.
 pub type StopCondition<'a> = &'a mut dyn FnMut(&ClusterView<'_>) -> bool;
 
 /// Executes guest programs.
 pub trait GuestExecutor {
-    /// Alternates between the guests and the world until [`GuestRun::run_until`] returns `false`.
+    /// Alternates between the guests and the simulation until [`GuestRun::run_until`] returns
+    /// `false`.
     fn run(&mut self, run: &mut GuestRun<'_>);
 }
 
@@ -28,14 +30,15 @@ pub trait GuestExecutor {
 pub struct GuestNodes<'a>(pub(crate) &'a mut Runner<'static>);
 
 impl GuestNodes<'_> {
-    /// Adds the node of a guest. If it `is_awaited`, the run is inconclusive unless it has exited.
+    /// Adds a node for a guest. If `is_awaited` is set, the run is inconclusive unless the guest
+    /// exits.
     pub fn add(&mut self, name: &str, is_awaited: bool, handler: GuestHandler) -> NodeId {
         self.0.evaluator.unfinished_guests.extend(is_awaited.then(|| name.to_owned()));
         self.0.deployment.add_guest(name, handler)
     }
 }
 
-/// A run as the executor of its guests sees it.
+/// The guest executor's handle to a run.
 pub struct GuestRun<'a> {
     runner: &'a mut Runner<'static>,
     until: Instant,
@@ -60,12 +63,12 @@ impl<'a> GuestRun<'a> {
         &mut self.runner.deployment.world
     }
 
-    /// Nothing happens in the world before this time.
+    /// Returns the time of the next simulation event, capped at the end of this run.
     pub fn next_at(&self) -> Instant {
         self.runner.next_at().map_or(self.until, |next| next.min(self.until))
     }
 
-    /// Advances the world to `until`. Returns whether the executor should continue.
+    /// Advances the simulation to `until`. Returns whether the executor should continue.
     pub fn run_until(&mut self, until: Instant) -> bool {
         loop {
             match self.runner.step(until.min(self.until)) {
@@ -81,7 +84,8 @@ impl<'a> GuestRun<'a> {
         }
     }
 
-    /// If a program fails, its node is killed and a violation is reported.
+    /// Records that a guest has exited. If it failed, its node is killed and a violation is
+    /// reported.
     pub fn guest_exited(&mut self, guest: NodeId, result: Result<(), String>) {
         let now = self.runner.now();
         let name = self.runner.deployment.world.name_of(guest).to_owned();
@@ -89,7 +93,8 @@ impl<'a> GuestRun<'a> {
         let log = &mut self.runner.log;
         if let Err(why) = result {
             let reason = FailureReason::named(&name);
-            let failure = CheckFailure::new(&check_list::GUEST, reason, verbatim!("{name}: {why}"));
+            let failure =
+                InvariantFailure::new(&invariant_list::GUEST, reason, verbatim!("{name}: {why}"));
             log.add_violation(failure, now, true);
             self.runner.apply_fault(&Fault::Kill { node: guest });
         } else {

@@ -1,9 +1,10 @@
-//! Computes the [`Impact`] of a run from its history. Nothing else counts outages or losses.
+//! Computes the [`Impact`] of a run from its history. This is the only place that counts outages
+//! and losses.
 
 use broker::topic_names;
-use history::waits::INTERRUPTION_MIN;
+use history::waits::OUTAGE_MIN;
 use history::{History, KafkaState, WorldQuery};
-use invariants::{CheckFailure, CheckSet};
+use invariants::{InvariantFailure, InvariantSet};
 use locales::{Message, message};
 use machine::{Instant, SortedMap};
 use report::failure_id::FailureReason;
@@ -15,22 +16,22 @@ use report::time::duration;
 use scenario::expect::LossCause;
 use scenario::plan::Plan;
 
-use crate::check_list::DATA_LOSS;
 use crate::deploy;
+use crate::invariant_list::DATA_LOSS;
 
-/// Samples the availability of partitions at the ticks of the invariants.
+/// Samples partition availability at each invariant tick.
 #[derive(Debug, Default)]
 pub(crate) struct PartitionLog {
-    /// By partition index: what is wrong, and since when.
+    /// The state and start time of each ongoing partition outage, keyed by partition index.
     open: SortedMap<usize, (PartitionState, Instant)>,
     ended: Vec<PartitionOutage>,
 }
 
 impl PartitionLog {
-    pub fn sample(&mut self, checks: &CheckSet, history: &History, world: &dyn WorldQuery) {
+    pub fn sample(&mut self, invariants: &InvariantSet, history: &History, world: &dyn WorldQuery) {
         let kafka = &history.kafka;
         let mut open = SortedMap::new();
-        for (index, partition) in checks.unsettled_partitions(kafka) {
+        for (index, partition) in invariants.unsettled_partitions(kafka) {
             let leader = partition.confirmed_leader.map(|leader| kafka.broker(leader).node);
             let state = if partition.state.is_none()
                 || kafka.topics_to_be_deleted.contains(&partition.name.topic)
@@ -65,14 +66,14 @@ impl PartitionLog {
     }
 }
 
-/// `None` if it has been too short so far.
+/// Returns `None` if the period is still too short to count as an outage.
 fn outage(
     index: usize,
     (state, from): (PartitionState, Instant),
     history: &History,
 ) -> Option<PartitionOutage> {
     let name = &history.kafka.partitions[index].name;
-    (from + INTERRUPTION_MIN <= history.now)
+    (from + OUTAGE_MIN <= history.now)
         .then(|| PartitionOutage::new(name.to_string(), state, duration(from.as_micros())))
 }
 
@@ -94,10 +95,11 @@ pub(crate) fn of(
         }
     }
     impact.lost_metadata = history.has_lost_metadata();
-    let unverified = kafka
-        .active_partitions()
-        .map(|(_, partition)| partition)
-        .filter(|it| !topic_names::is_internal(&it.name.topic) && kafka.may_have_lost_records(it));
+    let unverified =
+        kafka.active_partitions().map(|(_, partition)| partition).filter(|partition| {
+            !topic_names::is_internal(&partition.name.topic)
+                && kafka.may_have_lost_records(partition)
+        });
     impact.may_have_lost = unverified.map(|partition| partition.name.to_string()).collect();
     for client in clients.iter().filter(|client| client.never_arrived > 0) {
         let topic = client.topic.clone().unwrap_or_default();
@@ -110,7 +112,7 @@ pub(crate) fn of(
     impact.partitions = partitions.finish(history);
     impact.lowest_redundancy.clone_from(&kafka.lowest_redundancy);
     impact.isr_shrinks = kafka.partitions.iter().map(|partition| partition.isr_shrinks).sum();
-    impact.leader_changes = kafka.partitions.iter().map(|it| it.leader_changes).sum();
+    impact.leader_changes = kafka.partitions.iter().map(|partition| partition.leader_changes).sum();
     impact
 }
 
@@ -138,17 +140,17 @@ fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
 }
 
 /// The violations of `no-data-loss`.
-pub(crate) fn data_loss_failures(impact: &Impact) -> Vec<CheckFailure> {
+pub(crate) fn data_loss_failures(impact: &Impact) -> Vec<InvariantFailure> {
     let mut failures = Vec::new();
     for RecordLoss { topic, cause, records, .. } in impact.data_losses() {
         let message = message!(
             "topic-lost-records",
-            "{topic} has lost acknowledged records: {records} ({cause})"
+            "{topic} lost acknowledged records ({records} in total; cause: {cause})"
         );
-        failures.push(CheckFailure::new(&DATA_LOSS, FailureReason::named(cause), message));
+        failures.push(InvariantFailure::new(&DATA_LOSS, FailureReason::named(cause), message));
     }
     if let Some(message) = impact.lost_old_data_text() {
-        failures.push(CheckFailure::new(
+        failures.push(InvariantFailure::new(
             &DATA_LOSS,
             FailureReason::named("old-data"),
             Message::Verbatim(message),
@@ -156,7 +158,7 @@ pub(crate) fn data_loss_failures(impact: &Impact) -> Vec<CheckFailure> {
     }
     if impact.lost_metadata {
         let message = message!("metadata-lost", "committed metadata was lost");
-        failures.push(CheckFailure::new(&DATA_LOSS, FailureReason::named("metadata"), message));
+        failures.push(InvariantFailure::new(&DATA_LOSS, FailureReason::named("metadata"), message));
     }
     failures
 }

@@ -1,5 +1,5 @@
-//! A run that is controlled by a test: it advances for some time or until a condition holds, with
-//! or without guest programs. Actions of the test are executed like steps of the plan.
+//! A run that is controlled by a test. It advances for a given time or until a condition holds,
+//! with or without guest programs. The test's actions are executed like steps in the plan.
 
 use std::sync::Arc;
 
@@ -81,7 +81,7 @@ impl InteractiveRun {
         runner.steps.firings[&id].last().map(|firing| firing.targets.clone()).unwrap_or_default()
     }
 
-    /// Runs to the end of the scenario and judges the run.
+    /// Runs to the end of the scenario and evaluates the run.
     pub fn finish(mut self) -> Run {
         let end = self.runner.end_time();
         self.run_until(end, &mut |_| false);

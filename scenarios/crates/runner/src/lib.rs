@@ -2,7 +2,6 @@
 //! and evaluates invariants and expectations.
 
 mod application_run;
-pub mod check_list;
 mod cluster_errors;
 pub mod cluster_view;
 mod declared_topics;
@@ -14,11 +13,14 @@ mod goal_state;
 pub mod guests;
 mod impact;
 pub mod interactive;
+pub mod invariant_list;
 mod metadata_loss;
 pub mod outages;
+mod overlapping_faults;
 mod read_back;
 pub mod real_run;
 mod recorder;
+mod recording_builder;
 mod recovery;
 mod restart_manager;
 mod roller;
@@ -28,7 +30,6 @@ mod schedule;
 mod setup;
 mod step_effects;
 mod step_executor;
-mod story_recorder;
 mod summary;
 mod traffic;
 mod verdict;

@@ -1,8 +1,8 @@
-//! Judges the loss of the metadata after the disks of a quorum were wiped. It fails the run, unless
-//! `allowed-losses` names it.
+//! Evaluates metadata loss after a quorum's disks were wiped. The loss fails the run unless
+//! `allowed-losses` lists it.
 
 use history::History;
-use invariants::{CheckFailure, metadata_loss};
+use invariants::{InvariantFailure, metadata_loss};
 use locales::message;
 use machine::Instant;
 use report::failure_id::FailureReason;
@@ -12,10 +12,10 @@ use scenario::plan::Plan;
 
 use crate::deploy::Deployment;
 
-const ALLOWANCE: &str = "{ records = \"metadata\", rule = \"E5\" }";
+const ALLOWANCE: &str = "{ records = \"metadata\", rule = \"external-damage\" }";
 
 pub(crate) struct MetadataLoss {
-    /// `None` if the scenario does not allow it.
+    /// `None` if the scenario does not allow metadata loss.
     allowed: Option<AllowedMetadataLoss>,
 }
 
@@ -25,35 +25,35 @@ impl MetadataLoss {
     }
 
     /// Returns the failure, unless the scenario allows it.
-    pub fn judge(
+    pub fn evaluate(
         &mut self,
-        mut failure: CheckFailure,
+        mut failure: InvariantFailure,
         at: Instant,
         history: &History,
-    ) -> Option<CheckFailure> {
-        if !metadata_loss::explains(failure.check, at, history) {
+    ) -> Option<InvariantFailure> {
+        if !metadata_loss::explains(failure.invariant, at, history) {
             return Some(failure);
         }
         let Some(allowed) = &mut self.allowed else {
             failure.message = message!(
                 "metadata-loss-not-allowed",
-                "{@failure}; `allowed-losses` with `{allowance}` would allow it",
+                "{@failure}; to allow this, add `{allowance}` to `allowed-losses`",
                 failure = failure.message,
                 allowance = ALLOWANCE
             );
             return Some(failure);
         };
-        if !allowed.excused_checks.iter().any(|name| name == failure.check.name) {
-            allowed.excused_checks.push(failure.check.name.to_owned());
+        if !allowed.exempted_invariants.iter().any(|name| name == failure.invariant.name) {
+            allowed.exempted_invariants.push(failure.invariant.name.to_owned());
         }
         None
     }
 
-    /// Returns the loss if it is allowed, and otherwise a failure for each time that it happened.
+    /// Returns the loss if the scenario allows it, and otherwise one failure per occurrence.
     pub fn finish(
         &mut self,
         deployment: &Deployment,
-    ) -> (Option<AllowedMetadataLoss>, Vec<(CheckFailure, Instant)>) {
+    ) -> (Option<AllowedMetadataLoss>, Vec<(InvariantFailure, Instant)>) {
         let Deployment { history, world, .. } = deployment;
         let mut failures = Vec::new();
         for wipe in history.metadata_wipes.all() {
@@ -63,14 +63,15 @@ impl MetadataLoss {
             }
             let message = message!(
                 "metadata-wiped",
-                "{leader} leads without committed metadata: the disks of a quorum were empty \
-                     at {time}",
+                "{leader} leads without the committed metadata, because a majority of the quorum \
+                 had empty disks at {time}",
                 leader = world.name_of(leader),
                 time = wipe.from
             );
-            let check = metadata_loss::check_of(wipe.store);
-            let failure = CheckFailure::new(check, FailureReason::named("quorum-wiped"), message);
-            failures.extend(self.judge(failure, at, history).map(|failure| (failure, at)));
+            let invariant = metadata_loss::invariant_for(wipe.store);
+            let failure =
+                InvariantFailure::new(invariant, FailureReason::named("quorum-wiped"), message);
+            failures.extend(self.evaluate(failure, at, history).map(|failure| (failure, at)));
         }
         (self.allowed.take(), failures)
     }

@@ -1,14 +1,14 @@
-//! Compares the interruptions in the history with those that the scenario expects.
+//! Compares the client outages in the history with those that the scenario expects.
 
-use history::waits::{INTERRUPTION_MIN, Interruption};
+use history::waits::{ClientOutage, OUTAGE_MIN};
 use history::{History, Service};
-use invariants::CheckFailure;
+use invariants::InvariantFailure;
 use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap};
 use report::failure_id::FailureReason;
-use report::recording::symptom_phrase;
 use report::run::ExpectationStatus::{Held, NotEvaluated, Violated};
 use report::run::{Expectation, ExpectationKind, Outage, Work};
+use report::run_data::symptom_phrase;
 use report::time::duration;
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::client::ClientWorkload;
@@ -17,13 +17,13 @@ use scenario::plan::{ExpectedOutage, Plan};
 use scenario::time::{Anchor, TimePoint, Window};
 use world::NodeId;
 
-use crate::check_list::OUTAGE;
 use crate::cluster_view::{ClusterView, StepFirings};
+use crate::invariant_list::OUTAGE;
 
-/// Something that a client of the scenario does.
+/// A client activity whose availability is tracked: its operations or its session.
 #[derive(Clone, Debug)]
 pub struct ClientService {
-    /// `write(w1)`, `session(w1)`
+    /// The display name, for example `write(w1)` or `session(w1)`.
     pub name: String,
     pub node: NodeId,
     pub service: Service,
@@ -39,7 +39,8 @@ pub(crate) fn work_of(workload: &ClientWorkload) -> Work {
     }
 }
 
-/// The services of all clients. `nodes` are those of the plan's clients, in the same order.
+/// Returns the services of all clients. `nodes` holds the node of each client in the plan, in the
+/// same order.
 pub fn services(plan: &Plan, nodes: &[NodeId]) -> Vec<ClientService> {
     let mut services = Vec::new();
     for (client, &node) in plan.clients.iter().zip(nodes) {
@@ -57,22 +58,23 @@ pub fn services(plan: &Plan, nodes: &[NodeId]) -> Vec<ClientService> {
     services
 }
 
-/// A time in which the scenario expects a service to be interrupted, at the longest.
+/// The widest window in which the scenario expects a service to be unavailable.
 #[derive(Debug)]
-pub struct ExpectedInterruption {
+pub struct ExpectedOutageWindow {
     pub service: String,
     pub from: Instant,
     pub to: Instant,
 }
 
-/// All times in which the scenario expects interruptions.
-pub fn expected_interruptions(
+/// Returns all windows in which the scenario expects outages.
+pub fn expected_outages(
     plan: &Plan,
     firings: &StepFirings,
     end: Instant,
-) -> Vec<ExpectedInterruption> {
-    let expected = plan.expectations.outages.iter().map(|one| Expected::new(one, plan, firings));
-    let interruptions = expected.flat_map(|expected| {
+) -> Vec<ExpectedOutageWindow> {
+    let expected =
+        plan.expectations.outages.iter().map(|entry| Expected::new(entry, plan, firings));
+    let outages = expected.flat_map(|expected| {
         let Expected { outage, services, opens, closes } = expected;
         let windows = opens.into_iter().enumerate().map(|(round, (from, last))| {
             let longest = outage.lasts.max.map_or(end, |max| last + max);
@@ -81,59 +83,62 @@ pub fn expected_interruptions(
         let windows: Vec<_> = windows.collect();
         services.into_iter().flat_map(move |service| {
             let name =
-                move |&(from, to)| ExpectedInterruption { service: service.clone(), from, to };
+                move |&(from, to)| ExpectedOutageWindow { service: service.clone(), from, to };
             windows.iter().map(name).collect::<Vec<_>>()
         })
     });
-    interruptions.collect()
+    outages.collect()
 }
 
-/// The clients that are waiting for too long now or have exited with an error, by name, each with
-/// its service (`produce(p1)`).
-pub fn interrupted_now<'v>(view: &ClusterView<'v>) -> Vec<(&'v str, String)> {
+/// Returns the clients that currently have an overdue operation or have exited with an error, as
+/// pairs of client name and service name, such as `produce(p1)`.
+pub fn unavailable_now<'v>(view: &ClusterView<'v>) -> Vec<(&'v str, String)> {
     let history = &view.deployment.history;
     let mut services = services(view.plan, &view.deployment.clients);
-    services.retain(|one| {
-        let mut waits = history.open_waits(one.node, one.service).into_iter();
+    services.retain(|entry| {
+        let mut waits = history.open_waits(entry.node, entry.service).into_iter();
         waits.any(|wait| wait.is_overdue(history.now))
     });
-    services.into_iter().map(|one| (view.deployment.world.name_of(one.node), one.name)).collect()
+    services
+        .into_iter()
+        .map(|entry| (view.deployment.world.name_of(entry.node), entry.name))
+        .collect()
 }
 
-/// The interruptions of a run that has ended.
+/// The client outages of a finished run.
 #[derive(Debug, Default)]
-pub struct JudgedOutages {
+pub struct EvaluatedOutages {
     pub outages: Vec<Outage>,
-    /// Their beginnings and ends.
+    /// The timeline entries for the start and end of each outage.
     pub timeline: Vec<TimelineEntry>,
-    /// The result of each outage that must happen, or whose length is limited.
+    /// The result for each expected outage that must occur or has a limited duration.
     pub expectations: Vec<Expectation>,
-    /// Clients that never succeeded, which fails every scenario.
-    pub never_worked: Vec<(Instant, CheckFailure)>,
-    /// Interruptions that the scenario does not expect, and expected ones that did not happen.
-    pub unexpected: Vec<(Instant, CheckFailure)>,
+    /// Failures for clients that never succeeded. These fail any scenario.
+    pub never_worked: Vec<(Instant, InvariantFailure)>,
+    /// Failures for unexpected outages, and for expected outages that did not occur.
+    pub unexpected: Vec<(Instant, InvariantFailure)>,
 }
 
-pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
+pub fn evaluate(view: &ClusterView<'_>) -> EvaluatedOutages {
     let ClusterView { plan, deployment, firings } = *view;
     let history = &deployment.history;
-    let mut judged = JudgedOutages::default();
+    let mut evaluated = EvaluatedOutages::default();
     let expected: Vec<_> =
-        plan.expectations.outages.iter().map(|one| Expected::new(one, plan, firings)).collect();
+        plan.expectations.outages.iter().map(|entry| Expected::new(entry, plan, firings)).collect();
     let mut matched = vec![Vec::new(); expected.len()];
     for service in services(plan, &deployment.clients) {
         let ClientService { name, node, .. } = &service;
         let has_worked =
-            history.wait_log(*node, service.service).is_some_and(|it| it.has_ever_worked());
-        for interruption in history.interruptions(*node, service.service) {
-            let from = interruption.from;
-            let to = interruption.to.map(|to| to.at);
-            let mut candidates = expected.iter().enumerate().filter(|(_, one)| one.names(name));
-            let found = candidates.clone().find(|(_, one)| one.matches(from, to, history.now));
-            if let Some((index, one)) = found {
+            history.wait_log(*node, service.service).is_some_and(|log| log.has_ever_worked());
+        for observed in history.outages(*node, service.service) {
+            let from = observed.from;
+            let to = observed.to.map(|to| to.at);
+            let mut candidates = expected.iter().enumerate().filter(|(_, entry)| entry.names(name));
+            let found = candidates.clone().find(|(_, entry)| entry.matches(from, to, history.now));
+            if let Some((index, entry)) = found {
                 let is_open = to.is_none()
-                    && one.outage.lasts.max.is_some()
-                    && one.outage.closes != OutageEnd::Never;
+                    && entry.outage.lasts.max.is_some()
+                    && entry.outage.closes != OutageEnd::Never;
                 let status = if is_open { NotEvaluated } else { Held };
                 matched[index].push((name.clone(), status));
             } else if !has_worked && to.is_none() {
@@ -143,94 +148,99 @@ pub fn judge(view: &ClusterView<'_>) -> JudgedOutages {
                 let error = error.unwrap_or_default();
                 let reason = format!("never-succeeded{error}");
                 let message = message!("never-succeeded", "{name} never succeeded{@error}");
-                judged.never_worked.push((from, failure(reason, message)));
+                evaluated.never_worked.push((from, failure(reason, message)));
             } else if plan.expectations.are_given {
-                let near = candidates.find(|(_, one)| one.opens_at(from, to));
+                let near = candidates.find(|(_, entry)| entry.opens_at(from, to));
                 if let Some((index, _)) = near {
-                    // The expected outage with other times is one failure, not two.
+                    // An expected outage that occurs at the wrong time counts as one failure, not
+                    // two.
                     matched[index].push((name.clone(), Violated));
                 }
                 let (reason, why) = match near {
-                    Some((_, one)) => (
+                    Some((_, entry)) => (
                         "other-times",
-                        message!("outage-expected", "expected: {outage}", outage = one.describe()),
+                        message!(
+                            "outage-expected",
+                            "but the scenario expects an outage that {outage}",
+                            outage = entry.describe()
+                        ),
                     ),
                     None => (
                         "unexpected",
-                        message!("outage-unexpected", "not expected by the scenario"),
+                        message!("outage-unexpected", "which the scenario does not expect"),
                     ),
                 };
                 let message = match to {
                     Some(to) => message!(
                         "outage-violation",
-                        "{name} had an outage from {from} to {to}: {@why}"
+                        "{name} had an outage from {from} to {to}, {@why}"
                     ),
                     None => message!(
                         "lasting-outage-violation",
-                        "{name} had an outage from {from} to the end: {@why}"
+                        "{name} had an outage from {from} until the end of the run, {@why}"
                     ),
                 };
                 let lasting = if to.is_none() { " permanent" } else { "" };
                 let reason = format!("{reason} {:?}{lasting}", service.work);
-                judged.unexpected.push((from, failure(reason, message)));
+                evaluated.unexpected.push((from, failure(reason, message)));
             }
             let topic = service.topic.as_ref().and_then(|name| history.kafka.topics.get(&name[..]));
-            let symptom = interruption.symptom(history.now);
+            let symptom = observed.symptom(history.now);
             let mut outage =
                 Outage::new(name.clone(), duration(from.as_micros()), service.work, symptom);
             outage.to = to.map(|to| duration(to.as_micros()));
             outage.topic = service.topic.clone();
             outage.topic_partitions = topic.map_or(0, |topic| topic.assignment.len());
-            outage.partitions = partitions_of(&interruption, history);
-            outage.expected = found.map(|(_, one)| one.describe());
-            judged.timeline.extend(timeline_entries(&outage, &interruption));
-            judged.outages.push(outage);
+            outage.partitions = partitions_of(&observed, history);
+            outage.expected = found.map(|(_, entry)| entry.describe());
+            evaluated.timeline.extend(timeline_entries(&outage, &observed));
+            evaluated.outages.push(outage);
         }
     }
-    for (one, matched) in expected.iter().zip(&matched) {
+    for (entry, matched) in expected.iter().zip(&matched) {
         let has = |status| matched.iter().any(|(_, found)| *found == status);
         let is_missing = |name: &&String| matched.iter().all(|(found, _)| found != *name);
-        let missing: Vec<_> = one.services.iter().filter(is_missing).collect();
+        let missing: Vec<_> = entry.services.iter().filter(is_missing).collect();
         let (status, explanation) = if has(Violated) {
-            (Violated, "it happened with other times")
+            (Violated, "the outage occurred, but with different timing")
         } else if has(NotEvaluated) {
-            (NotEvaluated, "it had not ended when the run did, so its length is unknown")
-        } else if !one.outage.must {
+            (NotEvaluated, "the outage was ongoing when the run ended, so its duration is unknown")
+        } else if !entry.outage.must {
             continue;
         } else if missing.is_empty() {
-            (Held, "it happened")
-        } else if one.opens.last().is_none_or(|(first, _)| *first >= history.now) {
-            (NotEvaluated, "its window never began")
+            (Held, "the outage occurred")
+        } else if entry.opens.last().is_none_or(|(first, _)| *first >= history.now) {
+            (NotEvaluated, "the window never started")
         } else {
             for name in missing {
                 let message = message!(
                     "outage-missing",
-                    "{name} had no outage; expected: {outage}",
-                    outage = one.describe()
+                    "{name} had no outage, but the scenario expects one that {outage}",
+                    outage = entry.describe()
                 );
-                let reason = format!("missing {}", one.outage.work);
-                judged.unexpected.push((history.now, failure(reason, message)));
+                let reason = format!("missing {}", entry.outage.work);
+                evaluated.unexpected.push((history.now, failure(reason, message)));
             }
-            (Violated, "it did not happen")
+            (Violated, "the outage did not occur")
         };
-        let text = format!("outage of {}, {}", one.outage.text, one.describe());
+        let text = format!("outage of {} that {}", entry.outage.text, entry.describe());
         let result =
             Expectation::new(ExpectationKind::Outage, text, status, explanation.to_owned());
-        judged.expectations.push(result);
+        evaluated.expectations.push(result);
     }
-    judged.outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
-    judged.unexpected.sort_by_key(|(at, failure)| (*at, failure.message.to_string()));
-    judged
+    evaluated.outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
+    evaluated.unexpected.sort_by_key(|(at, failure)| (*at, failure.message.to_string()));
+    evaluated
 }
 
-fn failure(reason: String, message: Message) -> CheckFailure {
-    CheckFailure::new(&OUTAGE, FailureReason::named(reason), message)
+fn failure(reason: String, message: Message) -> InvariantFailure {
+    InvariantFailure::new(&OUTAGE, FailureReason::named(reason), message)
 }
 
-/// The partitions for which the client waited, that which it waited for last first.
-fn partitions_of(interruption: &Interruption, history: &History) -> Vec<String> {
+/// Returns the partitions that the client waited for, most recent first.
+fn partitions_of(observed: &ClientOutage, history: &History) -> Vec<String> {
     let mut ends = SortedMap::new();
-    for wait in &interruption.waits {
+    for wait in &observed.waits {
         if let Some(partition) = wait.partition {
             let end = ends.entry(partition).or_insert(Instant::ZERO);
             *end = wait.to.map_or(Instant::NEVER, |to| to.at).max(*end);
@@ -241,29 +251,30 @@ fn partitions_of(interruption: &Interruption, history: &History) -> Vec<String> 
     ends.iter().map(|(index, _)| history.kafka.partitions[*index].name.to_string()).collect()
 }
 
-fn timeline_entries(outage: &Outage, interruption: &Interruption) -> Vec<TimelineEntry> {
+fn timeline_entries(outage: &Outage, observed: &ClientOutage) -> Vec<TimelineEntry> {
     let entry = |at: Instant, step, message| TimelineEntry {
         step,
         partition: outage.partitions.first().cloned(),
         ..TimelineEntry::new(at.as_micros(), TimelineKind::Outage, &outage.operation, message)
     };
     let begins = entry(
-        interruption.from,
+        observed.from,
         0,
         message!(
             "outage-starts",
-            "outage starts: {@symptom}",
+            "becomes unavailable ({@symptom})",
             symptom = symptom_phrase(outage.symptom)
         ),
     );
-    let ends = interruption.to.map(|to| {
-        let length = Duration::from_millis(to.at.duration_since(interruption.from).as_millis());
+    let ends = observed.to.map(|to| {
+        let length = Duration::from_millis(to.at.duration_since(observed.from).as_millis());
         entry(to.at, to.step, message!("outage-ends", "recovers after {length}"))
     });
     [begins].into_iter().chain(ends).collect()
 }
 
-/// An expected outage with its windows: one for each execution of the step they are relative to.
+/// An expected outage and its windows, one for each execution of the step that they are relative
+/// to.
 struct Expected<'a> {
     outage: &'a ExpectedOutage,
     services: Vec<String>,
@@ -283,16 +294,16 @@ impl<'a> Expected<'a> {
     }
 
     fn names(&self, service: &str) -> bool {
-        self.services.iter().any(|one| one == service)
+        self.services.iter().any(|entry| entry == service)
     }
 
-    /// Whether an interruption begins in one of the windows.
+    /// Returns `true` if an outage starts within one of the windows.
     fn opens_at(&self, from: Instant, to: Option<Instant>) -> bool {
         self.opens.iter().any(|&(first, last)| {
-            // An operation that was already pending at the start of the window was requested just
-            // before it.
+            // An outage also matches if its operation was requested just before the window and was
+            // still pending when the window started.
             let was_pending = from < first
-                && first.duration_since(from) <= INTERRUPTION_MIN
+                && first.duration_since(from) <= OUTAGE_MIN
                 && to.is_none_or(|to| first < to);
             was_pending || (first..=last).contains(&from)
         })
@@ -314,17 +325,54 @@ impl<'a> Expected<'a> {
             && lasts.max.is_none_or(|max| length <= max)
     }
 
-    /// Describes the expectation in the keywords of the scenario language.
+    /// Describes the expected timing as a verb phrase, such as "starts at 5s and never ends".
     fn describe(&self) -> String {
         let ExpectedOutage { opens, closes, lasts, .. } = self.outage;
         let closes = match closes {
             OutageEnd::Anytime => String::new(),
-            OutageEnd::Within(window) => format!(", ends {window}"),
-            OutageEnd::Never => ", never ends".to_owned(),
+            OutageEnd::Within(window) => format!(" and ends {}", describe_window(&window.value)),
+            OutageEnd::Never => " and never ends".to_owned(),
         };
-        let is_limited = lasts.min.is_some() || lasts.max.is_some();
-        let lasts = if is_limited { format!(", lasts {lasts}") } else { String::new() };
-        format!("begins {opens}{closes}{lasts}")
+        let lasts = match (lasts.min, lasts.max) {
+            (None, None) => String::new(),
+            (Some(min), None) => format!(", lasting at least {min}"),
+            (None, Some(max)) => format!(", lasting at most {max}"),
+            (Some(min), Some(max)) => format!(", lasting {min} to {max}"),
+        };
+        format!("starts {}{closes}{lasts}", describe_window(&opens.value))
+    }
+}
+
+/// Describes a window in words, such as "4s to 10s after step `down`".
+fn describe_window(window: &Window) -> String {
+    let Window { from, to } = window;
+    let span = |point: &TimePoint| Duration::from_micros(point.offset.unsigned_abs());
+    let words = |point: &TimePoint| {
+        let anchor = match &point.anchor {
+            Anchor::Start if point.offset >= 0 => return span(point).to_string(),
+            Anchor::Start => "the start of the run".to_owned(),
+            Anchor::End => "the end of the run".to_owned(),
+            Anchor::Step(step) => format!("step `{step}`"),
+        };
+        match point.offset {
+            0 => anchor,
+            1.. => format!("{} after {anchor}", span(point)),
+            _ => format!("{} before {anchor}", span(point)),
+        }
+    };
+    let follows_one_step =
+        matches!((&from.anchor, &to.anchor), (Anchor::Step(a), Anchor::Step(b)) if a == b);
+    if *window == Window::WHOLE_RUN {
+        "at any time".to_owned()
+    } else if from == to {
+        let is_relative = from.offset != 0 && !matches!(from.anchor, Anchor::Start);
+        if is_relative { words(from) } else { format!("at {}", words(from)) }
+    } else if *from == TimePoint::START {
+        format!("no later than {}", words(to))
+    } else if follows_one_step && from.offset >= 0 {
+        format!("{} to {}", span(from), words(to))
+    } else {
+        format!("between {} and {}", words(from), words(to))
     }
 }
 

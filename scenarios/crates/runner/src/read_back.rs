@@ -1,15 +1,16 @@
-//! The read-back at the end of a run: a client reads everything through the protocol, and the
-//! checks from outside compare it with what was asked and answered.
+//! The read-back at the end of a run: a client reads the cluster's entire contents through the
+//! Kafka protocol, and the black-box invariants compare the result with all earlier requests and
+//! responses.
 //!
-//! The world goes on for that, without further steps and without other checks. Nothing of it enters
-//! the fingerprint, the timeline or the history of the run.
+//! The simulation continues during the read-back, but executes no further steps and evaluates no
+//! other invariants. The read-back does not affect the run's fingerprint, timeline or history.
 
 use history::{NodeEvent, WorldQuery};
-use invariants::{Anomaly, CheckFailure, CheckSet, KnownCauses, OutdatedAnswer};
+use invariants::{Anomaly, InvariantFailure, InvariantSet, KnownCauses, StaleResponse};
 use kafka_client::cluster_contents::Visibility;
 use kafka_client::event::KafkaClientEvent;
 use machine::{Duration, Instant};
-use report::run::{InconclusiveKind, InconclusiveReason, Suspension};
+use report::run::{ExemptPeriod, InconclusiveKind, InconclusiveReason};
 use report::time::duration;
 use scenario::plan::Plan;
 use world::{Fault, NodeId, Output};
@@ -18,62 +19,71 @@ use crate::cluster_view::SimWorldQuery;
 use crate::deploy::Deployment;
 use crate::run_log::{Attribution, RunLog, panic_failure};
 
-/// The pause before everything is read again, if a broker seems to be behind or has not answered.
+/// The delay before the read-back is retried because a broker appears to lag or did not respond.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
-/// `transaction.max.timeout.ms`, and time for the coordinator to notice.
+/// `transaction.max.timeout.ms`, plus time for the coordinator to detect the timeout.
 const TRANSACTION_TIME_MAX: Duration = Duration::from_secs(16 * 60);
 
-/// What a read-back in progress works on.
+/// The state used by a read-back in progress.
 pub(crate) struct ReadBack<'a> {
     pub plan: &'a Plan,
     pub deployment: &'a mut Deployment,
-    pub checks: &'a mut CheckSet,
+    pub invariants: &'a mut InvariantSet,
     pub known: &'a mut KnownCauses,
     pub log: &'a mut RunLog,
 }
 
 impl ReadBack<'_> {
-    /// Advances the world and the history until everything is read, and returns the failures.
-    pub fn run(mut self, client: NodeId) -> Vec<CheckFailure> {
+    /// Advances the simulation and updates the history until everything is read, and returns the
+    /// failures.
+    pub fn run(mut self, client: NodeId) -> Vec<InvariantFailure> {
         let end = self.now();
         let mut failures = Vec::new();
         let mut found = self.read_once(client);
         let limits = &self.deployment.history.kafka.limits;
         let failover_time = limits.max_failover_time();
         let limit = failover_time + limits.socket_timeout;
-        while self.goes_on(&mut found, &mut failures)
+        while self.should_continue(&mut found, &mut failures)
             && (self.may_read_more() && self.now() <= end + failover_time
                 || self.has_open_results() && self.now() <= end + TRANSACTION_TIME_MAX)
         {
             found = self.read_again(client);
         }
-        let mut outdated = self.checks.take_outdated_answers();
-        while self.goes_on(&mut found, &mut failures) && !outdated.is_empty() {
+        let mut outdated = self.invariants.take_stale_responses();
+        while self.should_continue(&mut found, &mut failures) && !outdated.is_empty() {
             let history = &self.deployment.history;
             let world = SimWorldQuery(&self.deployment.world);
-            let stable = self.checks.read_brokers_stable_for(history, &world);
+            let stable = self.invariants.read_brokers_stable_for(history, &world);
             if self.now() > end + limit {
                 let outdated = outdated.into_iter().map(|answer| answer.failure);
                 if stable > Some(limit) {
                     failures.extend(outdated);
                 } else {
-                    self.log.undecided_checks.extend(outdated.map(|failure| failure.check.name));
+                    self.log
+                        .undecided_invariants
+                        .extend(outdated.map(|failure| failure.invariant.name));
                 }
                 break;
             }
             found = self.read_again(client);
-            let earlier = std::mem::replace(&mut outdated, self.checks.take_outdated_answers());
-            outdated.retain(|answer: &OutdatedAnswer| earlier.iter().any(|it| it.is_like(answer)));
+            let earlier = std::mem::replace(&mut outdated, self.invariants.take_stale_responses());
+            outdated
+                .retain(|answer: &StaleResponse| earlier.iter().any(|other| other.is_like(answer)));
         }
         failures
     }
 
-    /// Moves the new ones of `found` to `failures`. Returns whether the run can still pass: a
-    /// scenario may accept a known issue, which must not hide what a later attempt would show.
-    fn goes_on(&self, found: &mut Vec<CheckFailure>, failures: &mut Vec<CheckFailure>) -> bool {
+    /// Moves the new failures from `found` to `failures`. Returns `true` if the run can still pass.
+    /// A scenario may accept a known issue, and that issue must not hide what a later attempt would
+    /// find.
+    fn should_continue(
+        &self,
+        found: &mut Vec<InvariantFailure>,
+        failures: &mut Vec<InvariantFailure>,
+    ) -> bool {
         found.retain(|failure| !failures.contains(failure));
         failures.append(found);
-        failures.iter().all(|CheckFailure { anomaly, subjects, .. }| {
+        failures.iter().all(|InvariantFailure { anomaly, subjects, .. }| {
             Attribution::find(anomaly.as_ref(), subjects, self.known, self.deployment).is_some()
         })
     }
@@ -82,7 +92,8 @@ impl ReadBack<'_> {
         self.deployment.world.now()
     }
 
-    /// Whether something was not read, and a broker runs that could take it over.
+    /// Returns `true` if a partition has not been read yet and a running broker could become its
+    /// leader.
     fn may_read_more(&self) -> bool {
         let Deployment { world, brokers, history, .. } = &*self.deployment;
         let Some(unread) = &self.log.unread else {
@@ -90,7 +101,7 @@ impl ReadBack<'_> {
         };
         let kafka = &history.kafka;
         let mut partitions =
-            unread.iter().filter_map(|it| kafka.find_partition(&it.topic, it.partition));
+            unread.iter().filter_map(|name| kafka.find_partition(&name.topic, name.partition));
         partitions.any(|partition| {
             let mut electable = partition.isr.iter().chain(&partition.elr);
             electable.any(|broker| world.is_up(kafka.broker(*broker).node))
@@ -103,27 +114,32 @@ impl ReadBack<'_> {
         batches.any(|batch| batch.visibility == Visibility::Unstable)
     }
 
-    fn read_again(&mut self, client: NodeId) -> Vec<CheckFailure> {
+    fn read_again(&mut self, client: NodeId) -> Vec<InvariantFailure> {
         let mut failures = self.advance_unobserved(self.now() + RETRY_INTERVAL, None);
         failures.extend(self.read_once(client));
         failures
     }
 
-    fn read_once(&mut self, client: NodeId) -> Vec<CheckFailure> {
+    fn read_once(&mut self, client: NodeId) -> Vec<InvariantFailure> {
         self.deployment.world.apply(&Fault::Restart { node: client });
         self.advance_unobserved(Instant::NEVER, Some(client))
     }
 
-    /// Lets the world go on until a time, or until this client exits.
-    fn advance_unobserved(&mut self, until: Instant, client: Option<NodeId>) -> Vec<CheckFailure> {
-        let Self { plan, deployment, checks, known, log } = self;
+    /// Advances the simulation until `until`, or until `client` exits.
+    fn advance_unobserved(
+        &mut self,
+        until: Instant,
+        client: Option<NodeId>,
+    ) -> Vec<InvariantFailure> {
+        let Self { plan, deployment, invariants, known, log } = self;
         let world = &mut deployment.world;
         let history = &mut deployment.history;
         let mut failures = Vec::new();
         while let Some(step) = world.step_until(until) {
             let node = step.node;
             let at = step.at;
-            let has_exited = step.outputs.iter().any(|it| matches!(it, Output::Exited { .. }));
+            let has_exited =
+                step.outputs.iter().any(|output| matches!(output, Output::Exited { .. }));
             if let Some(panic) = step.panicked.clone() {
                 return vec![panic_failure(world.name_of(node), &panic)];
             }
@@ -134,14 +150,16 @@ impl ReadBack<'_> {
                 known.on_event(node, event, history);
                 let NodeEvent::KafkaClient(event) = event else { continue };
                 let found =
-                    checks.on_kafka_client_event(node, event, history, &SimWorldQuery(world));
+                    invariants.on_kafka_client_event(node, event, history, &SimWorldQuery(world));
                 if let KafkaClientEvent::ReadBack(contents) = event {
                     failures.extend(found);
                     log.read_back = Some(contents.to_string());
-                    for topic in plan.application.iter().flat_map(|it| it.topics()) {
+                    for topic in
+                        plan.application.iter().flat_map(|application| application.topics())
+                    {
                         let own = contents.logs.iter().filter(|(name, _)| *name.topic == *topic);
                         log.application_logs
-                            .extend(own.map(|(name, it)| (name.clone(), it.clone())));
+                            .extend(own.map(|(name, fetched)| (name.clone(), fetched.clone())));
                     }
                     if !contents.is_empty() {
                         let unread = log.unread.get_or_insert_with(|| contents.unread_partitions());
@@ -162,8 +180,8 @@ impl ReadBack<'_> {
     }
 }
 
-/// The reason why the run is inconclusive, if the read-back has missed something that a healthy
-/// broker should have served. `deployment` is as the read-back has left it.
+/// Returns an inconclusive reason if the read-back missed data that a healthy broker should have
+/// served. `deployment` is the state after the read-back.
 pub(crate) fn unexplained_gap(
     client: NodeId,
     deployment: &Deployment,
@@ -185,7 +203,10 @@ pub(crate) fn unexplained_gap(
     let message = match &log.unread {
         None => {
             let broker = kafka.brokers.iter().find(|broker| can_serve(broker.node))?;
-            format!("no broker answered the final read-back, although {} is healthy", broker.name)
+            format!(
+                "no broker responded to the final read-back, although {} is healthy",
+                broker.name
+            )
         }
         Some(unread) => unread.iter().find_map(|name| {
             let partition = kafka.find_partition(&name.topic, name.partition)?;
@@ -205,35 +226,49 @@ pub(crate) fn unexplained_gap(
     Some(InconclusiveKind::ReadBackFailed.with(message))
 }
 
-/// What the read-back could not evaluate. `deployment` is as the read-back has left it.
-pub(crate) fn suspensions(log: &RunLog, deployment: &Deployment, end: Instant) -> Vec<Suspension> {
-    const OF_LOGS: [&str; 3] =
+/// Returns the parts that the read-back could not evaluate. `deployment` is the state after the
+/// read-back.
+pub(crate) fn exempt_periods(
+    log: &RunLog,
+    deployment: &Deployment,
+    end: Instant,
+) -> Vec<ExemptPeriod> {
+    const LOG_INVARIANTS: [&str; 3] =
         ["log-has-what-was-written", "compaction-keeps-latest", "exactly-once"];
-    const OF_GROUPS: [&str; 1] = ["group-offsets-as-committed"];
-    let not_read = |subject: Option<String>, checks: &[&'static str]| {
-        let reason = "it could not be read back after the run";
-        let mut suspension =
-            Suspension::new("not-read-back", reason, duration(end.as_micros()), checks.to_vec());
-        suspension.subject = subject;
-        suspension
+    const GROUP_INVARIANTS: [&str; 1] = ["group-offsets-as-committed"];
+    let not_read = |subject: Option<String>, invariants: &[&'static str]| {
+        let reason = "the data could not be read back after the run";
+        let mut exempt_period = ExemptPeriod::new(
+            "not-read-back",
+            reason,
+            duration(end.as_micros()),
+            invariants.to_vec(),
+        );
+        exempt_period.subject = subject;
+        exempt_period
     };
     let Some(partitions) = &log.unread else {
-        return vec![not_read(None, &[&OF_LOGS[..], &OF_GROUPS].concat())];
+        return vec![not_read(None, &[&LOG_INVARIANTS[..], &GROUP_INVARIANTS].concat())];
     };
     let mut all: Vec<_> =
-        partitions.iter().map(|name| not_read(Some(name.to_string()), &OF_LOGS)).collect();
+        partitions.iter().map(|name| not_read(Some(name.to_string()), &LOG_INVARIANTS)).collect();
     let kafka = &deployment.history.kafka;
     let is_up = |leader| deployment.world.is_up(kafka.broker(leader).node);
     for group in kafka.readers.iter().filter(|reader| reader.is_group) {
         let stored_in = kafka.offsets_partition(&group.name);
         if stored_in.is_some_and(|partition| !partition.confirmed_leader.is_some_and(is_up)) {
-            all.push(not_read(Some(group.name.to_string()), &OF_GROUPS));
+            all.push(not_read(Some(group.name.to_string()), &GROUP_INVARIANTS));
         }
     }
-    if !log.undecided_checks.is_empty() {
-        let reason = "a broker with a fault took part in the read-back, and may only be behind";
-        let checks = log.undecided_checks.iter().copied().collect();
-        all.push(Suspension::new("outdated-response", reason, duration(end.as_micros()), checks));
+    if !log.undecided_invariants.is_empty() {
+        let reason = "a faulted broker responded to the read-back, so the response may be stale";
+        let invariants = log.undecided_invariants.iter().copied().collect();
+        all.push(ExemptPeriod::new(
+            "outdated-response",
+            reason,
+            duration(end.as_micros()),
+            invariants,
+        ));
     }
     all
 }

@@ -1,14 +1,15 @@
-//! A run whose nodes are processes of real Kafka.
+//! A run whose nodes are real Kafka processes.
 //!
-//! The runner executes the plan as usual, in a world whose nodes do nothing. The caller moves its
-//! time with the wall clock, applies its faults to the real processes, and reports what these do.
-//! So steps, selectors, expectations and interruptions mean the same as in a simulation.
+//! The runner executes the plan as usual, but with placeholder nodes. The caller advances the run
+//! in step with the wall clock, applies the resulting faults to the real processes, and reports
+//! their events. Steps, selectors, expectations and outages therefore have the same meaning as in a
+//! simulation.
 
 use std::sync::Arc;
 
 use cluster::Cluster;
 use history::NodeEvent;
-use invariants::OutdatedAnswer;
+use invariants::StaleResponse;
 use kafka_client::event::KafkaClientEvent;
 use machine::Instant;
 use report::run::Run;
@@ -26,7 +27,7 @@ pub struct RealRun<'w> {
 }
 
 impl<'w> RealRun<'w> {
-    /// The real servers have started when its time is 0.
+    /// Creates a run. The real servers must have started by time 0.
     pub fn new(plan: &Plan, cluster: &Cluster, observer: RunObserver<'w>) -> Self {
         let mut runner = Runner::new(Arc::new(plan.clone()), cluster, observer, Processes::Real);
         runner.deployment.history.kafka.begin_real_run();
@@ -47,7 +48,8 @@ impl<'w> RealRun<'w> {
         self.is_over
     }
 
-    /// Executes all that is due until then. An earlier time than the last one counts as that.
+    /// Executes everything that is due up to `at`. A time in the past is treated as the current
+    /// time.
     pub fn advance_to(&mut self, at: Instant) {
         let end = self.runner.end_time();
         let at = at.clamp(self.runner.now(), end);
@@ -65,7 +67,7 @@ impl<'w> RealRun<'w> {
         }
     }
 
-    /// The faults since the last call. They include the starts of clients and tools.
+    /// Returns the faults since the last call, including the starts of clients and admin tools.
     pub fn take_faults(&mut self) -> Vec<Fault> {
         self.runner.real_faults.replace(Vec::new()).expect("this is a real run")
     }
@@ -76,28 +78,28 @@ impl<'w> RealRun<'w> {
         self.runner.evaluate(now);
     }
 
-    /// Tells only the checks from outside what a client has done, because its process or the run
-    /// has ended since.
+    /// Reports a client event to the black-box invariants only. Used if the client's process or the
+    /// run has already ended.
     pub fn report_late(&mut self, node: NodeId, event: &KafkaClientEvent) {
         let Runner { evaluator, deployment, .. } = &mut self.runner;
         let world = SimWorldQuery(&deployment.world);
         let failures =
-            evaluator.checks.on_kafka_client_event(node, event, &deployment.history, &world);
+            evaluator.invariants.on_kafka_client_event(node, event, &deployment.history, &world);
         self.runner.add_failures(failures, self.runner.now(), false);
     }
 
-    /// What the last read-back has found that a broker which is behind could have answered.
-    pub fn take_outdated_answers(&mut self) -> Vec<OutdatedAnswer> {
-        self.runner.evaluator.checks.take_outdated_answers()
+    /// Returns the violations from the last read-back that a lagging broker could explain.
+    pub fn take_stale_responses(&mut self) -> Vec<StaleResponse> {
+        self.runner.evaluator.invariants.take_stale_responses()
     }
 
-    /// These answers were repeated. They are violations if the brokers that gave them are healthy
-    /// and connected; otherwise their messages are returned.
-    pub fn judge_outdated_answers(&mut self, answers: Vec<OutdatedAnswer>) -> Vec<String> {
+    /// Evaluates stale responses that persisted across retries. They are violations if the
+    /// responding brokers are healthy and connected; otherwise their messages are returned.
+    pub fn evaluate_stale_responses(&mut self, answers: Vec<StaleResponse>) -> Vec<String> {
         let Runner { evaluator, deployment, .. } = &mut self.runner;
         let world = SimWorldQuery(&deployment.world);
         let failures = answers.into_iter().map(|answer| answer.failure);
-        if evaluator.checks.read_brokers_stable_for(&deployment.history, &world).is_none() {
+        if evaluator.invariants.read_brokers_stable_for(&deployment.history, &world).is_none() {
             return failures.map(|failure| failure.message.to_string()).collect();
         }
         self.runner.add_failures(failures.collect(), self.runner.now(), false);
@@ -116,7 +118,7 @@ impl<'w> RealRun<'w> {
         self.runner.deployment.add_final_read_back()
     }
 
-    /// Judges the run. What was read back must have been reported.
+    /// Evaluates the run. The read-back must already have been reported.
     pub fn finish(self) -> (Run, Deployment) {
         self.runner.finish(FinalReadBack::Skip)
     }

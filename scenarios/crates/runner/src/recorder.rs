@@ -7,7 +7,7 @@ use cluster::Cluster;
 use history::{History, NodeEvent};
 use locales::Message;
 use machine::{Duration, Instant};
-use report::story::Story;
+use report::recording::Recording;
 use report::timeline::Timeline;
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
@@ -16,7 +16,7 @@ use world::{Fault, NodeId, Trace, World};
 use crate::cluster_view::ClusterView;
 use crate::deploy::{Deployment, Node};
 use crate::outages;
-use crate::story_recorder::StoryRecorder;
+use crate::recording_builder::RecordingBuilder;
 use crate::traffic::{TrafficRecorder, TrafficWindow};
 
 /// How often progress is reported, in simulated time.
@@ -33,19 +33,19 @@ pub struct RunObserver<'a> {
     pub on_event: Option<&'a mut EventListener<'a>>,
     /// The command that reproduces this run.
     pub reproduce_command: String,
-    /// Whether to record [`report::run::Run::story`], for a report as a web page.
-    pub records_story: bool,
-    /// The time in which the story also has the messages and timeouts.
+    /// Whether to build [`report::run::Run::recording`], which the HTML report needs.
+    pub builds_recording: bool,
+    /// The window in which the recording also captures network messages and timeouts.
     pub traffic: Option<TrafficWindow>,
 }
 
-/// Called with the name of a node, its event, and the history that includes it.
+/// A callback that receives a node's name, its event, and the history with that event applied.
 pub type EventListener<'a> = dyn FnMut(&str, &NodeEvent, &History) + 'a;
 
-/// Produces the outputs that a [`RunObserver`] asks for.
+/// Produces the outputs that a [`RunObserver`] requests.
 pub(crate) struct Recorder<'w> {
     observer: RunObserver<'w>,
-    story: Option<StoryRecorder>,
+    recording: Option<RecordingBuilder>,
     traffic: Option<Box<TrafficRecorder>>,
     trace: Option<Trace<Vec<u8>>>,
     next_progress_at: Instant,
@@ -62,14 +62,16 @@ impl<'w> Recorder<'w> {
             || Trace::new(Vec::new(), plan.seed).expect("writing to memory cannot fail");
         Self {
             trace: observer.trace.is_some().then(new_trace),
-            story: observer.records_story.then(|| StoryRecorder::new(plan, cluster, deployment)),
+            recording: observer
+                .builds_recording
+                .then(|| RecordingBuilder::new(plan, cluster, deployment)),
             traffic: observer.traffic.map(|window| Box::new(TrafficRecorder::new(window))),
             next_progress_at: Instant::ZERO,
             observer,
         }
     }
 
-    /// Whether [`Self::record_io`] must be called for every step of the world.
+    /// Whether [`Self::record_io`] must be called for every simulation step.
     #[inline]
     pub fn records_io(&self) -> bool {
         self.trace.is_some() || self.traffic.is_some()
@@ -107,22 +109,22 @@ impl<'w> Recorder<'w> {
         event: &NodeEvent,
         deployment: &Deployment,
     ) {
-        if let Some(story) = &mut self.story {
-            story.on_event(at, node, event, &deployment.history, &deployment.world);
+        if let Some(recording) = &mut self.recording {
+            recording.on_event(at, node, event, &deployment.history, &deployment.world);
         }
     }
 
     /// Samples the state of the cluster, if the traffic recording needs a sample now.
     #[inline]
     pub fn sample(&mut self, at: Instant, history: &History) {
-        if let (Some(story), Some(traffic)) = (&mut self.story, &mut self.traffic)
+        if let (Some(recording), Some(traffic)) = (&mut self.recording, &mut self.traffic)
             && traffic.takes_sample(at)
         {
-            story.sample(at, history);
+            recording.sample(at, history);
         }
     }
 
-    /// A step of the plan has been executed.
+    /// Records that a step of the plan was executed.
     pub fn on_step(
         &mut self,
         now: Instant,
@@ -131,8 +133,8 @@ impl<'w> Recorder<'w> {
         kind: &ActionKind,
         nodes: &[String],
     ) {
-        if let Some(story) = &mut self.story {
-            story.on_step(now, id, text, kind, nodes);
+        if let Some(recording) = &mut self.recording {
+            recording.on_step(now, id, text, kind, nodes);
         }
     }
 
@@ -142,10 +144,10 @@ impl<'w> Recorder<'w> {
         }
     }
 
-    /// `fault` is `None` if a process has exited by itself.
+    /// Records the state after a fault. `fault` is `None` if a process exited on its own.
     pub fn after_fault(&mut self, now: Instant, fault: Option<&Fault>, deployment: &Deployment) {
-        if let Some(story) = &mut self.story {
-            story.on_fault(now, fault, &deployment.history, &deployment.world);
+        if let Some(recording) = &mut self.recording {
+            recording.on_fault(now, fault, &deployment.history, &deployment.world);
         }
     }
 
@@ -170,17 +172,17 @@ impl<'w> Recorder<'w> {
         out.write_all(&trace.into_inner().expect("writing to memory cannot fail"))
     }
 
-    pub fn finish_story(
+    pub fn finish_recording(
         &mut self,
         end: Instant,
         view: &ClusterView<'_>,
         timeline: &Timeline,
-    ) -> Option<Box<Story>> {
-        let story = self.story.take()?;
-        let expected = outages::expected_interruptions(view.plan, view.firings, end);
-        let mut story = story.finish(end, &view.deployment.history, expected, timeline);
-        story.traffic = self.traffic.take().map(|traffic| traffic.finish(end, view.deployment));
-        Some(Box::new(story))
+    ) -> Option<Box<Recording>> {
+        let recording = self.recording.take()?;
+        let expected = outages::expected_outages(view.plan, view.firings, end);
+        let mut recording = recording.finish(end, &view.deployment.history, expected, timeline);
+        recording.traffic = self.traffic.take().map(|traffic| traffic.finish(end, view.deployment));
+        Some(Box::new(recording))
     }
 
     pub fn into_reproduce_command(self) -> String {

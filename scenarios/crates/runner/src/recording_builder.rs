@@ -1,5 +1,5 @@
-//! Records the story of a run while it goes on: the states of all nodes and partitions whenever
-//! they change, and logs and counts at common moments.
+//! Builds the recording of a run as it progresses: node and partition states whenever they change,
+//! and log offsets and counters at shared sample times.
 
 use broker::event::BrokerEvent;
 use cluster::Cluster;
@@ -11,10 +11,10 @@ use kafka_wire::id::{BrokerId, TopicPartition, TransactionResult};
 use kraft::raft::RaftRole;
 use locales::Message;
 use machine::{Duration, Instant, SortedMap};
-use report::story::{
+use report::recording::{
     Broker, BrokerState, Client, ClientState, Cut, Destination, Ensemble, EnsembleState, Events,
-    Loss, Marker, Partition, PartitionState, Replica, STORY_VERSION, Server, ServerState, Step,
-    StepKind, Story, Track, Truncation,
+    Loss, Marker, Partition, PartitionState, RECORDING_VERSION, Recording, Replica, Server,
+    ServerState, Step, StepKind, Track, Truncation,
 };
 use report::timeline::Timeline;
 use scenario::action::{ActionKind, DiskAction};
@@ -24,32 +24,32 @@ use zookeeper::event::ClientCnxnEvent;
 
 use crate::cluster_view::{SimWorldQuery, active_controller};
 use crate::deploy::{Deployment, Node};
-use crate::outages::ExpectedInterruption;
+use crate::outages::ExpectedOutageWindow;
 
-/// How many samples of the logs a run has, not counting elections and truncations.
+/// The number of regular log samples per run, excluding those taken at elections and truncations.
 const SAMPLES: u64 = 400;
-/// A run with more changes than this is only sampled at regular intervals.
+/// After this many samples, a run is sampled only at regular intervals.
 const SAMPLES_MAX: usize = 4_000;
 
-pub(crate) struct StoryRecorder {
-    story: Story,
+pub(crate) struct RecordingBuilder {
+    recording: Recording,
     roles: Vec<NodeRole>,
-    /// On KRaft, the nodes of [`Story::servers`].
+    /// The KRaft controller nodes in [`Recording::servers`].
     controllers: Vec<NodeId>,
     clients: Vec<NodeId>,
     /// The offset up to which each replica has acknowledged records, by partition and replica.
     acknowledged: SortedMap<(usize, usize), i64>,
-    /// The places in [`Client::sends`], by client.
+    /// Indices into [`Client::sends`], keyed by client and partition.
     destinations: SortedMap<(usize, TopicPartition), usize>,
     sample_interval: Duration,
     next_sample_at: Instant,
     /// The length of [`history::KafkaState::registration_history`].
     registrations: usize,
-    /// What each of [`Story::steps`] does.
+    /// The action of each entry in [`Recording::steps`].
     actions: Vec<ActionKind>,
 }
 
-/// What a node is, with its index in the story.
+/// A node's role, with its index in the recording.
 #[derive(Clone, Copy)]
 enum NodeRole {
     Other,
@@ -57,7 +57,7 @@ enum NodeRole {
     Broker(usize),
 }
 
-impl StoryRecorder {
+impl RecordingBuilder {
     pub(crate) fn new(plan: &Plan, cluster: &Cluster, deployment: &Deployment) -> Self {
         let Deployment { world, history, .. } = deployment;
         let mut roles = vec![NodeRole::Other; world.nodes().count()];
@@ -88,14 +88,14 @@ impl StoryRecorder {
         }
         let first_controller = servers.len();
         for node in &controllers {
-            let id = history.raft.replica(*node).map_or(0, |it| it.id.0.unsigned_abs());
+            let id = history.raft.replica(*node).map_or(0, |replica| replica.id.0.unsigned_abs());
             servers.push(server(*node, id.into()));
         }
         let ensemble = |index: usize| {
             let members = history.servers.values().enumerate();
             Ensemble {
                 servers: members
-                    .filter(|(_, one)| one.ensemble == index)
+                    .filter(|(_, server)| server.ensemble == index)
                     .map(|(at, _)| at)
                     .collect(),
                 voters: history.voters(index).len(),
@@ -147,9 +147,9 @@ impl StoryRecorder {
             .nodes_by_zone()
             .into_iter()
             .map(|(zone, nodes)| (zone.to_owned(), nodes.into_iter().map(str::to_owned).collect()));
-        let story = Story {
-            version: STORY_VERSION,
-            about: plan.about.split_whitespace().collect::<Vec<_>>().join(" "),
+        let recording = Recording {
+            version: RECORDING_VERSION,
+            description: plan.description.split_whitespace().collect::<Vec<_>>().join(" "),
             end: 0,
             is_kraft,
             servers,
@@ -166,7 +166,7 @@ impl StoryRecorder {
             traffic: None,
         };
         Self {
-            story,
+            recording,
             roles,
             controllers,
             clients: deployment.clients.clone(),
@@ -179,7 +179,7 @@ impl StoryRecorder {
         }
     }
 
-    /// `state` already includes this event.
+    /// Records an event that has already been applied to `state`.
     pub(crate) fn on_event(
         &mut self,
         now: Instant,
@@ -201,7 +201,7 @@ impl StoryRecorder {
             (NodeEvent::Broker(event), NodeRole::Broker(index)) => {
                 if let BrokerEvent::Session(event) = event {
                     let Broker { connected, session_timeout_ms, .. } =
-                        &mut self.story.brokers[index];
+                        &mut self.recording.brokers[index];
                     match event {
                         ClientCnxnEvent::Connected { timeout_ms, .. } => {
                             connected.set(now.as_micros(), true);
@@ -248,12 +248,12 @@ impl StoryRecorder {
             is_sampled |= self.on_change(now, change, state, world);
         }
         let is_due = now >= self.next_sample_at;
-        if is_due || is_sampled && self.story.samples.len() < SAMPLES_MAX {
+        if is_due || is_sampled && self.recording.samples.len() < SAMPLES_MAX {
             self.sample(now, state);
         }
     }
 
-    /// A fault was applied, or a process has ended.
+    /// Records the state after a fault was applied or a process exited.
     pub(crate) fn on_fault(
         &mut self,
         now: Instant,
@@ -262,7 +262,7 @@ impl StoryRecorder {
         world: &World<Node>,
     ) {
         let at = now.as_micros();
-        let cuts = &mut self.story.cuts;
+        let cuts = &mut self.recording.cuts;
         let is_open = |cut: &&mut Cut| cut.until == u64::MAX;
         match fault {
             Some(Fault::Cut { from: HostId(from), to: HostId(to) }) => {
@@ -281,10 +281,10 @@ impl StoryRecorder {
             }
             _ => {}
         }
-        if self.story.is_kraft || !self.controllers.is_empty() {
+        if self.recording.is_kraft || !self.controllers.is_empty() {
             self.record_controllers(now, state, world);
         }
-        if !self.story.is_kraft {
+        if !self.recording.is_kraft {
             for (index, (node, server)) in state.servers.iter().enumerate() {
                 self.record_server(now, index, *node, server, state, world);
             }
@@ -292,13 +292,13 @@ impl StoryRecorder {
                 self.record_ensemble(now, index, state, world);
             }
         }
-        for index in 0..self.story.brokers.len() {
+        for index in 0..self.recording.brokers.len() {
             self.record_broker(now, index, state, world);
         }
-        for index in 0..self.story.partitions.len() {
+        for index in 0..self.recording.partitions.len() {
             self.record_service(now, index, state, world);
         }
-        for (client, node) in self.story.clients.iter_mut().zip(&self.clients) {
+        for (client, node) in self.recording.clients.iter_mut().zip(&self.clients) {
             let is_dead = world.machine(*node).is_none();
             let state = match world.exit_of(*node) {
                 _ if world.is_up(*node) || world.incarnation(*node) == 0 => ClientState::Running,
@@ -314,7 +314,7 @@ impl StoryRecorder {
         self.sample(now, state);
     }
 
-    /// A step of the scenario was executed.
+    /// Records that a scenario step was executed.
     pub(crate) fn on_step(
         &mut self,
         now: Instant,
@@ -329,9 +329,9 @@ impl StoryRecorder {
         let action = action.clone();
         let participle = match kind {
             ActionKind::Kill => Some("killed"),
-            ActionKind::Stop => Some("stopped"),
+            ActionKind::Stop | ActionKind::Restart => Some("stopped"),
             ActionKind::Pause => Some("paused"),
-            ActionKind::Restart => Some("restarted"),
+            ActionKind::Start => Some("restarted"),
             ActionKind::Resume => Some("resumed"),
             ActionKind::Isolate => Some("isolated"),
             _ => None,
@@ -339,7 +339,7 @@ impl StoryRecorder {
         self.actions.push(kind.clone());
         let fills_disk = matches!(kind, ActionKind::Disk(DiskAction::Full { .. }));
         let kind = step_kind(kind);
-        self.story.steps.push(Step {
+        self.recording.steps.push(Step {
             id,
             action,
             participle,
@@ -360,13 +360,13 @@ impl StoryRecorder {
         partition: &TopicPartition,
         to: BrokerId,
     ) {
-        let Some(client) = self.clients.iter().position(|one| *one == client) else { return };
+        let Some(client) = self.clients.iter().position(|node| *node == client) else { return };
         let known = self.destinations.entry((client, partition.clone())).or_insert_with(|| {
-            let sends = &mut self.story.clients[client].sends;
+            let sends = &mut self.recording.clients[client].sends;
             sends.push(Destination { partition: partition.to_string(), to: Track::default() });
             sends.len() - 1
         });
-        self.story.clients[client].sends[*known].to.set(now.as_micros(), to.0);
+        self.recording.clients[client].sends[*known].to.set(now.as_micros(), to.0);
     }
 
     fn record_assignment(
@@ -376,21 +376,25 @@ impl StoryRecorder {
         event: &KafkaClientEvent,
         state: &History,
     ) {
-        let is_eager =
-            || state.kafka.client_on(client).is_some_and(|it| it.protocol == GroupProtocol::Eager);
+        let is_eager = || {
+            state
+                .kafka
+                .client_on(client)
+                .is_some_and(|observed| observed.protocol == GroupProtocol::Eager)
+        };
         let (partitions, are_revoked) = match event {
             KafkaClientEvent::PartitionsAssigned { partitions, .. } => (&partitions[..], false),
             KafkaClientEvent::PartitionsRevoked { partitions, .. } => (&partitions[..], true),
-            // It has given up all of them.
+            // An eager consumer releases all its partitions before it joins.
             KafkaClientEvent::JoinGroupSent { .. } if is_eager() => (&[][..], false),
             _ => return,
         };
-        let Some(client) = self.clients.iter().position(|one| *one == client) else { return };
-        let assigned = &mut self.story.clients[client].assigned;
-        let mut numbers: Vec<_> = partitions.iter().map(|it| it.partition).collect();
+        let Some(client) = self.clients.iter().position(|node| *node == client) else { return };
+        let assigned = &mut self.recording.clients[client].assigned;
+        let mut numbers: Vec<_> = partitions.iter().map(|name| name.partition).collect();
         if are_revoked {
             let before = assigned.last().into_iter().flatten().copied();
-            numbers = before.filter(|it| !numbers.contains(it)).collect();
+            numbers = before.filter(|number| !numbers.contains(number)).collect();
         }
         assigned.set(now.as_micros(), numbers);
     }
@@ -405,7 +409,7 @@ impl StoryRecorder {
         world: &World<Node>,
     ) {
         let at = now.as_micros();
-        let now_in = if world.is_up(node) {
+        let current = if world.is_up(node) {
             match server.state {
                 ObservedServerState::Down => ServerState::Down,
                 ObservedServerState::Recovering => ServerState::Starting,
@@ -423,11 +427,11 @@ impl StoryRecorder {
         } else {
             ServerState::Down
         };
-        let known = &mut self.story.servers[index];
+        let known = &mut self.recording.servers[index];
         known.epoch.set(at, server.current_epoch.0);
         known.is_voter.set(at, state.voters(server.ensemble).contains(server.sid));
-        if known.state.last() != Some(&now_in) {
-            known.state.set(at, now_in);
+        if known.state.last() != Some(&current) {
+            known.state.set(at, current);
             self.record_ensemble(now, server.ensemble, state, world);
         }
     }
@@ -439,12 +443,14 @@ impl StoryRecorder {
         state: &History,
         world: &World<Node>,
     ) {
-        let Some(ensemble) = self.story.ensembles.get_mut(index) else { return };
+        let Some(ensemble) = self.recording.ensembles.get_mut(index) else { return };
         let leader = state.leader(index, &SimWorldQuery(world));
-        let leader = leader.and_then(|node| state.servers.keys().position(|one| *one == node));
+        let leader =
+            leader.and_then(|node| state.servers.keys().position(|server| *server == node));
         let voters = state.voters(index);
         let up = state.members(index).filter(|(node, _)| world.is_up(*node));
-        let ids: Vec<_> = up.map(|(_, one)| one.sid).filter(|one| voters.contains(*one)).collect();
+        let ids: Vec<_> =
+            up.map(|(_, server)| server.sid).filter(|sid| voters.contains(*sid)).collect();
         let up = ids.len();
         let is_quorum = voters.is_quorum(ids);
         ensemble
@@ -456,10 +462,11 @@ impl StoryRecorder {
         let at = now.as_micros();
         let raft = &state.raft;
         let voters = raft.voters();
-        for (known, node) in self.story.servers.iter_mut().rev().zip(self.controllers.iter().rev())
+        for (known, node) in
+            self.recording.servers.iter_mut().rev().zip(self.controllers.iter().rev())
         {
             let replica = raft.replica(*node);
-            let now_in = match replica.and_then(|replica| replica.state) {
+            let current = match replica.and_then(|replica| replica.state) {
                 _ if world.machine(*node).is_none() => ServerState::Down,
                 _ if !world.is_up(*node) => ServerState::Paused,
                 None => ServerState::Starting,
@@ -467,13 +474,15 @@ impl StoryRecorder {
                 Some(RaftRole::Follower) => ServerState::Following,
                 Some(_) => ServerState::Looking,
             };
-            known.state.set(at, now_in);
+            known.state.set(at, current);
             known.is_voter.set(at, voters.contains(node));
-            known.epoch.set(at, replica.and_then(|it| it.epoch.0.try_into().ok()).unwrap_or(0));
+            known
+                .epoch
+                .set(at, replica.and_then(|replica| replica.epoch.0.try_into().ok()).unwrap_or(0));
         }
         let leader = raft.leader(&SimWorldQuery(world));
         let leader = self.controllers.iter().position(|node| Some(*node) == leader);
-        let ensemble = self.story.ensembles.last_mut().expect("the controllers come last");
+        let ensemble = self.recording.ensembles.last_mut().expect("the controllers come last");
         let leader = leader.map(|index| ensemble.servers[index]);
         let up = voters.iter().filter(|node| world.is_up(**node)).count();
         let voters = voters.len();
@@ -489,11 +498,14 @@ impl StoryRecorder {
     fn record_broker(&mut self, now: Instant, index: usize, state: &History, world: &World<Node>) {
         let broker = &state.kafka.brokers[index];
         let at = now.as_micros();
-        let known = &mut self.story.brokers[index];
+        let known = &mut self.recording.brokers[index];
         let has_process = world.machine(broker.node).is_some();
         if !(has_process && broker.is_alive) && known.state.last() != Some(&BrokerState::Down) {
-            let replicas = self.story.partitions.iter_mut().flat_map(|it| &mut it.replicas);
-            replicas.filter(|it| it.broker == index).for_each(|it| it.role.set(at, None));
+            let replicas =
+                self.recording.partitions.iter_mut().flat_map(|partition| &mut partition.replicas);
+            replicas
+                .filter(|replica| replica.broker == index)
+                .for_each(|replica| replica.role.set(at, None));
         }
         known.state.set(
             at,
@@ -513,7 +525,8 @@ impl StoryRecorder {
             .set(at, state.kafka.active_epoch_on(broker.node).map(|epoch| epoch.0));
     }
 
-    /// Who is registered in ZooKeeper or unfenced, and who is the controller.
+    /// Records which brokers are registered in ZooKeeper or unfenced, and which node is the
+    /// controller.
     fn record_registrations(
         &mut self,
         now: Instant,
@@ -522,10 +535,10 @@ impl StoryRecorder {
     ) {
         let kafka = &state.kafka;
         let at = now.as_micros();
-        self.story.controller.set(at, controller.map(|id| id.0));
+        self.recording.controller.set(at, controller.map(|id| id.0));
         if self.registrations != kafka.registration_history.len() {
             self.registrations = kafka.registration_history.len();
-            for (known, broker) in self.story.brokers.iter_mut().zip(&kafka.brokers) {
+            for (known, broker) in self.recording.brokers.iter_mut().zip(&kafka.brokers) {
                 known.id = broker.id.0;
                 known.registered.set(at, kafka.is_id_registered(broker.id));
             }
@@ -536,8 +549,12 @@ impl StoryRecorder {
 
     fn record_deletion(&mut self, now: Instant, broker: usize, partition: &TopicPartition) {
         let name = partition.to_string();
-        let partitions = self.story.partitions.iter_mut().filter(|it| it.name == name);
-        for replica in partitions.flat_map(|it| &mut it.replicas).filter(|it| it.broker == broker) {
+        let partitions =
+            self.recording.partitions.iter_mut().filter(|partition| partition.name == name);
+        for replica in partitions
+            .flat_map(|partition| &mut partition.replicas)
+            .filter(|replica| replica.broker == broker)
+        {
             replica.role.set(now.as_micros(), None);
             replica.exists.set(now.as_micros(), false);
         }
@@ -566,7 +583,7 @@ impl StoryRecorder {
             }
             StateChange::TopicRemoved(topic) => {
                 for (known, partition) in
-                    self.story.partitions.iter_mut().zip(&state.kafka.partitions)
+                    self.recording.partitions.iter_mut().zip(&state.kafka.partitions)
                 {
                     if partition.name.topic == *topic {
                         known.state.set(at, None);
@@ -635,21 +652,22 @@ impl StoryRecorder {
     }
 
     fn partition(&mut self, key: PartitionKey, state: &History) -> &mut Partition {
-        let known = self.story.partitions.len();
+        let known = self.recording.partitions.len();
         for partition in state.kafka.partitions.iter().skip(known) {
             let name = partition.name.to_string();
-            self.story.partitions.push(Partition { name, ..Partition::default() });
+            self.recording.partitions.push(Partition { name, ..Partition::default() });
         }
-        &mut self.story.partitions[key.index()]
+        &mut self.recording.partitions[key.index()]
     }
 
     fn replica(&mut self, key: ReplicaKey, state: &History) -> &mut Replica {
         let broker = key.broker.index();
         let replicas = &mut self.partition(key.partition, state).replicas;
-        let index = replicas.iter().position(|one| one.broker == broker).unwrap_or_else(|| {
-            replicas.push(Replica { broker, ..Replica::default() });
-            replicas.len() - 1
-        });
+        let index =
+            replicas.iter().position(|replica| replica.broker == broker).unwrap_or_else(|| {
+                replicas.push(Replica { broker, ..Replica::default() });
+                replicas.len() - 1
+            });
         &mut replicas[index]
     }
 
@@ -657,7 +675,7 @@ impl StoryRecorder {
         let leader = state.kafka.partitions[index].confirmed_leader;
         let leader = leader.map(|key| state.kafka.broker(key));
         let leader = leader.filter(|broker| world.is_up(broker.node)).map(|broker| broker.id.0);
-        self.story.partitions[index].served_by.set(now.as_micros(), leader);
+        self.recording.partitions[index].served_by.set(now.as_micros(), leader);
     }
 
     // -- samples
@@ -667,38 +685,42 @@ impl StoryRecorder {
         while self.next_sample_at <= now {
             self.next_sample_at += self.sample_interval.max(Duration::from_millis(1));
         }
-        if self.story.samples.last() != Some(&at) {
-            self.story.samples.push(at);
+        if self.recording.samples.last() != Some(&at) {
+            self.recording.samples.push(at);
         }
-        let sample = self.story.samples.len() - 1;
-        for (known, server) in self.story.servers.iter_mut().zip(state.servers.values()) {
+        let sample = self.recording.samples.len() - 1;
+        for (known, server) in self.recording.servers.iter_mut().zip(state.servers.values()) {
             let zxid = i64::try_from(server.last_zxid().0).unwrap_or(i64::MAX);
             known.zxid.set(sample, zxid);
             let count = |zxid| server.history.count_up_to(zxid) as i64;
             known.log_end.set(sample, count(server.last_zxid()));
             known.committed.set(sample, count(server.last_processed));
         }
-        for (known, node) in self.story.servers.iter_mut().rev().zip(self.controllers.iter().rev())
+        for (known, node) in
+            self.recording.servers.iter_mut().rev().zip(self.controllers.iter().rev())
         {
             let replica = state.raft.replica(*node);
             let end = replica.map_or(0, |replica| replica.log_end.0);
             known.zxid.set(sample, end);
             known.log_end.set(sample, end);
-            known
-                .committed
-                .set(sample, replica.and_then(|it| it.high_watermark).map_or(0, |it| it.0));
+            known.committed.set(
+                sample,
+                replica.and_then(|replica| replica.high_watermark).map_or(0, |offset| offset.0),
+            );
         }
-        for (client, node) in self.story.clients.iter_mut().zip(&self.clients) {
-            let kafka = state.kafka.client_on(*node).map(|one| one.counts);
+        for (client, node) in self.recording.clients.iter_mut().zip(&self.clients) {
+            let kafka = state.kafka.client_on(*node).map(|observed| observed.counts);
             client
                 .duplicated
                 .set(sample, kafka.map_or(0, |counts| counts.duplicated.cast_signed()));
-            // A consumer with an output has read whatever it has written.
+            // A consumer with an output topic has consumed at least as many records as it has
+            // produced.
             let kafka = kafka.map(|counts| counts.acknowledged.max(counts.read));
-            let done = kafka.or(state.clients.get(node).map(|one| one.acked)).unwrap_or(0);
+            let done =
+                kafka.or(state.clients.get(node).map(|observed| observed.acked)).unwrap_or(0);
             client.done.set(sample, i64::try_from(done).unwrap_or(i64::MAX));
         }
-        let partitions = self.story.partitions.iter_mut().zip(&state.kafka.partitions);
+        let partitions = self.recording.partitions.iter_mut().zip(&state.kafka.partitions);
         for (number, (known, partition)) in partitions.enumerate() {
             for replica in &mut known.replicas {
                 let Some(seen) = partition.replicas.get(replica.broker) else { continue };
@@ -716,25 +738,25 @@ impl StoryRecorder {
         mut self,
         end: Instant,
         state: &History,
-        expected: Vec<ExpectedInterruption>,
+        expected: Vec<ExpectedOutageWindow>,
         timeline: &Timeline,
-    ) -> Story {
+    ) -> Recording {
         self.sample(end, state);
-        let mut story = self.story;
-        story.end = end.as_micros();
-        story.events = Events::new(timeline);
-        for cut in &mut story.cuts {
-            cut.until = cut.until.min(story.end);
+        let mut recording = self.recording;
+        recording.end = end.as_micros();
+        recording.events = Events::new(timeline);
+        for cut in &mut recording.cuts {
+            cut.until = cut.until.min(recording.end);
         }
-        for (known, partition) in story.partitions.iter_mut().zip(&state.kafka.partitions) {
+        for (known, partition) in recording.partitions.iter_mut().zip(&state.kafka.partitions) {
             known.is_internal = broker::topic_names::is_internal(&partition.name.topic);
             known.min_insync_replicas = state.kafka.effective_min_isr(partition);
         }
         for loss in state.kafka.losses() {
-            let partition = state.kafka.partitions.iter().position(|one| {
-                one.name.topic == loss.topic && one.name.partition == loss.partition
+            let partition = state.kafka.partitions.iter().position(|partition| {
+                partition.name.topic == loss.topic && partition.name.partition == loss.partition
             });
-            let partition = partition.and_then(|index| story.partitions.get_mut(index));
+            let partition = partition.and_then(|index| recording.partitions.get_mut(index));
             if let Some(partition) = partition {
                 partition.losses.push(Loss {
                     at: loss.detected_at.as_micros(),
@@ -745,16 +767,18 @@ impl StoryRecorder {
                 });
             }
         }
-        story.partitions.sort_by_key(|partition| partition.is_internal);
-        for ExpectedInterruption { service, from, to } in expected {
-            if let Some(client) = story.clients.iter_mut().find(|one| one.operation == service) {
-                client.expected.push((from.as_micros(), to.as_micros().min(story.end)));
+        recording.partitions.sort_by_key(|partition| partition.is_internal);
+        for ExpectedOutageWindow { service, from, to } in expected {
+            if let Some(client) =
+                recording.clients.iter_mut().find(|client| client.operation == service)
+            {
+                client.expected.push((from.as_micros(), to.as_micros().min(recording.end)));
             }
         }
-        for index in 0..story.steps.len() {
-            story.steps[index].until = end_of_step(&story, &self.actions, index);
+        for index in 0..recording.steps.len() {
+            recording.steps[index].until = end_of_step(&recording, &self.actions, index);
         }
-        story
+        recording
     }
 }
 
@@ -762,10 +786,11 @@ fn step_kind(action: &ActionKind) -> StepKind {
     match action {
         ActionKind::Kill
         | ActionKind::Stop
+        | ActionKind::Restart
         | ActionKind::Pause
         | ActionKind::PowerLoss
         | ActionKind::Wipe => StepKind::Process,
-        ActionKind::Cut { .. } | ActionKind::Isolate => StepKind::Network,
+        ActionKind::Partition { .. } | ActionKind::Isolate => StepKind::Network,
         _ if action.is_repair() => StepKind::Repair,
         ActionKind::ForceStandalone
         | ActionKind::Admin(_)
@@ -776,33 +801,35 @@ fn step_kind(action: &ActionKind) -> StepKind {
     }
 }
 
-/// When everything works again that a step broke.
-fn end_of_step(story: &Story, actions: &[ActionKind], index: usize) -> u64 {
-    let step = &story.steps[index];
+/// Returns the time at which the fault injected by a step ended.
+fn end_of_step(recording: &Recording, actions: &[ActionKind], index: usize) -> u64 {
+    let step = &recording.steps[index];
     let repaired = |name: &String| {
-        let server = story.servers.iter().find(|one| one.name == *name);
-        let broker = story.brokers.iter().find(|one| one.name == *name);
+        let server = recording.servers.iter().find(|server| server.name == *name);
+        let broker = recording.brokers.iter().find(|broker| broker.name == *name);
         let is_down = |state: &_| matches!(state, ServerState::Down | ServerState::Paused);
-        let server = server.and_then(|one| end_of(&one.state, is_down, step.at, story.end));
+        let server =
+            server.and_then(|server| end_of(&server.state, is_down, step.at, recording.end));
         let is_down = |state: &_| matches!(state, BrokerState::Down | BrokerState::Paused);
-        server.or(broker.and_then(|one| end_of(&one.state, is_down, step.at, story.end)))
+        server.or(broker.and_then(|broker| end_of(&broker.state, is_down, step.at, recording.end)))
     };
     let undo = actions[index].undo();
-    let mut later = story.steps.iter().zip(actions).skip(index + 1);
+    let mut later = recording.steps.iter().zip(actions).skip(index + 1);
     let undone =
-        later.find(|(one, action)| undo.as_ref() == Some(action) && one.nodes == step.nodes);
+        later.find(|(other, action)| undo.as_ref() == Some(action) && other.nodes == step.nodes);
     match step.kind {
         StepKind::Repair | StepKind::Command => step.at,
         StepKind::Process => step.nodes.iter().filter_map(repaired).max().unwrap_or(step.at),
         StepKind::Network => {
-            let cuts = story.cuts.iter().filter(|cut| cut.at == step.at);
+            let cuts = recording.cuts.iter().filter(|cut| cut.at == step.at);
             cuts.map(|cut| cut.until).max().unwrap_or(step.at)
         }
-        StepKind::Condition => undone.map_or(story.end, |(one, _)| one.at),
+        StepKind::Condition => undone.map_or(recording.end, |(other, _)| other.at),
     }
 }
 
-/// When a state ends that begins at this time or later; `None` if it never begins.
+/// Returns the end of the first matching state at or after `from`, or `None` if there is no such
+/// state.
 fn end_of<T: PartialEq>(
     track: &Track<T>,
     is_wanted: impl Fn(&T) -> bool,

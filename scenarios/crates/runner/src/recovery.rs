@@ -1,51 +1,51 @@
-//! Evaluates `recovers`: whether the [goal state](crate::goal_state) is reached within its window,
-//! and lasts.
+//! Evaluates `recovers`: whether the cluster reaches the [goal state](crate::goal_state) within the
+//! window and stays there.
 //!
-//! The goal state is stable once it has held for [`STABLE_TIME`] and no lasting fault can still be
-//! undetected. After that it is watched until the window closes or the next step is executed.
+//! The goal state is stable once it has held for [`STABLE_TIME`] and no ongoing fault can still be
+//! undetected. It is then monitored until the window closes or the next step is executed.
 
-use invariants::{CheckFailure, KnownCauses, Subject};
+use invariants::{InvariantFailure, KnownCauses, Subject};
 use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap};
 use report::failure_id::FailureReason;
-use report::run::{Expectation, ExpectationKind, ExpectationStatus, Suspension};
+use report::run::{ExemptPeriod, Expectation, ExpectationKind, ExpectationStatus};
 use report::style::first_names;
 use report::time::duration;
 use scenario::plan::Plan;
 
-use crate::check_list::RECOVERY;
 use crate::cluster_view::ClusterView;
 use crate::deploy::Deployment;
 use crate::goal_state::{GoalState, Shortfall};
+use crate::invariant_list::RECOVERY;
 use crate::run_log::Attribution;
 
 const STABLE_TIME: Duration = Duration::from_secs(2);
-/// A cluster that has recovered may leave the goal state for this long, as in a leader rebalance.
+/// How long a recovered cluster may leave the goal state, for example during a leader rebalance.
 const RELAPSE_TIME_MAX: Duration = Duration::from_secs(10);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// The maximum number of shortfalls in a message.
+/// The maximum number of unmet conditions in a message.
 const SHORTFALLS_MAX: usize = 4;
 
 #[derive(Debug)]
 pub(crate) struct RecoveryTracker {
-    /// [`Instant::NEVER`] without a `recovers`, and once it is violated.
+    /// [`Instant::NEVER`] if the scenario has no `recovers`, or once it has been violated.
     next_check_at: Instant,
-    /// `None` until the window has begun. A repeated step begins it again.
+    /// `None` until the window starts. A repeated step restarts the window.
     attempt: Option<Attempt>,
     /// The run may not end before its last client has started.
     last_start: Instant,
     ends_run: bool,
 }
 
-/// The progress in one window.
+/// The recovery progress within one window.
 #[derive(Debug, Default)]
 struct Attempt {
     from: Instant,
     checked_at: Instant,
     goal: GoalState,
-    /// Since when the goal state has held, if it does now.
+    /// When the goal state was reached, if it currently holds.
     reached_at: Option<Instant>,
-    /// The start and the last observation of its latest stable period.
+    /// The start and the last observation of the latest stable period.
     stable: Option<(Instant, Instant)>,
     is_decided: bool,
     is_violated: bool,
@@ -65,20 +65,21 @@ impl RecoveryTracker {
         now >= self.next_check_at
     }
 
-    /// Whether the cluster has recovered, and the scenario asks for the run to end then.
+    /// Whether the cluster has recovered and the scenario ends on recovery.
     #[inline]
     pub fn ends_run(&self) -> bool {
         self.ends_run
     }
 
     /// Compares the cluster with the goal state. Returns the violations once the window has closed:
-    /// one for the shortfalls that each known issue explains, and one for the rest.
+    /// one for each known issue that explains unmet conditions, and one for all other unmet
+    /// conditions.
     pub fn check(
         &mut self,
         now: Instant,
         view: &ClusterView<'_>,
         known: &KnownCauses,
-    ) -> Vec<(Option<Attribution>, CheckFailure)> {
+    ) -> Vec<(Option<Attribution>, InvariantFailure)> {
         let is_open = self.next_check_at != Instant::NEVER;
         let Some(recovery) = view.plan.expectations.recovery.as_ref().filter(|_| is_open) else {
             return Vec::new();
@@ -107,7 +108,7 @@ impl RecoveryTracker {
         violations(&attempt.goal.shortfalls, to.duration_since(from), view.deployment, known)
     }
 
-    /// The result at the end of the run; `None` without a `recovers`.
+    /// Returns the result at the end of the run, or `None` if the scenario has no `recovers`.
     pub fn expectation(&self, view: &ClusterView<'_>) -> Option<Expectation> {
         let window = &view.plan.expectations.recovery.as_ref()?.within.value;
         let (status, explanation) = match &self.attempt {
@@ -116,7 +117,7 @@ impl RecoveryTracker {
                 let mut rolls = view.deployment.unfinished_rolls.iter();
                 let why = rolls.next().map(|(id, status)| format!(", because `{id}` {status}"));
                 let why = why.unwrap_or_default();
-                (ExpectationStatus::NotEvaluated, format!("its window never began{why}"))
+                (ExpectationStatus::NotEvaluated, format!("the window never started{why}"))
             }
         };
         let text = format!("recovers within {window}");
@@ -130,13 +131,13 @@ impl RecoveryTracker {
         Some(expectation)
     }
 
-    /// The parts of the goal state that were not owed.
-    pub fn exemptions(&self) -> Vec<Suspension> {
+    /// Returns the parts of the goal state that were exempt.
+    pub fn exemptions(&self) -> Vec<ExemptPeriod> {
         let Some(attempt) = &self.attempt else { return Vec::new() };
         let from = duration(attempt.from.as_micros());
         let mut exemptions = Vec::new();
-        for (why, subject) in &attempt.goal.not_owed {
-            let mut used = Suspension::new(why.name(), why.reason(), from, vec![RECOVERY.name]);
+        for (why, subject) in &attempt.goal.exempt {
+            let mut used = ExemptPeriod::new(why.name(), why.reason(), from, vec![RECOVERY.name]);
             used.subject = Some(subject.clone());
             used.to = Some(duration(attempt.checked_at.as_micros()));
             exemptions.push(used);
@@ -146,14 +147,14 @@ impl RecoveryTracker {
 }
 
 impl Attempt {
-    /// `to` is the end of the window.
+    /// Updates the attempt with a new observation. `to` is the end of the window.
     fn observe(&mut self, goal: GoalState, to: Instant, view: &ClusterView<'_>) {
         let now = view.deployment.history.now;
         let has_step_after = |at: Instant| {
             let steps = view.plan.steps.iter().filter(|step| !step.is_best_effort);
             steps.filter_map(|step| view.last_fired_at(&step.id)).any(|fired| fired > at)
         };
-        // Whatever a later step breaks is not a failure to recover from the earlier ones.
+        // The impact of a later step does not count as a failure to recover from earlier steps.
         if self.stable.is_some_and(|(_, seen_at)| has_step_after(seen_at)) {
             self.is_decided = true;
             return;
@@ -185,30 +186,31 @@ impl Attempt {
             return (ExpectationStatus::Violated, format!("at {at}, {}", describe(shortfalls)));
         }
         if let Some((since, _)) = self.stable {
-            let exempt: Vec<_> = self.goal.not_owed.iter().map(|(_, subject)| subject).collect();
-            let mut text = format!("everything works since {since}");
+            let exempt: Vec<_> = self.goal.exempt.iter().map(|(_, subject)| subject).collect();
+            let mut text = format!("recovered at {since}");
             if !exempt.is_empty() {
                 text += &format!(", except {}", first_names(&exempt, 3));
             }
             return (ExpectationStatus::Held, text);
         }
         let why = if let Some(why) = no_quorum {
-            format!("the nodes that it names cannot recover: {why}")
+            format!("the specified nodes cannot recover: {why}")
         } else if self.is_decided {
             "a later step was executed before the cluster was stable".to_owned()
         } else if !shortfalls.is_empty() {
-            format!("the run ended before its window, at {at}: {}", describe(shortfalls))
+            format!("the run ended at {at}, before the window closed: {}", describe(shortfalls))
         } else if let Some(node) = undetected_fault {
-            format!("the run ended at {at}, before a timeout could detect the fault of {node}")
+            format!("the run ended at {at}, before a timeout could detect the fault on {node}")
         } else {
-            format!("the run ended at {at}, before everything had worked for {STABLE_TIME}")
+            format!("the run ended at {at}, before the cluster had been stable for {STABLE_TIME}")
         };
         (ExpectationStatus::NotEvaluated, why)
     }
 }
 
 fn describe<'a>(shortfalls: impl IntoIterator<Item = &'a Shortfall>) -> Message {
-    let mut texts: Vec<_> = shortfalls.into_iter().map(|it| it.text.clone()).collect();
+    let mut texts: Vec<_> =
+        shortfalls.into_iter().map(|shortfall| shortfall.text.clone()).collect();
     if texts.len() > SHORTFALLS_MAX {
         let more = texts.split_off(SHORTFALLS_MAX).len();
         texts.push(message!("and-more", "and {more} more"));
@@ -221,7 +223,7 @@ fn violations(
     within: Duration,
     deployment: &Deployment,
     known: &KnownCauses,
-) -> Vec<(Option<Attribution>, CheckFailure)> {
+) -> Vec<(Option<Attribution>, InvariantFailure)> {
     let mut by_cause: SortedMap<_, Vec<&Shortfall>> = SortedMap::new();
     for shortfall in shortfalls {
         let anomaly = shortfall.anomaly.as_ref();
@@ -235,7 +237,7 @@ fn violations(
         let reason = FailureReason::named(shortfalls[0].reason);
         let texts = describe(shortfalls);
         let message = message!("not-recovered", "not recovered after {within}: {@texts}");
-        (cause, CheckFailure::new(&RECOVERY, reason, message))
+        (cause, InvariantFailure::new(&RECOVERY, reason, message))
     };
     by_cause.into_iter().map(failure).collect()
 }

@@ -1,15 +1,16 @@
-//! Starts containers again after their processes have exited, by the rules of Docker.
+//! Restarts containers after their processes exit, following Docker's rules.
 //!
-//! Docker applies the restart policy when the process of a container ends by itself, whatever the
-//! reason: an error at start, a full disk. It does not after `docker stop` and `docker kill`, which
-//! are the steps `stop` and `kill` (moby: `killWithSignal` calls `ExitOnNext`), until the container
-//! is started again. After a power loss the containers stay down until a step restarts them.
+//! Docker applies the restart policy whenever a container's process exits on its own, for example
+//! after a startup error or on a full disk. After `docker stop` or `docker kill`, which correspond
+//! to the `stop` and `kill` steps, the policy is suspended until the container is started again
+//! (moby: `killWithSignal` calls `ExitOnNext`). After a power loss, containers stay down until a
+//! step starts them.
 //!
-//! The first restart comes after 100 ms. The pause doubles each time, up to a minute, and begins
-//! anew after a process has run for 10 s (moby: `RestartManager.ShouldRestart`).
+//! The first restart is delayed by 100 ms. The backoff doubles with each restart, up to one minute,
+//! and resets once a process has run for 10 s (moby: `RestartManager.ShouldRestart`).
 //!
-//! A liveness probe works as in Kubernetes: a broker that does not serve in time after its start is
-//! killed and started again.
+//! Liveness probes work as in Kubernetes: a broker that does not start serving in time is killed
+//! and restarted.
 
 use cluster::{Container, RestartPolicy};
 use locales::message;
@@ -22,27 +23,27 @@ use crate::roller::Rollers;
 use crate::run_log::RunLog;
 use crate::schedule::{Schedule, ScheduledAction};
 
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
-/// A process that has run for so long is not part of a series of failures.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
+/// The uptime after which the backoff resets.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(crate) struct RestartManager {
     containers: SortedMap<NodeId, RestartedContainer>,
-    /// How long after its start a broker has to serve.
+    /// The time within which a broker must be serving after it starts.
     liveness_probe: Option<Duration>,
 }
 
 struct RestartedContainer {
     policy: RestartPolicy,
     started_at: Instant,
-    /// The pause before the last restart; zero before the first.
+    /// The backoff before the last restart, or zero if there has been no restart.
     pause: Duration,
     restarts: u64,
-    /// Whether a step has stopped it.
+    /// Whether a step has stopped the container.
     is_stopped: bool,
-    /// Whether its process has exited, and the policy will start it after the pause.
+    /// Whether the process has exited and the policy will restart it after the backoff.
     is_waiting: bool,
 }
 
@@ -65,7 +66,7 @@ impl RestartManager {
         Self { containers: restarted.collect(), liveness_probe }
     }
 
-    /// Tells Docker which containers a step starts and stops.
+    /// Records which containers a step starts and stops.
     pub fn before_fault(
         &mut self,
         fault: &Fault,
@@ -113,8 +114,9 @@ impl RestartManager {
         }
     }
 
-    /// The pause after an exit is over. Returns whether the container must be restarted.
-    pub fn end_pause(&mut self, node: NodeId, deployment: &Deployment, log: &mut RunLog) -> bool {
+    /// Called when the backoff after an exit has elapsed. Returns `true` if the container must be
+    /// restarted.
+    pub fn end_backoff(&mut self, node: NodeId, deployment: &Deployment, log: &mut RunLog) -> bool {
         let world = &deployment.world;
         let is_up = world.machine(node).is_some();
         let is_restarted = !is_up && self.restart(node, world.now());
@@ -125,7 +127,7 @@ impl RestartManager {
         is_restarted
     }
 
-    /// The container was started by a step, or with the cluster.
+    /// Records that the container was started, either by a step or at cluster startup.
     pub fn started(&mut self, node: NodeId, now: Instant) {
         if let Some(container) = self.containers.get_mut(&node) {
             container.started_at = now;
@@ -136,7 +138,7 @@ impl RestartManager {
         }
     }
 
-    /// A step has stopped the container, or its host.
+    /// Records that a step stopped the container or its host.
     fn stopped(&mut self, node: NodeId) {
         if let Some(container) = self.containers.get_mut(&node) {
             container.is_stopped = true;
@@ -144,7 +146,7 @@ impl RestartManager {
         }
     }
 
-    /// The process has exited by itself. Returns the pause until it is started again.
+    /// Records that the process exited on its own. Returns the backoff if it will be restarted.
     pub fn exited(&mut self, node: NodeId, code: i32, now: Instant) -> Option<Duration> {
         let container = self.containers.get_mut(&node).filter(|container| !container.is_stopped)?;
         let is_restarted = match container.policy {
@@ -159,15 +161,16 @@ impl RestartManager {
         }
         let was_stable = now.duration_since(container.started_at) >= STABLE_AFTER;
         container.pause = match container.pause {
-            pause if was_stable || pause == Duration::ZERO => FIRST_PAUSE,
-            pause => pause.saturating_mul(2).min(LONGEST_PAUSE),
+            pause if was_stable || pause == Duration::ZERO => INITIAL_BACKOFF,
+            pause => pause.saturating_mul(2).min(MAX_BACKOFF),
         };
         container.restarts += 1;
         container.is_waiting = true;
         Some(container.pause)
     }
 
-    /// Whether a restart that was scheduled is still due.
+    /// Performs a scheduled restart. Returns `false` if a step has stopped the container in the
+    /// meantime.
     fn restart(&mut self, node: NodeId, now: Instant) -> bool {
         let container = self.containers.get_mut(&node).filter(|container| !container.is_stopped);
         let Some(container) = container else { return false };
@@ -181,12 +184,12 @@ impl RestartManager {
         self.containers.get(&node).is_some_and(|container| container.is_stopped)
     }
 
-    /// Whether the policy is about to start the container again.
+    /// Whether the policy is about to restart the container.
     pub fn is_waiting(&self, node: NodeId) -> bool {
         self.containers.get(&node).is_some_and(|container| container.is_waiting)
     }
 
-    /// Whether the policy, and not a step, has started the container last.
+    /// Whether the container was last started by its restart policy rather than by a step.
     pub fn has_restarted(&self, node: NodeId) -> bool {
         self.containers
             .get(&node)
@@ -194,7 +197,8 @@ impl RestartManager {
     }
 }
 
-/// The grace period of `docker stop` is over. Returns whether the process must be killed.
+/// Called when the `docker stop` grace period has elapsed. Returns `true` if the process must be
+/// killed.
 pub(crate) fn end_grace_period(
     node: NodeId,
     incarnation: u64,
@@ -204,8 +208,10 @@ pub(crate) fn end_grace_period(
     let world = &deployment.world;
     let is_running = world.machine(node).is_some() && world.incarnation(node) == incarnation;
     if is_running {
-        let message =
-            message!("grace-period-expired", "is killed: it did not stop within its grace period");
+        let message = message!(
+            "grace-period-expired",
+            "is killed because it did not stop within its grace period"
+        );
         log.add_line(world.now(), TimelineKind::Event, world.name_of(node), message);
     }
     is_running
@@ -227,7 +233,7 @@ pub(crate) fn probe_liveness(
     if has_failed {
         let message = message!(
             "liveness-probe-failed",
-            "is killed and restarted: its liveness probe has failed"
+            "is killed and restarted because its liveness probe failed"
         );
         log.add_line(world.now(), TimelineKind::KeyEvent, world.name_of(node), message);
     }
@@ -245,8 +251,9 @@ mod tests {
         RestartManager::new(&[(NODE, container)].into(), None)
     }
 
-    /// The pauses in ms before the restarts of a process that exits after it has run this long.
-    fn pauses(manager: &mut RestartManager, run_ms: &[u64], code: i32) -> Vec<u64> {
+    /// Runs a process once for each duration in `run_ms`, exiting with `code` each time. Returns
+    /// the backoff before each restart, in milliseconds.
+    fn backoffs(manager: &mut RestartManager, run_ms: &[u64], code: i32) -> Vec<u64> {
         let mut now = Instant::ZERO;
         manager.started(NODE, now);
         let exits = run_ms.iter().map_while(|ms| {
@@ -259,19 +266,19 @@ mod tests {
     }
 
     #[test]
-    fn pauses_double_until_a_process_has_run_for_ten_seconds() {
+    fn backoff_doubles_until_a_process_has_run_for_ten_seconds() {
         let always = &mut manager(RestartPolicy::Always);
-        assert_eq!(pauses(always, &[50, 50, 9_999, 10_000, 50], 1), [100, 200, 400, 100, 200]);
-        assert_eq!(pauses(always, &[0; 12], 0)[8..], [25_600, 51_200, 60_000, 60_000]);
+        assert_eq!(backoffs(always, &[50, 50, 9_999, 10_000, 50], 1), [100, 200, 400, 100, 200]);
+        assert_eq!(backoffs(always, &[0; 12], 0)[8..], [25_600, 51_200, 60_000, 60_000]);
     }
 
     #[test]
-    fn some_policies_give_up() {
+    fn restart_policies_limit_the_number_of_restarts() {
         let three = &mut manager(RestartPolicy::OnFailure { max_retries: 3 });
-        assert_eq!(pauses(three, &[0; 9], 1).len(), 3);
-        assert_eq!(pauses(three, &[0; 9], 1).len(), 3, "counted from the last start by hand");
-        assert!(pauses(three, &[0; 9], 0).is_empty());
-        assert!(pauses(&mut manager(RestartPolicy::No), &[0; 9], 1).is_empty());
+        assert_eq!(backoffs(three, &[0; 9], 1).len(), 3);
+        assert_eq!(backoffs(three, &[0; 9], 1).len(), 3, "a manual start resets the count");
+        assert!(backoffs(three, &[0; 9], 0).is_empty());
+        assert!(backoffs(&mut manager(RestartPolicy::No), &[0; 9], 1).is_empty());
     }
 
     #[test]
@@ -279,9 +286,12 @@ mod tests {
         let always = &mut manager(RestartPolicy::Always);
         always.started(NODE, Instant::ZERO);
         let pause = always.exited(NODE, 1, Instant::ZERO);
-        assert_eq!(pause, Some(FIRST_PAUSE));
+        assert_eq!(pause, Some(INITIAL_BACKOFF));
         always.stopped(NODE);
-        assert!(!always.restart(NODE, Instant::ZERO + FIRST_PAUSE), "stopped during the pause");
+        assert!(
+            !always.restart(NODE, Instant::ZERO + INITIAL_BACKOFF),
+            "stopped during the backoff"
+        );
         assert_eq!(always.exited(NODE, 143, Instant::ZERO), None);
     }
 }

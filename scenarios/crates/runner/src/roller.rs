@@ -1,5 +1,5 @@
-//! Carries out a `roll`. Like a real tool it only knows whether a process runs and answers its
-//! probe, and what an admin client is told.
+//! Executes a `roll` (rolling restart). Like a real tool, it sees only whether a process is running
+//! and passes its probe, and the responses to an admin client.
 //!
 //! ```text
 //! ┌► AtGate ─► Stopping ─► Waiting ─┬─► done
@@ -25,18 +25,18 @@ use crate::schedule::{Schedule, ScheduledAction};
 
 const IN_PROGRESS: &str = "is in progress";
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The first back-off of Kubernetes.
+/// Kubernetes' initial crash backoff.
 const CRASH_BACKOFF: Duration = Duration::from_secs(10);
 
-/// The rolls in progress, by the index of their step.
+/// The rolling restarts in progress, keyed by step index.
 #[derive(Default)]
 pub(crate) struct Rollers(SortedMap<usize, Roller>);
 
-/// What a roll does to the cluster.
+/// An action that a rolling restart applies to the cluster.
 pub(crate) enum RollEffect {
     /// Stops, kills, wipes or restarts a node.
     Execute(Box<Step>),
-    /// Starts the admin client of the roll.
+    /// Starts the rolling restart's admin client.
     Apply(Fault),
 }
 
@@ -51,7 +51,7 @@ impl Rollers {
         nodes: Vec<NodeId>,
         deployment: &mut Deployment,
     ) {
-        // A roll of the same nodes is abandoned, as in a rollback.
+        // Abandon any earlier roll of the same nodes, as happens in a rollback.
         self.0.retain(|_, earlier| !earlier.has_any_of(&nodes));
         self.0.insert(index, Roller::new(roll.clone(), tool, nodes, deployment));
         deployment.unfinished_rolls.insert(step.id.clone(), IN_PROGRESS.to_owned());
@@ -90,12 +90,12 @@ impl Rollers {
                 unfinished.insert(step.id.clone(), IN_PROGRESS.to_owned());
                 let targets = Selector::Nodes(vec![deployment.world.name_of(node).to_owned()]);
                 let change =
-                    if kind == ActionKind::Restart { step.action.change.clone() } else { None };
+                    if kind == ActionKind::Start { step.action.change.clone() } else { None };
                 let action = Action { kind, targets, peers: None, change };
                 let step = Step { action, is_best_effort: true, ..step.clone() };
                 Some(RollEffect::Execute(Box::new(step)))
             }
-            RollAction::Ask(command) => {
+            RollAction::RunCommand(command) => {
                 Some(RollEffect::Apply(deployment.start_check(tool, command)))
             }
             RollAction::Blocked(text) | RollAction::GivenUp(text) => {
@@ -121,8 +121,8 @@ impl Rollers {
 
 enum RollAction {
     Apply(ActionKind, NodeId),
-    Ask(Command),
-    /// What it is waiting for.
+    RunCommand(Command),
+    /// The roll is waiting, for the given reason.
     Blocked(Message),
     GivenUp(Message),
     Done,
@@ -139,20 +139,20 @@ enum RollerState {
 enum GateStatus {
     Open,
     Closed(String),
-    Asks(Command),
+    NeedsCommand(Command),
 }
 
 struct Roller {
     roll: Roll,
-    /// The node of its admin client.
+    /// The node of the roll's admin client.
     tool: NodeId,
     all: Vec<NodeId>,
-    /// The first one is being restarted.
+    /// The nodes that have yet to be restarted, starting with the current one.
     remaining: VecDeque<NodeId>,
     state: RollerState,
-    next_look_at: Instant,
-    /// How many commands it has started in this look at a gate.
-    asked: usize,
+    next_check_at: Instant,
+    /// The number of admin commands started during the current gate check.
+    commands_started: usize,
 }
 
 impl Roller {
@@ -170,8 +170,8 @@ impl Roller {
             remaining: all.clone().into(),
             all,
             state: RollerState::AtGate,
-            next_look_at: Instant::ZERO,
-            asked: 0,
+            next_check_at: Instant::ZERO,
+            commands_started: 0,
         }
     }
 
@@ -195,11 +195,13 @@ impl Roller {
                 ActionKind::Wipe
             }
             RollerState::Stopping { .. } | RollerState::Wiped => {
-                self.next_look_at = now + self.roll.sleep;
-                let deadline =
-                    self.roll.timeout.map_or(Instant::NEVER, |it| self.next_look_at + it);
+                self.next_check_at = now + self.roll.sleep;
+                let deadline = self
+                    .roll
+                    .timeout
+                    .map_or(Instant::NEVER, |timeout| self.next_check_at + timeout);
                 self.state = RollerState::Waiting { deadline, last_alive: now };
-                ActionKind::Restart
+                ActionKind::Start
             }
             RollerState::Waiting { last_alive, .. }
                 if is_down(node)
@@ -207,7 +209,7 @@ impl Roller {
                     && *last_alive + CRASH_BACKOFF <= now =>
             {
                 *last_alive = now;
-                ActionKind::Restart
+                ActionKind::Start
             }
             state => {
                 if let RollerState::Waiting { last_alive, .. } = state
@@ -215,34 +217,40 @@ impl Roller {
                 {
                     *last_alive = now;
                 }
-                let is_busy = now < self.next_look_at || !is_down(self.tool);
-                return if is_busy { None } else { self.look(node, now, deployment) };
+                let is_busy = now < self.next_check_at || !is_down(self.tool);
+                return if is_busy { None } else { self.check_gate(node, now, deployment) };
             }
         };
         Some(RollAction::Apply(kind, node))
     }
 
-    fn look(&mut self, node: NodeId, now: Instant, deployment: &Deployment) -> Option<RollAction> {
+    fn check_gate(
+        &mut self,
+        node: NodeId,
+        now: Instant,
+        deployment: &Deployment,
+    ) -> Option<RollAction> {
         let name = deployment.world.name_of(node);
-        let obstacle = match self.gate_status(node, deployment) {
+        let blocker = match self.gate_status(node, deployment) {
             GateStatus::Open => None,
-            GateStatus::Closed(obstacle) => Some(obstacle),
-            GateStatus::Asks(command) => {
-                self.asked += 1;
-                return Some(RollAction::Ask(command));
+            GateStatus::Closed(blocker) => Some(blocker),
+            GateStatus::NeedsCommand(command) => {
+                self.commands_started += 1;
+                return Some(RollAction::RunCommand(command));
             }
         };
-        self.asked = 0;
-        if obstacle.is_some() {
-            self.next_look_at = now + self.roll.interval;
+        self.commands_started = 0;
+        if blocker.is_some() {
+            self.next_check_at = now + self.roll.interval;
         }
-        match (self.state, obstacle) {
+        match (self.state, blocker) {
             (RollerState::AtGate, None) => {
-                let of_container = deployment.containers.get(&node).map(|it| it.stop_grace_period);
+                let container_grace_period =
+                    deployment.containers.get(&node).map(|container| container.stop_grace_period);
                 let grace_period = self
                     .roll
                     .grace_period
-                    .or(of_container)
+                    .or(container_grace_period)
                     .unwrap_or(self.roll.default_grace_period);
                 self.state = RollerState::Stopping { kill_at: now + grace_period };
                 Some(RollAction::Apply(ActionKind::Stop, node))
@@ -252,15 +260,19 @@ impl Roller {
                 self.remaining.make_contiguous()[..round].rotate_left(1);
                 Some(RollAction::Blocked(message!(
                     "roll-waits-before",
-                    "waits before the next node: {why}"
+                    "is waiting to restart the next node: {why}"
                 )))
             }
             (RollerState::Waiting { deadline, .. }, Some(why)) if now < deadline => {
-                Some(RollAction::Blocked(message!("roll-waits-after", "waits after {name}: {why}")))
+                Some(RollAction::Blocked(message!(
+                    "roll-waits-after",
+                    "is waiting after restarting {name}: {why}"
+                )))
             }
-            (_, Some(why)) if !self.roll.ignores_errors => {
-                Some(RollAction::GivenUp(message!("roll-gives-up", "gives up after {name}: {why}")))
-            }
+            (_, Some(why)) if !self.roll.ignores_errors => Some(RollAction::GivenUp(message!(
+                "roll-gives-up",
+                "gives up after restarting {name}: {why}"
+            ))),
             _ => {
                 self.remaining.pop_front();
                 self.state = RollerState::AtGate;
@@ -269,7 +281,7 @@ impl Roller {
         }
     }
 
-    /// How many of the remaining nodes it can choose from.
+    /// Returns how many of the remaining nodes are candidates for the next restart.
     fn round_size(&self, deployment: &Deployment) -> usize {
         let voters = self.remaining.iter().filter(|node| is_voter(**node, deployment)).count();
         match (self.roll.order, voters) {
@@ -282,39 +294,39 @@ impl Roller {
     fn gate_status(&self, node: NodeId, deployment: &Deployment) -> GateStatus {
         let is_before = self.state == RollerState::AtGate;
         let gate = if is_before { self.roll.gate } else { self.roll.wait_for };
-        // Stopping a node that does not work takes nothing away.
+        // Stopping a node that is already unavailable does not reduce availability.
         if gate == Gate::Nothing || is_before && !passes_probe(node, Gate::Port, deployment) {
             return GateStatus::Open;
         }
         let probes_all = is_before && !matches!(gate, Gate::MinIsr | Gate::Replicated);
         let probed = if probes_all { &self.all[..] } else { &[node] };
-        if let Some(other) = probed.iter().find(|it| !passes_probe(**it, gate, deployment)) {
+        if let Some(other) = probed.iter().find(|peer| !passes_probe(**peer, gate, deployment)) {
             let name = deployment.world.name_of(*other);
             let failure = deployment
                 .history
                 .kafka
                 .broker_on(*other)
-                .and_then(|it| it.startup_failure.as_deref());
+                .and_then(|broker| broker.startup_failure.as_deref());
             return GateStatus::Closed(
                 match failure.or(deployment
                     .world
                     .exit_of(*other)
-                    .filter(|it| it.0 != 0)
-                    .map(|it| it.1))
+                    .filter(|exit| exit.0 != 0)
+                    .map(|exit| exit.1))
                 {
-                    Some(why) => format!("{name} does not start: {why}"),
+                    Some(why) => format!("{name} fails to start: {why}"),
                     None => format!("{name} is not ready"),
                 },
             );
         }
-        if self.asked > 0
+        if self.commands_started > 0
             && let Some(error) = deployment.admin_error(self.tool)
         {
             let cause = error.rsplit("Exception: ").next().unwrap_or(&error);
             return GateStatus::Closed(cause.to_owned());
         }
         let mut commands = self.commands(node, gate, deployment).into_iter();
-        commands.nth(self.asked).map_or(GateStatus::Open, GateStatus::Asks)
+        commands.nth(self.commands_started).map_or(GateStatus::Open, GateStatus::NeedsCommand)
     }
 
     fn commands(&self, node: NodeId, gate: Gate, deployment: &Deployment) -> Vec<Command> {
@@ -342,12 +354,12 @@ fn is_voter(node: NodeId, deployment: &Deployment) -> bool {
 
 fn passes_probe(node: NodeId, gate: Gate, deployment: &Deployment) -> bool {
     let Deployment { history, world, .. } = deployment;
-    let controller = history.raft.replica(node).filter(|it| it.config.is_controller);
-    let answers = match (history.kafka.broker_on(node), controller) {
+    let controller = history.raft.replica(node).filter(|replica| replica.config.is_controller);
+    let responds = match (history.kafka.broker_on(node), controller) {
         (Some(broker), None) => broker.is_serving,
         (Some(broker), _) if gate != Gate::Port => broker.is_serving,
         (_, Some(controller)) => controller.state.is_some(),
         (None, None) => history.servers.get(&node).is_none_or(|server| server.is_serving()),
     };
-    answers && world.is_up(node)
+    responds && world.is_up(node)
 }

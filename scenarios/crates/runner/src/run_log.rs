@@ -1,8 +1,8 @@
 //! Collects the results of a run in progress: the timeline, executed steps, violations and coverage
-//! marks.
+//! points.
 
 use history::MetadataOwner;
-use invariants::{Anomaly, CheckFailure, KnownCauses, Subject};
+use invariants::{Anomaly, InvariantFailure, KnownCauses, Subject};
 use kafka_client::cluster_contents::FetchedLog;
 use kafka_wire::id::TopicPartition;
 use locales::{Message, message};
@@ -15,21 +15,21 @@ use report::timeline::{Timeline, TimelineEntry, TimelineKind};
 use scenario::plan::Plan;
 use world::Panic;
 
-use crate::check_list::{self, CheckDescription, KnownBehaviour};
 use crate::cluster_view::{ClusterView, SimWorldQuery};
 use crate::deploy::Deployment;
+use crate::invariant_list::{self, InvariantDescription, KnownIssue};
 
 /// The number of timeline entries that are shown with a violation.
 const TRAIL_LENGTH: usize = 12;
-/// The maximum number of reported violations per check. Those of each known behaviour count apart.
-const VIOLATIONS_PER_CHECK: usize = 3;
+/// The maximum number of reported violations per invariant. Each known issue is counted separately.
+const VIOLATIONS_PER_INVARIANT: usize = 3;
 
 /// The known issue that accounts for a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Attribution {
-    Known(KnownBehaviour),
-    /// The violation depends on wrong data that the issue has left.
-    Consequence(KnownBehaviour),
+    Known(KnownIssue),
+    /// The violation depends on data that the issue corrupted.
+    Consequence(KnownIssue),
 }
 
 impl Attribution {
@@ -52,40 +52,42 @@ pub(crate) struct RunLog {
     pub timeline: Timeline,
     pub steps: Vec<ExecutedStep>,
     pub violations: Vec<Violation>,
-    /// The violations by known behaviours that the scenario accepts.
+    /// The violations caused by known issues that the scenario accepts.
     pub accepted: Vec<Violation>,
     /// The invariants that were violated by a loss that the scenario allows.
     pub allowed_violations: SortedSet<&'static str>,
-    /// How many of `violations` are not by known behaviours.
+    /// The number of `violations` that are not caused by known issues.
     pub other_violations: usize,
-    accepted_behaviours: Vec<KnownBehaviour>,
-    /// Whether all nodes behave as their releases do.
+    accepted_issues: Vec<KnownIssue>,
+    /// Whether all nodes behave exactly like their real releases.
     is_faithful: bool,
-    /// Whether an assertion of a node has failed. That is the last violation of a run.
+    /// Whether an assertion in a node has failed. No further violations are recorded after that.
     has_panicked: bool,
-    pub marks: SortedSet<&'static str>,
-    /// What the read-back at the end has found.
+    pub coverage_points: SortedSet<&'static str>,
+    /// A summary of the final read-back.
     pub read_back: Option<String>,
-    /// The partitions that it could not read in any attempt; `None` if no broker has answered.
+    /// The partitions that no read-back attempt could read, or `None` if no broker responded.
     pub unread: Option<Vec<TopicPartition>>,
-    /// The invariants that its responses violate, unless they come from a broker that is behind.
-    pub undecided_checks: SortedSet<&'static str>,
-    /// What it has last read of the topics of the application.
+    /// The invariants that the read-back responses violate, unless the responding broker was merely
+    /// lagging.
+    pub undecided_invariants: SortedSet<&'static str>,
+    /// The contents of the application's topics, from the latest read-back.
     pub application_logs: SortedMap<TopicPartition, FetchedLog>,
-    /// Why a KRaft cluster last had no active controller; `None` before it had one.
+    /// The last observed reason why a KRaft cluster had no active controller. The outer option is
+    /// `None` until the cluster has had one.
     controller_problem: Option<Option<Message>>,
 }
 
 impl RunLog {
     pub(crate) fn new(plan: &Plan) -> Self {
         Self {
-            accepted_behaviours: plan.expectations.known.clone(),
+            accepted_issues: plan.expectations.known.clone(),
             is_faithful: plan.is_faithful(),
             ..Self::default()
         }
     }
 
-    /// Adds a line about something that happens in the current step.
+    /// Adds a timeline entry for the current simulation step.
     pub(crate) fn add_line(
         &mut self,
         at: Instant,
@@ -109,7 +111,8 @@ impl RunLog {
         self.steps.push(ExecutedStep::new(id, duration(at), text.to_string(), nodes));
     }
 
-    /// Adds a line when a KRaft cluster loses its active controller, or the reason changes.
+    /// Adds a timeline entry when a KRaft cluster loses its active controller, or when the reason
+    /// changes.
     pub(crate) fn note_missing_controller(&mut self, now: Instant, view: &ClusterView<'_>) {
         if view.metadata_owner() != MetadataOwner::KRaft {
             return;
@@ -129,7 +132,8 @@ impl RunLog {
         self.controller_problem = Some(problem);
     }
 
-    /// Steps that changed nothing are no faults: they lead to nothing, and decide nothing.
+    /// Marks the steps that had no effect, so that they are not treated as faults or as the cause
+    /// of anything.
     pub(crate) fn mark_idle_steps(&mut self) {
         let entries = self.timeline.entries_mut().filter(|entry| entry.kind == TimelineKind::Fault);
         for (entry, step) in entries.zip(&self.steps) {
@@ -140,11 +144,11 @@ impl RunLog {
         }
     }
 
-    /// Something that the scenario itself demands or forbids. `is_event`: whether the current step
-    /// has violated the rule, and not the passing of time.
-    pub(crate) fn add_violation(&mut self, failure: CheckFailure, at: Instant, is_event: bool) {
+    /// Adds a violation of the scenario's own expectations. `is_event` is set if the current
+    /// simulation step caused the violation, rather than the passage of time.
+    pub(crate) fn add_violation(&mut self, failure: InvariantFailure, at: Instant, is_event: bool) {
         self.add(
-            CheckFailure { anomaly: None, ..failure },
+            InvariantFailure { anomaly: None, ..failure },
             ViolationKind::Scenario,
             false,
             at,
@@ -152,21 +156,25 @@ impl RunLog {
         );
     }
 
-    /// An invariant is broken, by this known behaviour or by something else.
+    /// Adds an invariant violation, optionally attributed to a known issue.
     pub(crate) fn add_broken_invariant(
         &mut self,
-        failure: CheckFailure,
+        failure: InvariantFailure,
         attribution: Option<Attribution>,
         at: Instant,
         is_event: bool,
     ) {
         let is_accepted = attribution.is_some_and(|attribution| {
             let (Attribution::Known(issue) | Attribution::Consequence(issue)) = attribution;
-            self.accepted_behaviours.contains(&issue)
+            self.accepted_issues.contains(&issue)
         });
         let kind = match attribution {
             Some(Attribution::Known(issue)) => {
-                ViolationKind::Known(check_list::describe_known(issue).into())
+                let mut info = invariant_list::describe_known(issue);
+                if !info.seen_on.is_empty() {
+                    info.evidence += "; this particular run was not confirmed";
+                }
+                ViolationKind::Known(info.into())
             }
             Some(Attribution::Consequence(_)) => ViolationKind::Consequence,
             None if self.is_faithful => ViolationKind::Unexplained,
@@ -175,8 +183,8 @@ impl RunLog {
         self.add(failure, kind, is_accepted, at, is_event);
     }
 
-    /// No behaviour of a real release explains that an assertion of ours has failed.
-    pub(crate) fn add_panic(&mut self, failure: CheckFailure, at: Instant) {
+    /// Adds a failed simulator assertion. It is never attributed to a known issue.
+    pub(crate) fn add_panic(&mut self, failure: InvariantFailure, at: Instant) {
         let kind =
             if self.is_faithful { ViolationKind::Unexplained } else { ViolationKind::Scenario };
         self.add(failure, kind, false, at, true);
@@ -185,16 +193,17 @@ impl RunLog {
 
     fn add(
         &mut self,
-        CheckFailure { check, reason, message, anomaly, .. }: CheckFailure,
+        InvariantFailure { invariant, reason, message, anomaly, .. }: InvariantFailure,
         kind: ViolationKind,
         is_accepted: bool,
         at: Instant,
         is_event: bool,
     ) {
-        let CheckDescription { name: check, rule, .. } = *check;
+        let InvariantDescription { name: invariant, rule, .. } = *invariant;
         let all = self.violations.iter().chain(&self.accepted);
-        let alike = all.filter(|one| one.check == check && one.kind == kind);
-        if self.has_panicked || alike.count() >= VIOLATIONS_PER_CHECK {
+        let alike =
+            all.filter(|violation| violation.invariant == invariant && violation.kind == kind);
+        if self.has_panicked || alike.count() >= VIOLATIONS_PER_INVARIANT {
             return;
         }
         let step = is_event.then(|| self.timeline.current_step());
@@ -203,28 +212,30 @@ impl RunLog {
         let preceding_steps =
             trail.into_iter().map(|index| trail_line(&self.timeline[index])).collect();
         let entry =
-            TimelineEntry::new(at.as_micros(), TimelineKind::Violation, check, message.clone());
+            TimelineEntry::new(at.as_micros(), TimelineKind::Violation, invariant, message.clone());
         self.timeline.add(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
         self.other_violations += usize::from(kind.known().is_none() && !is_accepted);
         let list = if is_accepted { &mut self.accepted } else { &mut self.violations };
         let at = duration(at.as_micros());
         let message = message.to_string();
-        let mut violation = Violation::new(check.to_owned(), rule.to_owned(), at, message, kind);
+        let mut violation =
+            Violation::new(invariant.to_owned(), rule.to_owned(), at, message, kind);
         violation.reason = reason;
         violation.preceding_steps = preceding_steps;
         list.push(violation);
     }
 }
 
-/// The failure for a failed assertion of a node. Its reason is the place of the assertion.
-pub(crate) fn panic_failure(node: &str, panic: &Panic) -> CheckFailure {
+/// Returns the failure for a failed assertion in a node. The failure reason is the assertion's
+/// source location.
+pub(crate) fn panic_failure(node: &str, panic: &Panic) -> InvariantFailure {
     let reason = panic.place.clone().map(FailureReason::named).unwrap_or_default();
-    let message = message!("assertion-failed", "an assertion of {node} has failed: {panic}");
-    CheckFailure::new(&check_list::PANIC, reason, message)
+    let message = message!("assertion-failed", "an assertion failed on {node}: {panic}");
+    InvariantFailure::new(&invariant_list::PANIC, reason, message)
 }
 
 fn trail_line(line: &TimelineEntry) -> String {
     let at = Instant::from_micros(line.at);
-    let mark = line.kind.mark();
-    format!("{at} {mark} {} {}", line.node, line.message)
+    let symbol = line.kind.mark();
+    format!("{at} {symbol} {} {}", line.node, line.message)
 }

@@ -1,12 +1,12 @@
-//! The event loop of a run: advances the simulated world, passes its events on, and applies the
-//! faults that steps, rolls, restart policies and the application ask for.
+//! The event loop of a run. It advances the simulated world, dispatches its events, and applies the
+//! faults requested by steps, rolling restarts, restart policies and the application.
 //!
 //! ```text
 //! next scheduled action ─┐
 //!                        ├─ the earlier one ─► world ─► events ─► history
 //! next step of the world ┘
 //!
-//! history ─► checks, expectations, outages, timeline
+//! history ─► invariants, expectations, outages, timeline
 //! ```
 
 use std::sync::Arc;
@@ -14,18 +14,18 @@ use std::sync::Arc;
 use application::Bridge;
 use cluster::Cluster;
 use history::NodeEvent;
-use invariants::CheckFailure;
+use invariants::InvariantFailure;
 use locales::message;
 use machine::{Duration, Event, Instant, Level};
-use report::recording;
 use report::run::{InconclusiveKind, Run};
+use report::run_data;
 use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
 use scenario::plan::{Plan, Step};
 use world::{Fault, NodeId, Output};
 
-use crate::application_run::{self, ApplicationRun, StoryProgress};
+use crate::application_run::{self, ApplicationRun, TimelineProgress};
 use crate::cluster_view::{ClusterView, SimWorldQuery, StepFiring};
 use crate::deploy::{self, Deployment, Node, Processes};
 use crate::evaluator::{Evaluation, Evaluator};
@@ -46,7 +46,8 @@ pub fn run(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'_>) -> Ru
     run_with_deployment(plan, cluster, observer).0
 }
 
-/// Like [`run`], and also returns the history. The world has gone on for the final read-back.
+/// Like [`run`], but also returns the deployment and its history. The simulation has advanced past
+/// the end of the scenario for the final read-back.
 pub fn run_with_deployment(
     plan: &Plan,
     cluster: &Cluster,
@@ -65,25 +66,29 @@ pub fn run_for_final_state(
     run_to_end(plan, cluster, observer).finish(FinalReadBack::Skip)
 }
 
-/// Repeats a run that has a story, to add the traffic from shortly before its first interruption
-/// or failure. The picture of a large cluster would be too crowded for that.
+/// Replays a recorded run to add the network traffic from shortly before its first outage or
+/// violation. Large clusters are skipped, because the diagram would be too crowded.
 pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
-    let Some(story) = recording::story(run) else { return };
-    let troubles =
-        run.impact.outages.iter().map(|it| it.from).chain(run.violations.iter().map(|it| it.at));
-    let Some(first) = troubles.min() else { return };
-    if story.servers.len() + story.brokers.len() + story.clients.len() > 30
-        || story.partitions.len() > 300
-        || !run.is_repeatable()
+    let Some(recording) = run_data::recording(run) else { return };
+    let failure_times = run
+        .impact
+        .outages
+        .iter()
+        .map(|outage| outage.from)
+        .chain(run.violations.iter().map(|violation| violation.at));
+    let Some(first) = failure_times.min() else { return };
+    if recording.servers.len() + recording.brokers.len() + recording.clients.len() > 30
+        || recording.partitions.len() > 300
+        || !run.is_reproducible()
     {
         return;
     }
     let spacing = Duration::from_secs(1);
     let from = Instant::from_micros(first.micros().saturating_sub(spacing.as_micros()));
     let traffic = Some(TrafficWindow { from, messages_max: 3_000, spacing });
-    let mut observer = RunObserver { records_story: true, traffic, ..RunObserver::default() };
-    let mut repeated = self::run(plan, cluster, &mut observer);
-    *recording::story_mut(run) = recording::story_mut(&mut repeated).take();
+    let mut observer = RunObserver { builds_recording: true, traffic, ..RunObserver::default() };
+    let mut replayed = self::run(plan, cluster, &mut observer);
+    *run_data::recording_mut(run) = run_data::recording_mut(&mut replayed).take();
 }
 
 fn run_to_end<'w>(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'w>) -> Runner<'w> {
@@ -105,9 +110,9 @@ pub(crate) enum FinalReadBack {
     Skip,
 }
 
-/// How long an application may go on after the `duration` of its scenario.
+/// How long an application may keep running after the scenario's `duration`.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(4 * 3_600);
-/// A run ends early after this number of violations, not counting those by known behaviours.
+/// A run is aborted after this many violations, not counting those caused by known issues.
 const VIOLATIONS_MAX: usize = 20;
 
 /// A run in progress.
@@ -121,7 +126,7 @@ pub(crate) struct Runner<'w> {
     restart_manager: RestartManager,
     pub(crate) log: RunLog,
     recorder: Recorder<'w>,
-    /// From the start of the application on.
+    /// `None` until the application starts.
     application: Option<Box<ApplicationRun>>,
     rollers: Rollers,
     /// In a real run: the faults that are still to be applied to the real processes.
@@ -133,7 +138,8 @@ pub(crate) enum StepOutcome {
     Progressed,
     /// Nothing is due before the given time.
     ReachedLimit,
-    /// There are too many violations, or the run ends with the recovery of the cluster.
+    /// The run is over: there are too many violations, or the cluster has recovered and the
+    /// scenario ends on recovery.
     Finished,
 }
 
@@ -194,7 +200,8 @@ impl<'w> Runner<'w> {
         }
     }
 
-    /// The end of the scenario. An application ends the run before that, when it has caught up.
+    /// The latest time at which the run ends. A run with an application ends as soon as the
+    /// application has caught up.
     pub(crate) fn end_time(&self) -> Instant {
         let extension =
             if self.plan.application.is_some() { CATCH_UP_TIME_MAX } else { Duration::ZERO };
@@ -209,14 +216,14 @@ impl<'w> Runner<'w> {
         self.steps.view(&self.plan, &self.deployment)
     }
 
-    /// The time of the next step of the world or scheduled action.
+    /// The time of the next simulation step or scheduled action.
     pub(crate) fn next_at(&self) -> Option<Instant> {
         self.schedule.next_at().into_iter().chain(self.deployment.world.next_at()).min()
     }
 
     // -- the loop
 
-    /// Executes one step of the world or one scheduled action, whichever is due first, unless it is
+    /// Executes one simulation step or one scheduled action, whichever is due first, unless it is
     /// due after `until`.
     pub(crate) fn step(&mut self, until: Instant) -> StepOutcome {
         let is_over = match &self.application {
@@ -235,7 +242,7 @@ impl<'w> Runner<'w> {
         if due.is_none_or(|at| at > until) {
             return StepOutcome::ReachedLimit;
         }
-        let action = self.schedule.pop().expect("something is due");
+        let action = self.schedule.pop().expect("an action is due");
         self.run_scheduled(action);
         StepOutcome::Progressed
     }
@@ -255,7 +262,7 @@ impl<'w> Runner<'w> {
             self.recorder.record_io(&step, &self.deployment);
         }
         if is_quiet {
-            // Most steps have no events. Only time limits need to be checked then.
+            // Most simulation steps produce no events, so only the time limits need to be checked.
             self.deployment.history.now = at;
             if exited {
                 self.process_exited(node, at);
@@ -283,18 +290,18 @@ impl<'w> Runner<'w> {
     }
 
     pub(crate) fn on_event(&mut self, at: Instant, node: NodeId, event: &NodeEvent) {
-        let Deployment { history, world, marked_nodes, release, .. } = &mut self.deployment;
+        let Deployment { history, world, trigger_nodes, release, .. } = &mut self.deployment;
         history.apply_event(at, node, event);
         self.recorder.notify_listener(node, event, history, world);
-        if let Some(mark) = event.coverage_mark() {
-            self.log.marks.insert(mark);
-            for step in self.schedule.mark_reached(mark, at, &self.plan) {
-                marked_nodes.insert(step.id.clone(), node);
+        if let Some(coverage_point) = event.coverage_point() {
+            self.log.coverage_points.insert(coverage_point);
+            for step in self.schedule.mark_reached(coverage_point, at, &self.plan) {
+                trigger_nodes.insert(step.id.clone(), node);
             }
         }
         let kind = match event.level() {
             Level::Debug => None,
-            // A roll tells the results of its checks itself.
+            // A rolling restart reports the results of its own health checks.
             _ if self.rollers.is_tool(node) => None,
             Level::Info => Some(TimelineKind::Event),
             Level::Notice | Level::Warning => Some(TimelineKind::KeyEvent),
@@ -335,14 +342,14 @@ impl<'w> Runner<'w> {
 
     pub(crate) fn add_failures(
         &mut self,
-        failures: Vec<CheckFailure>,
+        failures: Vec<InvariantFailure>,
         at: Instant,
         is_event: bool,
     ) {
         self.evaluator.add_failures(failures, at, is_event, &self.deployment, &mut self.log);
     }
 
-    /// Checks time limits, if one can have passed.
+    /// Checks the time limits if any of them may have expired.
     #[inline(always)]
     fn on_time_advanced(&mut self, now: Instant) {
         if self.evaluator.is_due(now) || self.recorder.is_progress_due(now) {
@@ -398,16 +405,16 @@ impl<'w> Runner<'w> {
         }
         self.recorder.after_fault(now, None, &self.deployment);
         let world = &self.deployment.world;
-        // The events of Kafka clients already report how they ended.
+        // Kafka clients already report their exit through their own events.
         let is_client =
             matches!(world.machine(node), Some(Node::KafkaClient(_))) || self.rollers.is_tool(node);
         if let Some((code, why)) = world.exit_of(node)
             && !is_client
         {
-            let message = message!("process-exited", "exits {code}: {why}");
+            let message = message!("process-exited", "exits with code {code}: {why}");
             let is_decisive = code != 0
                 && (self.deployment.clients.contains(&node)
-                    || self.deployment.copies.contains(&node));
+                    || self.deployment.instances.contains(&node));
             let kind = if is_decisive { TimelineKind::KeyEvent } else { TimelineKind::Event };
             self.log.add_line(now, kind, world.name_of(node), message);
             if let Some(pause) = self.restart_manager.exited(node, code, now) {
@@ -423,7 +430,7 @@ impl<'w> Runner<'w> {
     }
 
     fn start_guests(&mut self, at: Instant) {
-        for node in [&self.deployment.guests[..], &self.deployment.copies].concat() {
+        for node in [&self.deployment.guests[..], &self.deployment.instances].concat() {
             self.schedule(at, ScheduledAction::StartClient(node));
         }
         if let Some(site) = self.deployment.site.clone() {
@@ -433,13 +440,13 @@ impl<'w> Runner<'w> {
     }
 
     fn poll_application(&mut self, now: Instant) {
-        let story = StoryProgress {
+        let timeline = TimelineProgress {
             is_over: now >= Instant::ZERO + self.plan.duration || self.evaluator.ends_early(),
             has_pending_steps: self.schedule.has_pending_steps(),
             last_step_at: self.log.steps.last().map(|step| Instant::from_micros(step.at.micros())),
         };
-        let application = self.application.as_mut().expect("it has started");
-        let faults = application.poll(&story, &self.deployment, &self.restart_manager);
+        let application = self.application.as_mut().expect("the application has started");
+        let faults = application.poll(&timeline, &self.deployment, &self.restart_manager);
         self.inject(&faults);
         self.schedule(now + application_run::POLL_INTERVAL, ScheduledAction::PollApplication);
     }
@@ -462,7 +469,7 @@ impl<'w> Runner<'w> {
         match action {
             ScheduledAction::StartClient(node) => self.apply_fault(&Fault::Boot { node }),
             ScheduledAction::RestartContainer(node) => {
-                if self.restart_manager.end_pause(node, &self.deployment, &mut self.log) {
+                if self.restart_manager.end_backoff(node, &self.deployment, &mut self.log) {
                     self.apply_fault(&Fault::Restart { node });
                 }
             }
@@ -500,10 +507,10 @@ impl<'w> Runner<'w> {
         self.evaluate(now);
     }
 
-    /// Carries out a `restart` that has waited for the end of the process.
+    /// Performs a start that was deferred until the previous process exited.
     fn start_after_exit(&mut self, node: NodeId, now: Instant) {
         if self.steps.effects.take_waiting_start(node) {
-            let message = message!("restarted-after-exit", "is restarted after its exit");
+            let message = message!("restarted-after-exit", "is restarted after exiting");
             let name = self.deployment.world.name_of(node);
             self.log.add_line(now, TimelineKind::KeyEvent, name, message);
             self.restart_manager.started(node, now);
@@ -554,7 +561,7 @@ impl<'w> Runner<'w> {
         }
     }
 
-    /// Applies the action of a step, or the one that undoes it.
+    /// Applies a step's action, or the action that undoes it.
     fn execute(&mut self, step: &Step, undo: Option<&Action>, now: Instant) -> StepFiring {
         let Self { plan, deployment, schedule, steps, restart_manager, .. } = self;
         let PreparedStep { id, firing, faults, text } =
@@ -572,7 +579,7 @@ impl<'w> Runner<'w> {
 
     // -- faults
 
-    /// Applies the faults of a step or of the application, which override restart policies.
+    /// Applies faults from a step or from the application driver. They override restart policies.
     fn inject(&mut self, faults: &[Fault]) {
         for fault in faults {
             let Self { restart_manager, deployment, rollers, schedule, .. } = self;
@@ -642,7 +649,7 @@ impl<'w> Runner<'w> {
 
     // -- the end
 
-    /// Whether the run has reached the end that its scenario asks for.
+    /// Whether the run reached the end of its scenario without being aborted.
     fn is_complete(&self) -> bool {
         let is_aborted =
             self.evaluator.is_cut_short() || self.log.other_violations >= VIOLATIONS_MAX;
@@ -657,11 +664,17 @@ impl<'w> Runner<'w> {
         self.deployment.history.now = end;
         let is_complete = self.is_complete();
         let Self { plan, deployment, steps, evaluator, log, .. } = &mut self;
-        let Evaluation { expectations, exemptions, outages, losses, metadata_loss, mut undecided } =
-            evaluator.finish(plan, deployment, steps, log, is_complete);
+        let Evaluation {
+            expectations,
+            exemptions,
+            outages,
+            losses,
+            metadata_loss,
+            mut inconclusive,
+        } = evaluator.finish(plan, deployment, steps, log, is_complete);
         if let Err(error) = self.recorder.write_trace() {
             let message = format!("the trace could not be written: {error}");
-            undecided.push(InconclusiveKind::TraceNotWritten.with(message));
+            inconclusive.push(InconclusiveKind::TraceNotWritten.with(message));
         }
         let fingerprint = format!("{:016x}", self.deployment.world.fingerprint());
         let clients = summary::clients(&self.plan, &self.deployment);
@@ -674,7 +687,8 @@ impl<'w> Runner<'w> {
                 self.log.add_violation(failure, end, false);
             }
             let unknown = impact.unknown_loss_text();
-            undecided.extend(unknown.map(|it| InconclusiveKind::ExpectationNotEvaluated.with(it)));
+            inconclusive
+                .extend(unknown.map(|text| InconclusiveKind::ExpectationNotEvaluated.with(text)));
         }
         let final_state = summary::final_state(&self.plan, &self.deployment);
         let statistics = summary::statistics(end, self.deployment.world.step_count());
@@ -683,7 +697,7 @@ impl<'w> Runner<'w> {
                 &self.plan,
                 &mut self.deployment,
                 &mut self.log,
-                &mut undecided,
+                &mut inconclusive,
             ),
             FinalReadBack::Skip => Vec::new(),
         };
@@ -692,31 +706,39 @@ impl<'w> Runner<'w> {
             end,
             &self.deployment,
             &mut self.log,
-            &mut undecided,
+            &mut inconclusive,
         );
         let view = self.steps.view(&self.plan, &self.deployment);
-        let story = self.recorder.finish_story(end, &view, &self.log.timeline);
+        let recording = self.recorder.finish_recording(end, &view, &self.log.timeline);
         let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed);
         run.is_complete = is_complete;
         run.fingerprint = fingerprint;
+        run.kafka_version = self.deployment.kafka_variant.map(|variant| variant.to_string());
         run.violations = self.log.violations;
         run.accepted = self.log.accepted;
-        run.inconclusive_reasons = undecided;
+        run.inconclusive_reasons = inconclusive;
         run.not_simulated = self.plan.not_simulated.clone();
         run.impact = impact;
         run.clients = clients;
         run.readers = readers;
         run.application = application;
         run.exemptions =
-            [summary::exemptions(&self.evaluator.checks, &self.deployment), exemptions].concat();
-        run.suspensions =
-            [summary::suspensions(&self.evaluator.checks, &self.deployment), unread].concat();
+            [summary::exemptions(&self.evaluator.invariants, &self.deployment), exemptions]
+                .concat();
+        run.exempt_periods =
+            [summary::exempt_periods(&self.evaluator.invariants, &self.deployment), unread]
+                .concat();
         run.invariants =
-            summary::invariants(&self.evaluator.checks, &run, &self.log.allowed_violations);
-        run.inconclusive_reasons.extend(summary::undecidable_limits(&self.evaluator.checks));
+            summary::invariants(&self.evaluator.invariants, &run, &self.log.allowed_violations);
+        run.inconclusive_reasons.extend(summary::undecidable_limits(&self.evaluator.invariants));
         run.steps = self.log.steps;
         run.expectations = expectations;
-        run.marks = self.log.marks.iter().map(|mark| (*mark).to_owned()).collect();
+        run.coverage_points = self
+            .log
+            .coverage_points
+            .iter()
+            .map(|coverage_point| (*coverage_point).to_owned())
+            .collect();
         run.final_state = final_state;
         run.read_back = self.log.read_back;
         run.topics = summary::describe_topics(&self.deployment);
@@ -725,8 +747,8 @@ impl<'w> Runner<'w> {
         run.remarks = std::mem::take(&mut self.deployment.notices);
         run.statistics = statistics;
         run.reproduce = self.recorder.into_reproduce_command();
-        *recording::timeline_mut(&mut run) = self.log.timeline;
-        *recording::story_mut(&mut run) = story;
+        *run_data::timeline_mut(&mut run) = self.log.timeline;
+        *run_data::recording_mut(&mut run) = recording;
         run.conclude();
         (run, self.deployment)
     }

@@ -11,24 +11,24 @@ use crate::cluster_view::ClusterView;
 #[derive(Clone, Debug)]
 pub(crate) enum ScheduledAction {
     StartClient(NodeId),
-    /// Docker starts a container again after it has exited.
+    /// Docker restarts a container that has exited.
     RestartContainer(NodeId),
-    /// Docker kills a process that `docker stop` has not ended: the one with this number.
+    /// Docker kills the process with this incarnation if `docker stop` has not ended it.
     KillContainer(NodeId, u64),
-    /// The process of a broker with this number has to serve by now.
+    /// The broker process with this incarnation must be serving by now.
     ProbeLiveness(NodeId, u64),
-    /// The step with this index in the plan.
+    /// Executes the step with this index in the plan.
     RunStep(usize),
     /// Undoes the step with this index.
     UndoStep(usize, Box<Action>),
-    /// Starts a process that was still stopping when a step restarted it.
+    /// Starts a node whose previous process was still stopping when a step started it.
     StartAfterExit(NodeId),
     /// The window of an expectation begins or ends.
     Evaluate,
     PollApplication,
     /// Continues the `roll` of the step with this index.
     PollRoll(usize),
-    /// A fault of requests with `for` is over.
+    /// A request fault with a `for` duration ends.
     RequestFaultEnds,
 }
 
@@ -39,8 +39,8 @@ pub(crate) struct Schedule {
     next_id: u64,
     /// Steps that wait for a condition.
     triggers: SortedMap<usize, ConditionTrigger>,
-    /// Steps that wait for a coverage mark.
-    awaiting_mark: Vec<usize>,
+    /// Steps that wait for a coverage point.
+    awaiting_point: Vec<usize>,
 }
 
 #[derive(Default)]
@@ -58,7 +58,7 @@ impl Schedule {
                 Trigger::When { .. } => {
                     self.triggers.insert(index, ConditionTrigger::default());
                 }
-                Trigger::OnMark { .. } => self.awaiting_mark.push(index),
+                Trigger::OnPoint { .. } => self.awaiting_point.push(index),
                 Trigger::After { .. } | Trigger::OnRequest { .. } => {}
             }
         }
@@ -77,34 +77,34 @@ impl Schedule {
         self.due.pop_first().map(|(_, action)| action)
     }
 
-    /// Schedules the steps that have waited for this mark, and returns them.
+    /// Schedules and returns the steps that were waiting for this coverage point.
     pub(crate) fn mark_reached<'p>(
         &mut self,
-        mark: &str,
+        coverage_point: &str,
         now: Instant,
         plan: &'p Plan,
     ) -> Vec<&'p Step> {
         let mut triggered = Vec::new();
-        for index in std::mem::take(&mut self.awaiting_mark) {
+        for index in std::mem::take(&mut self.awaiting_point) {
             let step = &plan.steps[index];
             match &step.trigger {
-                Trigger::OnMark { name, from, to, after }
-                    if name == mark && (*from..*to).contains(&now) =>
+                Trigger::OnPoint { name, from, to, after }
+                    if name == coverage_point && (*from..*to).contains(&now) =>
                 {
                     self.add(now + *after, ScheduledAction::RunStep(index));
                     triggered.push(step);
                 }
-                _ => self.awaiting_mark.push(index),
+                _ => self.awaiting_point.push(index),
             }
         }
         triggered
     }
 
-    /// Whether a step, or the end of one, has its time and is still to come.
+    /// Whether any step, or the end of a step, is still scheduled.
     pub(crate) fn has_pending_steps(&self) -> bool {
-        self.due.values().any(|it| {
+        self.due.values().any(|action| {
             matches!(
-                it,
+                action,
                 ScheduledAction::RunStep(_)
                     | ScheduledAction::UndoStep(..)
                     | ScheduledAction::RequestFaultEnds

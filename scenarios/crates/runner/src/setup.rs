@@ -15,19 +15,19 @@ const BROKER_START_TIMEOUT: Duration = Duration::from_secs(30);
 /// after that.
 pub(crate) const FIRST_FETCH_BACKOFF: Duration = Duration::from_secs(2);
 
-/// Topics are created one by one. If there are more than this, several are created at once, so that
-/// the setup takes no longer.
+/// The maximum number of topic creation rounds. Topics are created one at a time; if there are more
+/// topics than rounds, each round creates several, which bounds the setup time.
 const ROUNDS_MAX: usize = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SetupPhase {
     WaitingForBrokers,
-    /// Those from this index in the plan on.
+    /// Creating the round of topics that starts at this index in the plan.
     CreatingTopics(usize),
     Done,
 }
 
-/// What comes next.
+/// The next setup action.
 pub(crate) enum SetupStep {
     CreateTopics(Vec<NodeId>),
     StartClients,
@@ -60,7 +60,7 @@ impl SetupPhase {
                 };
                 let timeout = Instant::ZERO + BROKER_START_TIMEOUT;
                 let awaits_kraft = deployment.begins_after_copy
-                    && kafka.migration.as_ref().is_some_and(|it| !it.is_dual_writing);
+                    && kafka.migration.as_ref().is_some_and(|migration| !migration.is_dual_writing);
                 if now < timeout && (awaits_kraft || !deployment.brokers.iter().all(is_settled)) {
                     return None;
                 }

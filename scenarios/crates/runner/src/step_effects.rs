@@ -1,8 +1,9 @@
-//! Finds out what each step changes. A step that changes nothing tests nothing, so it makes the run
-//! inconclusive, unless it has `best-effort = true`.
+//! Determines the effect of each step. A step with no effect tests nothing, so it makes the run
+//! inconclusive unless it has `best-effort = true`.
 //!
-//! Most effects are known when the step is executed. Three are known later: that of an admin tool,
-//! of a bit that waits for a packet, and of a `restart` that waits for its process to exit.
+//! Most effects are known when the step is executed. Three are known only later: the result of an
+//! admin tool, a bit flip that is waiting for a packet, and a start that is waiting for the
+//! previous process to exit.
 
 use history::KafkaState;
 use kafka_wire::id::{BrokerId, TopicPartition};
@@ -24,38 +25,42 @@ pub(crate) struct Execution<'a> {
     pub targets: &'a [String],
     pub peers: &'a [String],
     pub is_best_effort: bool,
-    /// The end of a step with `for`. If another step has undone it already, the scenario says so.
+    /// Whether this is the undo action of a step with `for`. It need not have an effect, because
+    /// another step in the scenario may already have undone the fault.
     pub is_undo: bool,
 }
 
 #[derive(Default)]
 pub(crate) struct StepEffects {
-    /// One for each executed step, in their order.
+    /// The outcome of each executed step, in execution order.
     outcomes: Vec<Outcome>,
-    /// The process of each node that was last asked to stop.
+    /// The incarnation of each node that was last asked to stop.
     stopping: SortedMap<NodeId, u64>,
     /// Nodes to start when their process has exited, each with the index of its outcome.
     waiting_starts: SortedMap<NodeId, usize>,
-    /// Admin tools that run, each with the index of its outcome.
+    /// Running admin tools, each with the index of its outcome.
     tools: SortedMap<NodeId, usize>,
-    /// The same for the nodes that steps have changed.
+    /// The nodes that steps have reconfigured, each with the index of its outcome.
     changed_nodes: SortedMap<NodeId, usize>,
 }
 
 struct Outcome {
     effect: StepEffect,
-    /// Whether the run stays conclusive, whatever the effect is.
-    is_excused: bool,
-    /// Whether the step says how its admin tool ends. That is judged as an expectation.
+    /// Whether the run stays conclusive regardless of the effect.
+    is_exempted: bool,
+    /// Whether the step specifies the expected result of its admin tool. That result is evaluated
+    /// as an expectation instead.
     has_expectation: bool,
-    /// What it has left undone: for example, `any 2 of` has found only one node.
+    /// Describes the part of the step that was not applied, for example if `any 2 of` matched only
+    /// one node.
     shortfall: Option<String>,
-    /// Bits that flip in the next packet of a link.
+    /// Pending bit flips, each applied to the next packet on a link.
     corruptions: Vec<Fault>,
 }
 
 impl StepEffects {
-    /// Judges an action before its faults are applied. Removes the restarts that have to wait.
+    /// Determines an action's effect before its faults are applied. Removes from `faults` any
+    /// starts that must wait for a process to exit.
     pub fn before_faults(
         &mut self,
         execution: &Execution<'_>,
@@ -67,7 +72,7 @@ impl StepEffects {
         let world = &deployment.world;
         let mut outcome = Outcome {
             effect: StepEffect::Full,
-            is_excused: is_best_effort || is_undo,
+            is_exempted: is_best_effort || is_undo,
             has_expectation: false,
             shortfall: shortfall(&action.targets, targets)
                 .or_else(|| shortfall(action.peers.as_ref()?, peers)),
@@ -82,7 +87,7 @@ impl StepEffects {
             outcome.has_expectation = has_expectation(admin);
             if let Some(why) = already_done(&admin.command, &deployment.history.kafka) {
                 outcome.effect = StepEffect::None(why.to_owned());
-                outcome.is_excused |= !admin.expected_output.is_empty()
+                outcome.is_exempted |= !admin.expected_output.is_empty()
                     || admin.expect_exit.is_some_and(|code| code != 0);
             }
         } else if matches!(
@@ -92,22 +97,23 @@ impl StepEffects {
                 | ActionKind::ZooKeeperShell(_)
                 | ActionKind::Nothing
         ) {
-            // A proxy or a tool carries it out.
+            // A proxy or an admin tool executes the action.
         } else if faults.is_empty() || faults.iter().any(|fault| node_of(fault).is_none()) {
             if !faults.iter().any(|fault| world.would_change(fault)) {
-                let why = why_links_stay(&action.kind, !faults.is_empty());
+                let why = why_links_are_unchanged(&action.kind, !faults.is_empty());
                 outcome.effect = StepEffect::None(why.to_owned());
             } else if action.kind == ActionKind::CorruptPacket {
                 outcome.corruptions.clone_from(faults);
             }
         } else {
             outcome.effect = self.effect_on_nodes(execution, faults, deployment, containers);
-            // The restart policy has done the work of the step.
-            outcome.is_excused |= action.kind == ActionKind::Restart
+            // The restart policy has already started the node.
+            outcome.is_exempted |= action.kind == ActionKind::Start
                 && action.change.is_none()
                 && faults.iter().filter_map(node_of).any(|node| containers.has_restarted(node));
         }
-        self.track_processes(faults, is_best_effort, deployment);
+        let waits_for_exit = !is_best_effort || action.kind == ActionKind::Restart;
+        self.track_processes(faults, waits_for_exit, deployment);
         self.outcomes.push(outcome);
     }
 
@@ -133,7 +139,7 @@ impl StepEffects {
             if faults.iter().any(|fault| node_of(fault) == Some(node) && changes(fault)) {
                 has_changed = true;
             } else {
-                let why = self.why_node_stays(&execution.action.kind, node, deployment);
+                let why = self.why_node_is_unchanged(&execution.action.kind, node, deployment);
                 reasons.push(format!("{name} {why}"));
             }
         }
@@ -144,7 +150,12 @@ impl StepEffects {
         }
     }
 
-    fn why_node_stays(&self, kind: &ActionKind, node: NodeId, deployment: &Deployment) -> String {
+    fn why_node_is_unchanged(
+        &self,
+        kind: &ActionKind,
+        node: NodeId,
+        deployment: &Deployment,
+    ) -> String {
         let world = &deployment.world;
         let why = match kind {
             ActionKind::Kill | ActionKind::Stop | ActionKind::Pause | ActionKind::Resume
@@ -154,21 +165,23 @@ impl StepEffects {
             }
             ActionKind::Resume => "is not paused",
             ActionKind::Pause => "is already paused",
-            ActionKind::Stop | ActionKind::Restart if self.is_stopping(node, deployment) => {
+            ActionKind::Stop | ActionKind::Start | ActionKind::Restart
+                if self.is_stopping(node, deployment) =>
+            {
                 "is still stopping"
             }
-            ActionKind::Restart if !world.is_up(node) => "is paused, not down",
-            ActionKind::Restart | ActionKind::AddMembers { .. } => "is already running",
+            ActionKind::Start if !world.is_up(node) => "is paused, not down",
+            ActionKind::Start | ActionKind::AddMembers { .. } => "is already running",
             ActionKind::Wipe => "is down and has an empty disk",
             ActionKind::Disk(DiskAction::BitRot { path }) => {
-                return format!("has no file with data whose path contains `{path}`");
+                return format!("has no non-empty file whose path contains `{path}`");
             }
             ActionKind::Disk(DiskAction::Resume) => "has no stalled disk",
             ActionKind::Disk(DiskAction::Freed) => "has no full disk",
             ActionKind::Disk(DiskAction::Repair) => "has no failing disk",
-            ActionKind::Disk(_) => "already has such a disk",
+            ActionKind::Disk(_) => "already has that disk state",
             ActionKind::ClockJump { .. } | ActionKind::ClockDrift { .. } => {
-                "already has such a clock"
+                "already has that clock setting"
             }
             _ => "is already in that state",
         };
@@ -184,14 +197,14 @@ impl StepEffects {
     fn track_processes(
         &mut self,
         faults: &mut Vec<Fault>,
-        is_best_effort: bool,
+        waits_for_exit: bool,
         deployment: &Deployment,
     ) {
         let world = &deployment.world;
         faults.retain(|fault| {
             match *fault {
                 Fault::Restart { node }
-                    if (!is_best_effort || deployment.copies.contains(&node))
+                    if (waits_for_exit || deployment.instances.contains(&node))
                         && self.is_stopping(node, deployment) =>
                 {
                     self.waiting_starts.entry(node).or_insert(self.outcomes.len());
@@ -214,7 +227,8 @@ impl StepEffects {
         });
     }
 
-    /// Whether a `restart` has waited for the process of this node. The caller starts it.
+    /// Returns `true` if a start was waiting for this node's process to exit. The caller must then
+    /// start the node.
     pub fn take_waiting_start(&mut self, node: NodeId) -> bool {
         let Some(index) = self.waiting_starts.remove(&node) else { return false };
         self.outcomes[index].effect = StepEffect::Full;
@@ -225,29 +239,29 @@ impl StepEffects {
         self.waiting_starts.contains_key(&node)
     }
 
-    /// The last step has a change for this node.
+    /// Records that the latest step reconfigures this node.
     pub fn node_changed(&mut self, node: NodeId, is_possible: bool, deployment: &Deployment) {
         let index = self.outcomes.len() - 1;
         self.changed_nodes.insert(node, index);
         if !is_possible {
             let name = deployment.world.name_of(node);
             self.outcomes[index].shortfall =
-                Some(format!("{name} is no Kafka node that has been in the cluster"));
+                Some(format!("{name} is not a Kafka node that has joined the cluster"));
         }
     }
 
-    /// The last step is about to start this admin tool.
+    /// Records that the latest step is about to start this admin tool.
     pub fn tool_starts(&mut self, tool: NodeId) {
         let index = self.outcomes.len() - 1;
         if self.tools.contains_key(&tool) {
-            let why = "its admin tool still runs from the last time";
+            let why = "its admin tool is still running from the previous execution";
             self.outcomes[index].effect = StepEffect::None(why.to_owned());
         } else {
             self.tools.insert(tool, index);
         }
     }
 
-    /// Notes the result, if this node is the admin tool of a step.
+    /// Records the result if this node is a step's admin tool.
     pub fn process_exited(&mut self, node: NodeId, deployment: &Deployment) {
         let Some(index) = self.tools.remove(&node) else { return };
         if let Some(error) = deployment.admin_error(node) {
@@ -255,7 +269,8 @@ impl StepEffects {
         }
     }
 
-    /// Sets the effect of each step. Returns why the run is inconclusive: one reason for each id.
+    /// Sets the effect of each step. Returns the reasons why the run is inconclusive, at most one
+    /// per step id.
     pub fn finish(
         mut self,
         steps: &mut [ExecutedStep],
@@ -263,12 +278,12 @@ impl StepEffects {
     ) -> Vec<InconclusiveReason> {
         for index in self.tools.into_values() {
             self.outcomes[index]
-                .tool_failed("its admin tool had not ended with the run".to_owned());
+                .tool_failed("its admin tool was still running when the run ended".to_owned());
         }
         for (node, index) in self.waiting_starts {
             let name = deployment.world.name_of(node);
             self.outcomes[index].shortfall = Some(format!("{name} never finished stopping"));
-            self.outcomes[index].is_excused = false;
+            self.outcomes[index].is_exempted = false;
         }
         for (node, index) in self.changed_nodes {
             if deployment.has_pending_change(node) {
@@ -281,11 +296,12 @@ impl StepEffects {
         for (step, mut outcome) in steps.iter_mut().zip(self.outcomes) {
             let is_unused = |fault| !deployment.world.would_change(fault);
             if !outcome.corruptions.is_empty() && outcome.corruptions.iter().all(is_unused) {
-                outcome.effect = StepEffect::None("no packet was sent there afterwards".to_owned());
+                outcome.effect =
+                    StepEffect::None("no packet was sent on the link afterwards".to_owned());
             }
             let at = Instant::from_micros(step.at.micros());
             let problem = match (&outcome.effect, &outcome.shortfall) {
-                _ if outcome.is_excused => None,
+                _ if outcome.is_exempted => None,
                 (StepEffect::None(why), _) => {
                     Some(StepHadNoEffect.with(format!("had no effect at {at}: {why}")))
                 }
@@ -293,7 +309,7 @@ impl StepEffects {
                     Some(StepFailed.with(format!("did not succeed at {at}: {why}")))
                 }
                 (_, Some(why)) => {
-                    Some(StepIncomplete.with(format!("did too little at {at}: {why}")))
+                    Some(StepIncomplete.with(format!("was only partly applied at {at}: {why}")))
                 }
                 _ => None,
             };
@@ -306,8 +322,8 @@ impl StepEffects {
         }
         let text = |(id, problem, count): (String, InconclusiveReason, usize)| {
             let times =
-                if count > 1 { format!(" (the first of {count} times)") } else { String::new() };
-            let hint = "`best-effort = true` would allow that";
+                if count > 1 { format!(" (first of {count} occurrences)") } else { String::new() };
+            let hint = "set `best-effort = true` to allow this";
             problem.kind.with(format!("step `{id}` {problem}{times}; {hint}"))
         };
         reasons.into_iter().map(text).collect()
@@ -317,16 +333,16 @@ impl StepEffects {
 impl Outcome {
     fn tool_failed(&mut self, why: String) {
         self.effect = StepEffect::Unknown(why);
-        self.is_excused |= self.has_expectation;
+        self.is_exempted |= self.has_expectation;
     }
 }
 
-/// Remarks about steps that left some of their nodes as they were.
+/// Returns remarks about steps that affected only some of their target nodes.
 pub(crate) fn partial_effects(steps: &[ExecutedStep]) -> impl Iterator<Item = String> {
     steps.iter().filter_map(|step| {
         let StepEffect::Partial(why) = &step.effect else { return None };
         let at = Instant::from_micros(step.at.micros());
-        Some(format!("step `{}` changed only some of its nodes at {at}: {why}", step.id))
+        Some(format!("step `{}` affected only some of its nodes at {at}: {why}", step.id))
     })
 }
 
@@ -337,10 +353,11 @@ fn has_expectation(admin: &AdminAction) -> bool {
 fn shortfall(selector: &Selector, found: &[String]) -> Option<String> {
     let Selector::Any { count, .. } = selector else { return None };
     let found = found.len() as u64;
-    (found < *count).then(|| format!("its selector asks for {count} nodes and finds {found}"))
+    (found < *count)
+        .then(|| format!("its selector requests {count} nodes but matches only {found}"))
 }
 
-/// `None` for a fault of hosts or links.
+/// Returns the node that a fault targets, or `None` for host and link faults.
 fn node_of(fault: &Fault) -> Option<NodeId> {
     match *fault {
         Fault::Boot { node }
@@ -357,12 +374,14 @@ fn node_of(fault: &Fault) -> Option<NodeId> {
     }
 }
 
-fn why_links_stay(kind: &ActionKind, has_faults: bool) -> &'static str {
+fn why_links_are_unchanged(kind: &ActionKind, has_faults: bool) -> &'static str {
     match kind {
-        ActionKind::Heal | ActionKind::HealAll | ActionKind::Rejoin => "nothing is cut there",
-        ActionKind::Cut { .. }
+        ActionKind::Heal | ActionKind::HealAll | ActionKind::Reconnect => {
+            "there is no network partition to heal"
+        }
+        ActionKind::Partition { .. }
         | ActionKind::Latency { .. }
-        | ActionKind::Loss { .. }
+        | ActionKind::PacketLoss { .. }
         | ActionKind::CorruptPacket
             if !has_faults =>
         {
@@ -370,12 +389,13 @@ fn why_links_stay(kind: &ActionKind, has_faults: bool) -> &'static str {
         }
         _ if !has_faults => "there is nothing to apply it to",
         ActionKind::PowerLoss => "the power is already off",
-        ActionKind::Cut { .. } | ActionKind::Isolate => "these links are already cut",
+        ActionKind::Partition { .. } | ActionKind::Isolate => "these links are already partitioned",
         _ => "these links are already in that state",
     }
 }
 
-/// Why a command that succeeds changes nothing, if the cluster is already as it asks.
+/// Returns the reason why a command has no effect, if the cluster is already in the requested
+/// state.
 fn already_done(command: &AdminToolCommand, kafka: &KafkaState) -> Option<&'static str> {
     match command {
         AdminToolCommand::AlterConfig { topic, config } => {
@@ -391,10 +411,11 @@ fn already_done(command: &AdminToolCommand, kafka: &KafkaState) -> Option<&'stat
                 let is_target = |ids: &Vec<i32>| ids.iter().copied().map(BrokerId).eq(now);
                 !known.reassignments.contains_key(number) && target.as_ref().is_none_or(is_target)
             };
-            replicas.iter().all(stays).then_some("no replica has to move")
+            replicas.iter().all(stays).then_some("no replica needs to move")
         }
         AdminToolCommand::ElectLeaders { partitions, unclean, .. } => {
-            let all = || kafka.active_partitions().map(|(_, it)| it.name.clone()).collect();
+            let all =
+                || kafka.active_partitions().map(|(_, partition)| partition.name.clone()).collect();
             let needs_none = |TopicPartition { topic, partition }: &TopicPartition| {
                 let preferred = kafka.replicas(topic, *partition).first().copied();
                 let leader = kafka.leader(topic, *partition);

@@ -2,7 +2,7 @@
 //! dependent steps and the evaluation of expectations.
 
 use kafka_proxy::RuleFired;
-use locales::{Message, message};
+use locales::Message;
 use machine::{Duration, Instant, SortedMap};
 use report::run::InconclusiveReason;
 use scenario::action::{Action, ActionKind};
@@ -13,6 +13,7 @@ use crate::cluster_view::{ClusterView, StepFiring, StepFirings};
 use crate::deploy::Deployment;
 use crate::expectations::ExpectationTracker;
 use crate::fault_injection::{self, Isolations};
+use crate::overlapping_faults::OverlappingFaults;
 use crate::restart_manager::RestartManager;
 use crate::run_log::RunLog;
 use crate::schedule::{Schedule, ScheduledAction};
@@ -22,7 +23,8 @@ use crate::step_effects::{self, Execution, StepEffects};
 pub(crate) struct StepExecutor {
     pub firings: StepFirings,
     pub effects: StepEffects,
-    /// By step: the client whose request has triggered it.
+    overlaps: OverlappingFaults,
+    /// The client whose request triggered each step, keyed by step id.
     senders: SortedMap<String, String>,
     isolations: Isolations,
 }
@@ -37,12 +39,12 @@ pub(crate) struct PreparedStep {
 }
 
 impl StepExecutor {
-    /// The cluster with the steps that have been executed so far.
+    /// Returns a view of the cluster that includes the steps executed so far.
     pub fn view<'a>(&'a self, plan: &'a Plan, deployment: &'a Deployment) -> ClusterView<'a> {
         ClusterView { plan, deployment, firings: &self.firings }
     }
 
-    /// Schedules the step that has waited for a request of this client.
+    /// Schedules the step that was waiting for a request from this client.
     #[cold]
     pub fn request_reached(
         &mut self,
@@ -54,16 +56,18 @@ impl StepExecutor {
         schedule: &mut Schedule,
     ) {
         let Step { id, trigger, .. } = &plan.steps[fired.step];
-        let Trigger::OnRequest { after, .. } = trigger else { unreachable!("only it has a rule") };
-        let Deployment { world, marked_nodes, .. } = deployment;
+        let Trigger::OnRequest { after, .. } = trigger else {
+            unreachable!("only request triggers have proxy rules")
+        };
+        let Deployment { world, trigger_nodes, .. } = deployment;
         if let Some((broker, _)) = world.listener_at(client, &fired.address) {
-            marked_nodes.insert(id.clone(), broker);
+            trigger_nodes.insert(id.clone(), broker);
         }
         self.senders.insert(id.clone(), world.name_of(client).to_owned());
         schedule.add((now + *after).max(world.now()), ScheduledAction::RunStep(fired.step));
     }
 
-    /// Prepares the action of a step, or the one that undoes it.
+    /// Prepares a step's action, or the action that undoes it.
     pub fn prepare(
         &mut self,
         step: &Step,
@@ -85,9 +89,17 @@ impl StepExecutor {
         if let (ActionKind::ForceStandalone, [survivor]) = (&action.kind, &targets[..]) {
             deployment.kraft_nodes.force_standalone(deployment.nodes[survivor]);
         }
-        let mut faults =
-            fault_injection::faults_of(&action.kind, &targets, &peers, plan, deployment);
+        let faults_of = |kind: &ActionKind| {
+            fault_injection::faults_of(kind, &targets, &peers, plan, deployment)
+        };
+        let requested = faults_of(&action.kind);
+        let mut faults = requested.clone();
         self.isolations.apply(&action.kind, &targets, deployment, &mut faults);
+        if undo.is_some() {
+            self.overlaps.step_undone(step, &requested, &faults, now);
+        } else {
+            self.overlaps.step_applied(step, &requested, now, faults_of);
+        }
         let execution = Execution {
             action,
             targets: &targets,
@@ -97,11 +109,11 @@ impl StepExecutor {
         };
         self.effects.before_faults(&execution, &mut faults, deployment, restart_manager);
         if let Some(change) = &action.change
-            && action.kind == ActionKind::Restart
+            && action.kind.starts_processes()
         {
             for node in targets
                 .iter()
-                .filter_map(|it| deployment.nodes.get(it).copied())
+                .filter_map(|name| deployment.nodes.get(name).copied())
                 .collect::<Vec<_>>()
             {
                 let is_possible = deployment.change_node(node, change, id);
@@ -110,7 +122,7 @@ impl StepExecutor {
         }
         let mut text = fault_injection::describe_action(&action.kind, &targets, &peers);
         if let Some(change) = &action.change {
-            text = message!("step-with-change", "{@text} with {@change}");
+            text = change.describe(text);
         }
         if let (Trigger::OnRequest { pattern, after: Duration::ZERO, .. }, None) =
             (&step.trigger, undo)
@@ -157,20 +169,21 @@ impl StepExecutor {
         }
     }
 
-    /// Sets the effect of each executed step. Returns why the run is inconclusive.
+    /// Sets the effect of each executed step. Returns the reasons why the run is inconclusive.
     pub fn finish(
         &mut self,
         deployment: &mut Deployment,
         log: &mut RunLog,
     ) -> Vec<InconclusiveReason> {
-        let undecided = std::mem::take(&mut self.effects).finish(&mut log.steps, deployment);
+        let mut inconclusive = std::mem::take(&mut self.effects).finish(&mut log.steps, deployment);
+        inconclusive.extend(self.overlaps.finish());
         deployment.notices.extend(step_effects::partial_effects(&log.steps));
         log.mark_idle_steps();
-        undecided
+        inconclusive
     }
 }
 
-/// The nodes that the selectors of an action match now.
+/// Resolves an action's selectors against the current cluster state.
 pub(crate) fn resolve(action: &Action, now: Instant, view: &ClusterView<'_>) -> StepFiring {
     let mut targets = action.targets.resolve(view);
     if action.kind.changes_voters() {
@@ -178,7 +191,7 @@ pub(crate) fn resolve(action: &Action, now: Instant, view: &ClusterView<'_>) -> 
         targets.truncate(1);
     } else if let ActionKind::Admin(_) = action.kind {
         let Deployment { nodes, brokers, .. } = view.deployment;
-        targets.retain(|name| nodes.get(name).is_some_and(|it| brokers.contains(it)));
+        targets.retain(|name| nodes.get(name).is_some_and(|node| brokers.contains(node)));
         targets.truncate(1);
     }
     let peers = action.peers.as_ref().map(|peers| peers.resolve(view)).unwrap_or_default();

@@ -2,21 +2,21 @@
 
 use history::MetadataOwner;
 use history::kafka::{KafkaState, PartitionSummary, Reader, ReaderCounts};
-use invariants::{CheckSet, OpenCondition, Scope, SuspensionCause, UsedExemption};
+use invariants::{ExemptionCause, InvariantSet, OpenCondition, Scope, UsedExemption};
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::BrokerId;
 use machine::{Instant, Machine, SortedSet};
 use report::run::{
-    ClientSummary, InconclusiveKind, InconclusiveReason, InvariantResults, ReaderSummary, Run,
-    Statistics, Suspension, Table,
+    ClientSummary, ExemptPeriod, InconclusiveKind, InconclusiveReason, InvariantResults,
+    ReaderSummary, Run, Statistics, Table,
 };
 use report::time::duration;
 use scenario::cluster_query::GroupMetric;
 use scenario::plan::{Client, Plan};
 use world::NodeId;
 
-use crate::check_list;
 use crate::deploy::{Deployment, NodeView};
+use crate::invariant_list;
 
 pub fn final_state(plan: &Plan, deployment: &Deployment) -> Vec<Table> {
     let mut tables = Vec::new();
@@ -70,22 +70,23 @@ fn controller_table(plan: &Plan, deployment: &Deployment) -> Table {
         let node = deployment.nodes[name];
         let replica = raft.replica(node);
         let running = if world.is_up(node) { replica } else { None };
-        let state = match (world.is_up(node), world.exit_of(node), replica.map(|it| it.state)) {
-            (true, _, Some(Some(role))) => format!("{role:?}").to_lowercase(),
-            (true, _, Some(None)) => "starting".to_owned(),
-            (true, _, None) => "in another cluster".to_owned(),
-            (false, Some((code, _)), _) => format!("exited {code}"),
-            (false, None, _) => "down".to_owned(),
-        };
+        let state =
+            match (world.is_up(node), world.exit_of(node), replica.map(|replica| replica.state)) {
+                (true, _, Some(Some(role))) => format!("{role:?}").to_lowercase(),
+                (true, _, Some(None)) => "starting".to_owned(),
+                (true, _, None) => "in another cluster".to_owned(),
+                (false, Some((code, _)), _) => format!("exited {code}"),
+                (false, None, _) => "down".to_owned(),
+            };
         let cells = [
             Some(name.clone()),
-            replica.map(|it| it.id.to_string()),
+            replica.map(|replica| replica.id.to_string()),
             Some(state),
             Some(if raft.voters().contains(&node) { "yes" } else { "no" }.to_owned()),
-            running.and_then(|it| it.leader).map(|id| id.to_string()),
-            replica.map(|it| it.epoch.to_string()),
-            replica.map(|it| it.log_end.to_string()),
-            running.and_then(|it| it.high_watermark).map(|offset| offset.to_string()),
+            running.and_then(|replica| replica.leader).map(|id| id.to_string()),
+            replica.map(|replica| replica.epoch.to_string()),
+            replica.map(|replica| replica.log_end.to_string()),
+            running.and_then(|replica| replica.high_watermark).map(|offset| offset.to_string()),
         ];
         cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).into()
     });
@@ -114,7 +115,7 @@ fn broker_table(deployment: &Deployment) -> Table {
             (false, None) => "down".to_owned(),
         };
         let count = |role: &dyn Fn(&PartitionSummary) -> bool| {
-            partitions.iter().filter(|one| counts && role(one)).count().to_string()
+            partitions.iter().filter(|partition| counts && role(partition)).count().to_string()
         };
         let registered = if counts && kafka.is_id_registered(id) {
             "yes"
@@ -128,14 +129,14 @@ fn broker_table(deployment: &Deployment) -> Table {
             if id == BrokerId::NONE { "-".to_owned() } else { id.to_string() },
             state,
             registered.to_owned(),
-            count(&|one| one.leader == id),
-            count(&|one| one.leader != id && one.replicas.contains(&id)),
+            count(&|partition| partition.leader == id),
+            count(&|partition| partition.leader != id && partition.replicas.contains(&id)),
         ]
     });
     Table { columns: columns.map(str::to_owned).to_vec(), rows: rows.collect() }
 }
 
-/// What each client has done and experienced.
+/// Returns the operation counts and wait times of each client.
 pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
     let state = &deployment.history;
     let now = deployment.world.now();
@@ -153,9 +154,13 @@ pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
             summary.counts_records = true;
             summary.offered = counts.offered;
             summary.acknowledged = counts.acknowledged;
-            summary.refused = counts.refused;
+            summary.rejected = counts.rejected;
             summary.given_up = counts.given_up;
             summary.expired = counts.expired;
+            for (failure, records) in &known.failed_records {
+                let exception = failure.producer_exception(deployment.release);
+                *summary.exceptions.entry(exception).or_default() += records;
+            }
             summary.stranded = counts.stranded;
             summary.waiting = known.pending_records();
             summary.oldest_waiting = age(oldest);
@@ -181,12 +186,17 @@ pub fn clients(plan: &Plan, deployment: &Deployment) -> Vec<ClientSummary> {
     plan.clients.iter().zip(&deployment.clients).map(summary).collect()
 }
 
-/// The books of all readers that have started.
+/// Returns the record accounting for each consumer or group that has started.
 pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
     let summary = |reader: &Reader| {
         let ReaderCounts { committed, read, skipped, unread, unnoticed } =
             kafka.reader_counts(reader);
-        assert_eq!(committed, read + skipped + unread, "the books of {} balance", reader.name);
+        assert_eq!(
+            committed,
+            read + skipped + unread,
+            "the record counts of {} must add up",
+            reader.name
+        );
         let mut summary = ReaderSummary::default();
         summary.name = reader.name.to_string();
         summary.is_group = reader.is_group;
@@ -197,9 +207,13 @@ pub fn readers(kafka: &KafkaState) -> Vec<ReaderSummary> {
         summary.skipped = skipped;
         summary.unread = unread;
         summary.unnoticed = unnoticed;
-        // A group that reads several topics has one count.
-        let mut readers = kafka.readers.iter().filter(|it| it.is_group && it.has_started);
-        if readers.find(|it| it.name == reader.name).is_some_and(|it| std::ptr::eq(it, reader)) {
+        // A group that consumes several topics has a single redelivery count, which is reported
+        // with its first topic.
+        let mut readers = kafka.readers.iter().filter(|other| other.is_group && other.has_started);
+        if readers
+            .find(|other| other.name == reader.name)
+            .is_some_and(|first| std::ptr::eq(first, reader))
+        {
             let redelivered = kafka.group_metric(&reader.name, GroupMetric::Redelivered);
             summary.redelivered = redelivered.unwrap_or(0);
             summary.offsets_expired = kafka.groups.have_offsets_expired(&reader.name);
@@ -217,86 +231,96 @@ fn name_of(scope: Scope, deployment: &Deployment) -> Option<String> {
     }
 }
 
-/// The exemptions of invariants that were used.
-pub fn exemptions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension> {
+/// Returns the invariant exemptions that were applied.
+pub fn exemptions(invariants: &InvariantSet, deployment: &Deployment) -> Vec<ExemptPeriod> {
     let summary = |used: &UsedExemption| {
         let from = duration(used.first_at.as_micros());
         let exemption = used.exemption;
         let mut summary =
-            Suspension::new(exemption.name(), exemption.reason(), from, vec![used.check]);
+            ExemptPeriod::new(exemption.name(), exemption.reason(), from, vec![used.invariant]);
         summary.subject = name_of(used.scope, deployment);
         summary.to = Some(duration(used.last_at.as_micros()));
         summary
     };
-    checks.used_exemptions().iter().map(summary).collect()
+    invariants.used_exemptions().iter().map(summary).collect()
 }
 
-/// The times in which invariants were not evaluated.
-pub fn suspensions(checks: &CheckSet, deployment: &Deployment) -> Vec<Suspension> {
-    let summary = |(suspension, checks): (invariants::Suspension, _)| {
-        let invariants::Suspension { cause, scope, from, to } = suspension;
+/// Returns the periods during which invariants were not evaluated.
+pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec<ExemptPeriod> {
+    let summary = |(exempt_period, invariants): (invariants::ExemptPeriod, _)| {
+        let invariants::ExemptPeriod { cause, scope, from, to } = exempt_period;
         let from = duration(from.as_micros());
-        let mut summary = Suspension::new(cause.name(), cause.reason(), from, checks);
+        let mut summary = ExemptPeriod::new(cause.name(), cause.reason(), from, invariants);
         summary.subject = name_of(scope, deployment);
         summary.to = to.map(|to| duration(to.as_micros()));
-        // A node that is only slow looks as if it took part.
+        // A node that stays slow still appears to participate, so its exemption is not routine.
         let world = &deployment.world;
         let stays_slow = to.is_none()
             && matches!(scope, Scope::Node(node) if world.is_up(node) && !world.is_healthy(node));
-        summary.is_routine = cause == SuspensionCause::Disturbed && !stays_slow;
+        summary.is_routine = cause == ExemptionCause::Faulted && !stays_slow;
         summary
     };
-    let undecided = |(check, open): (_, OpenCondition)| {
+    let inconclusive = |(invariant, open): (_, OpenCondition)| {
         let (name, reason) = if open.is_blocked {
-            ("time-limit-paused", "a node that it needs had a fault, so its time limit was paused")
+            (
+                "time-limit-paused",
+                "liveness deadlines were suspended because a node needed for recovery had a fault",
+            )
         } else {
-            ("time-limit-open", "the run ended before its time limit")
+            ("time-limit-open", "the run ended before the liveness deadline")
         };
         let from = duration(open.since.as_micros());
-        let mut summary = Suspension::new(name, reason, from, vec![check]);
+        let mut summary = ExemptPeriod::new(name, reason, from, vec![invariant]);
         summary.subject = Some(open.subject);
-        summary.is_routine = checks.evaluated().all(|evaluated| evaluated != check);
+        summary.is_routine = invariants.evaluated().all(|evaluated| evaluated != invariant);
         summary
     };
-    let skipped = |(check, skip): (_, &invariants::Skip)| {
+    let skipped = |(invariant, skip): (_, &invariants::Skip)| {
         let (name, reason) = skip.reason.describe();
         let from = duration(skip.first_at.as_micros());
-        let mut summary = Suspension::new(name, reason, from, vec![check]);
+        let mut summary = ExemptPeriod::new(name, reason, from, vec![invariant]);
         summary.subject = Some(skip.subject.clone());
         summary.to = Some(duration(skip.last_at.as_micros()));
         summary
     };
     let intervals =
-        checks.suspensions().into_iter().map(summary).chain(checks.skips().map(skipped));
-    let mut all: Vec<_> = intervals.chain(checks.open_conditions().map(undecided)).collect();
+        invariants.exempt_periods().into_iter().map(summary).chain(invariants.skips().map(skipped));
+    let mut all: Vec<_> = intervals.chain(invariants.open_conditions().map(inconclusive)).collect();
     all.dedup();
     all
 }
 
-/// The conditions that have lasted to the end, because faults kept restarting their time limits.
-pub(crate) fn undecidable_limits(checks: &CheckSet) -> impl Iterator<Item = InconclusiveReason> {
-    checks.open_conditions().filter(|(_, open)| open.is_undecidable).map(|(check, open)| {
+/// Returns an inconclusive reason for each unhealthy condition that persisted to the end of the run
+/// because faults kept resetting its timer.
+pub(crate) fn undecidable_limits(
+    invariants: &InvariantSet,
+) -> impl Iterator<Item = InconclusiveReason> {
+    invariants.open_conditions().filter(|(_, open)| open.is_undecidable).map(|(invariant, open)| {
         let OpenCondition { subject, since, .. } = open;
         InconclusiveKind::TimeLimitRestarted.with(format!(
-            "{check} has waited for {subject} since {since}, but faults kept restarting its time \
-             limit; let the run continue without faults"
+            "{invariant} has been waiting for {subject} since {since}, but faults kept resetting \
+             its time limit; extend the run with a fault-free period"
         ))
     })
 }
 
-/// The result of each invariant. `run` must have its violations, exemptions and suspensions.
-/// `allowed` are the invariants that an allowed loss has violated.
-pub fn invariants(checks: &CheckSet, run: &Run, allowed: &SortedSet<&str>) -> InvariantResults {
-    let evaluated: Vec<_> = checks.evaluated().collect();
+/// Returns the result of each invariant. `run` must already contain its violations, exemptions and
+/// exempt periods. `allowed` lists the invariants that an allowed loss violated.
+pub fn invariants(
+    invariants: &InvariantSet,
+    run: &Run,
+    allowed: &SortedSet<&str>,
+) -> InvariantResults {
+    let evaluated: Vec<_> = invariants.evaluated().collect();
     let violations = || run.violations.iter().chain(&run.accepted);
-    let gaps = || run.exemptions.iter().chain(&run.suspensions).filter(|gap| !gap.is_routine);
+    let gaps = || run.exemptions.iter().chain(&run.exempt_periods).filter(|gap| !gap.is_routine);
     let mut results = InvariantResults::default();
-    for name in check_list::invariants().map(|check| check.name) {
-        if violations().any(|violation| violation.check == name) || allowed.contains(name) {
+    for name in invariant_list::invariants().map(|invariant| invariant.name) {
+        if violations().any(|violation| violation.invariant == name) || allowed.contains(name) {
             results.violated.push(name);
         } else if !evaluated.contains(&name) {
             results.not_evaluated.push(name);
-        } else if gaps().any(|gap| gap.checks.contains(&name)) {
+        } else if gaps().any(|gap| gap.invariants.contains(&name)) {
             results.partly_evaluated.push(name);
         } else {
             results.held.push(name);
@@ -314,23 +338,23 @@ pub fn describe_topics(deployment: &Deployment) -> String {
         .into_iter()
         .map(|topic| TopicDescription {
             topic: topic.name.clone(),
-            id: kafka.metadata.topics.get(&*topic.name).map(|it| it.id).unwrap_or_default(),
+            id: kafka.metadata.topics.get(&*topic.name).map(|image| image.id).unwrap_or_default(),
             configs: topic.config.into_iter().collect(),
             partitions: topic
                 .partitions
                 .into_iter()
-                .map(|one| PartitionDescription {
-                    partition: one.number,
-                    leader: Some(one.leader),
-                    replicas: one.replicas,
-                    isr: one.isr,
+                .map(|partition| PartitionDescription {
+                    partition: partition.number,
+                    leader: Some(partition.leader),
+                    replicas: partition.replicas,
+                    isr: partition.isr,
                     reassignment: None,
                     elr: kafka
                         .metadata
                         .topics
                         .get(&*topic.name)
-                        .and_then(|it| it.partition(one.number))
-                        .map(|it| (it.elr.clone(), it.last_known_elr.clone())),
+                        .and_then(|image| image.partition(partition.number))
+                        .map(|state| (state.elr.clone(), state.last_known_elr.clone())),
                 })
                 .collect(),
         })

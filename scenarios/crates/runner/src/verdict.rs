@@ -1,23 +1,23 @@
 //! Results that are only evaluated at the end of a run: lost records compared with the allowed
 //! losses, and the results of admin tools.
 
-use invariants::{CheckFailure, CheckSet};
+use invariants::{InvariantFailure, InvariantSet};
 use locales::message;
 use report::failure_id::FailureReason;
 use report::run::{AllowedLoss, Expectation, ExpectationKind, ExpectationStatus};
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 
-use crate::check_list::EXPECT;
 use crate::cluster_view::ClusterView;
+use crate::invariant_list::EXPECT;
 use crate::run_log::RunLog;
 
 /// Returns the allowed losses, each with the number of records that were actually lost, and logs
-/// the losses that the scenario does not allow. Results of the application are left to its own
-/// verdict, which knows whether it has written them again.
+/// the losses that the scenario does not allow. Lost application output is left to the
+/// application's verdict, which knows whether the application produced it again.
 pub(crate) fn evaluate_losses(
     plan: &Plan,
-    checks: &mut CheckSet,
+    invariants: &mut InvariantSet,
     log: &mut RunLog,
 ) -> Vec<AllowedLoss> {
     let allowed = &plan.expectations.allowed_losses;
@@ -25,18 +25,26 @@ pub(crate) fn evaluate_losses(
         AllowedLoss::new(loss.topic.clone(), loss.exception.keyword().to_owned())
     };
     let mut losses: Vec<AllowedLoss> = allowed.iter().map(allowed_loss).collect();
-    for (mut failure, loss) in checks.permissible_losses() {
-        log.allowed_violations.insert(failure.check.name);
-        let is_allowed = |one: &scenario::expect::LossEntry| {
-            *one.topic == *loss.topic && loss.cause.is_allowed_by(one.exception)
+    for (mut failure, loss) in invariants.permissible_losses() {
+        log.allowed_violations.insert(failure.invariant.name);
+        let is_allowed = |entry: &scenario::expect::LossEntry| {
+            *entry.topic == *loss.topic && loss.cause.is_allowed_by(entry.exception)
         };
         if let Some(index) = allowed.iter().position(is_allowed) {
             losses[index].records = losses[index].records.max(loss.records);
-        } else if plan.application.as_ref().is_none_or(|it| !it.has_results_in(&loss.topic)) {
-            let cause = loss.cause.keyword();
+        } else if plan
+            .application
+            .as_ref()
+            .is_none_or(|application| !application.has_results_in(&loss.topic))
+        {
+            let allowance = format!(
+                "{{ records = \"acked({})\", rule = \"{}\" }}",
+                loss.topic,
+                loss.cause.keyword()
+            );
             failure.message = message!(
                 "loss-not-allowed",
-                "{@failure}; `allowed-losses` with rule {cause} would allow it",
+                "{@failure}; to allow this, add `allowed-losses = [{allowance}]` to [expect]",
                 failure = failure.message
             );
             log.add_violation(failure, loss.first_detected_at, false);
@@ -45,9 +53,11 @@ pub(crate) fn evaluate_losses(
     losses
 }
 
-/// Compares the results of admin tools with the expectations of their steps. Returns all
-/// expectations and those that failed.
-pub(crate) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Vec<CheckFailure>) {
+/// Compares admin tool results with the expectations of their steps. Returns all expectations and
+/// the failures.
+pub(crate) fn evaluate_admin_steps(
+    view: &ClusterView<'_>,
+) -> (Vec<Expectation>, Vec<InvariantFailure>) {
     let mut expectations = Vec::new();
     let mut failed = Vec::new();
     for (index, node) in &view.deployment.step_admins {
@@ -66,7 +76,7 @@ pub(crate) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Ve
         for (what, held) in exit.into_iter().chain(output) {
             let explanation = match result {
                 None if !was_executed => "the step was never executed".to_owned(),
-                None => "it has not ended".to_owned(),
+                None => "the admin tool did not finish".to_owned(),
                 Some(result) => {
                     let first_line = result.output.lines().next().unwrap_or("no output");
                     format!("exit {}, {first_line}", result.exit_code)
@@ -81,7 +91,7 @@ pub(crate) fn judge_admin_steps(view: &ClusterView<'_>) -> (Vec<Expectation>, Ve
             if status == ExpectationStatus::Violated {
                 // The id of the step is left out: a generated id changes when steps are removed.
                 let message = message!("step-result-differs", "{condition}: {explanation}");
-                failed.push(CheckFailure::new(&EXPECT, FailureReason::named(what), message));
+                failed.push(InvariantFailure::new(&EXPECT, FailureReason::named(what), message));
             }
             expectations.push(Expectation::new(
                 ExpectationKind::Condition,

@@ -1,9 +1,9 @@
-//! The rules behind all diagnostic codes, for `rehearsal explain`.
+//! The explanations of all diagnostic codes, for `rehearsal explain`.
 //!
-//! `E` and `W` are errors and warnings about scenario files; `Y` (layout), `N` (network), `Z`
-//! (ZooKeeper), `K` (Kafka), `V` (versions) and `F` (files) are about the files of clusters. A code
-//! never changes its meaning. The texts are in `codes/*.md`, one section per rule, with a wrong and
-//! a right example. Tests run every example of the scenario language.
+//! `E` and `W` codes are errors and warnings about scenario files. `Y` (YAML), `N` (network), `Z`
+//! (ZooKeeper), `K` (Kafka), `V` (versions) and `F` (files) are findings about cluster files. A
+//! code never changes its meaning. The explanations are in `codes/*.md`, one section per rule, each
+//! with a wrong and a right example. Tests run every scenario example.
 
 #[cfg(test)]
 mod tests;
@@ -25,7 +25,7 @@ const PAGES: [&str; 10] = [
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rule {
-    /// `E0107`, `Z01`
+    /// The code, such as `E0107` or `Z01`.
     pub code: &'static str,
     /// `error`, `warning`, `information`, or several of them.
     pub severity: &'static str,
@@ -39,7 +39,7 @@ pub struct Rule {
     pub right: &'static str,
 }
 
-/// The rules for scenarios, then those for the files of clusters.
+/// All rules: scenario rules first, then cluster file rules.
 pub fn all_rules() -> impl Iterator<Item = Rule> {
     PAGES.into_iter().flat_map(sections).filter_map(parse_rule)
 }

@@ -5,40 +5,44 @@ use rehearsal::build::*;
 use scenario::plan;
 
 /// The plan of a scenario on its own cluster, for comparison.
-fn plan_of(script: &scenario::Scenario, seed: u64) -> plan::Plan {
-    let cluster = script.build_cluster(None).expect("it has its own cluster");
-    plan::make_plan(script, &cluster, seed)
+fn plan_of(scenario: &scenario::Scenario, seed: u64) -> plan::Plan {
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its cluster");
+    plan::make_plan(scenario, &cluster, seed)
 }
 
 fn assert_same(built: &Builder, file: &str) {
     let path = format!("../../library/{file}.toml");
-    let text = std::fs::read_to_string(&path).expect("a file of the library");
+    let text = std::fs::read_to_string(&path).expect("the library file exists");
     let written = scenario::parse(&text, &path).expect("the library is valid");
-    let built = scenario::Scenario::try_from(built.clone()).expect("it is a scenario");
+    let built = scenario::Scenario::try_from(built.clone()).expect("the scenario is valid");
     assert_eq!(built.validate(), Ok(()));
     assert_eq!(
         built.build_cluster(None),
         written.build_cluster(None),
-        "{file}: another cluster was built"
+        "{file}: the clusters differ"
     );
     for seed in 1..=3 {
         let built = plan_of(&built, seed);
         let written = plan_of(&written, seed);
-        assert_eq!(built, plan::Plan { about: built.about.clone(), ..written }, "{file}");
+        assert_eq!(
+            built,
+            plan::Plan { description: built.description.clone(), ..written },
+            "{file}"
+        );
     }
 }
 
 #[test]
-fn a_leader_broker_is_lost_as_in_the_library() {
+fn the_builder_matches_the_built_in_leader_failure_scenario() {
     let orders = topic("orders").partitions(1).replication_factor(3).min_insync_replicas(2);
-    let built = Scenario::builder("lose-the-leader-broker")
-        .about("The broker that leads the partition dies.")
+    let built = Scenario::builder("lose-the-leader-broker-2-5")
+        .description("The broker that leads the partition dies.")
         .duration(secs(90))
         .cluster(cluster().zookeepers(3).brokers(3).kafka_version("2.5").topic(orders))
         .client(client("p1").does(produce("orders").rate(20).acks(Acks::All)))
         .client(client("c1").does(consume("orders")))
         .step(kill("leader(orders-0)").id("down").at(secs(15)..=secs(18)))
-        .step(restart("victims(down)").id("back").at(time_of("down") + secs(30)))
+        .step(start("victims(down)").id("back").at(time_of("down") + secs(30)))
         .step(describe_topic("orders").id("describe").at(secs(85)))
         .expect(
             outage("produce(p1)")
@@ -76,12 +80,12 @@ fn a_leader_broker_is_lost_as_in_the_library() {
         .expect(finally("lost(orders) = 0"))
         .expect(finally("under-replicated-partitions = 0"))
         .expect(finally("leader(orders-0) is not victims(down)"));
-    assert_same(&built, "lose-the-leader-broker");
+    assert_same(&built, "lose-the-leader-broker-2-5");
 }
 
 #[test]
-fn lists_windows_and_losses_are_built_as_in_the_library() {
-    let built = Scenario::builder("leader-returns-after-its-follower-has-lost-power")
+fn the_builder_matches_a_built_in_scenario_with_replica_lists_and_allowed_losses() {
+    let built = Scenario::builder("logs-diverge-after-follower-power-loss")
         .duration(secs(90))
         .cluster(
             cluster()
@@ -94,8 +98,8 @@ fn lists_windows_and_losses_are_built_as_in_the_library() {
         .client(client("c1").does(consume("orders")))
         .step(kill("kafka-1").id("dead").at(secs(29)))
         .step(power_loss("kafka-2").id("dark").at(time_of("dead") + millis(2500)))
-        .step(restart("kafka-2").id("first").at(time_of("dark") + secs(15)))
-        .step(restart("kafka-1").id("second").at(time_of("first") + secs(20)))
+        .step(start("kafka-2").id("first").at(time_of("dark") + secs(15)))
+        .step(start("kafka-1").id("second").at(time_of("first") + secs(20)))
         .expect(allowed_loss("orders", LossCause::LostDiskData))
         .expect(
             outage("produce(p1)")
@@ -113,30 +117,30 @@ fn lists_windows_and_losses_are_built_as_in_the_library() {
         .expect(sometimes("replica-truncated"))
         .expect(finally("kafka-* is registered"))
         .expect(finally("failed(p1) = 0"));
-    assert_same(&built, "leader-returns-after-its-follower-has-lost-power");
+    assert_same(&built, "logs-diverge-after-follower-power-loss");
 }
 
 #[test]
-fn errors_name_the_part_that_has_them() {
+fn errors_name_the_invalid_step_client_or_topic() {
     let orders = || topic("orders").replication_factor(3);
     let nodes = || cluster().zookeepers(3).brokers(3);
     let valid = || Scenario::builder("errors").duration(secs(20)).cluster(nodes().topic(orders()));
     let shop = |producer: Producer| valid().client(client("shop").does(producer));
-    valid().build().expect("it is valid without a mistake");
+    valid().build().expect("the base scenario is valid");
     for (builder, expected) in [
         (valid().step(kill("kafka-9").id("down").at(secs(1))), "step `down`: no node `kafka-9`"),
         (valid().step(kill("leader(").at(secs(1))), "expected a partition"),
-        (valid().step(kill("kafka-1")), "step `step-1`: a step needs a time"),
-        (valid().step(kill("kafka-1").at(secs(30))), "step `step-1` comes after the end"),
+        (valid().step(kill("kafka-1")), "step `step-1`: this step has no trigger"),
+        (valid().step(kill("kafka-1").at(secs(30))), "step `step-1` can fall after the end"),
         (valid().step(wipe("kafka-1").at(secs(1)).lasting(secs(1))), "cannot be undone"),
         (valid().expect(finally("acked(nobody-else) > 0")), "no client `nobody-else`"),
-        (valid().expect(known("no-such-issue")), "no known behaviour `no-such-issue`"),
+        (valid().expect(known_issue("no-such-issue")), "no known issue named `no-such-issue`"),
         (valid().cluster(nodes().topic(orders().partitions(0))), "topic `orders`: `partitions`"),
-        (valid().cluster(nodes().combined(true)), "has `combined` but no `controllers`"),
-        (valid().cluster(nodes().kafka_version("1.0")), "`kafka-version` cannot be `1.0`"),
+        (valid().cluster(nodes().combined(true)), "`combined` requires `controllers`"),
+        (valid().cluster(nodes().kafka_version("1.0")), "invalid value `1.0` for `kafka-version`"),
         (
             valid().cluster(nodes().zookeeper_mechanism("truncation", "when-offered")),
-            "`truncation` cannot be `when-offered`",
+            "invalid value `when-offered` for `truncation`",
         ),
         (shop(produce("order")), "client `shop`: no topic `order`"),
         (shop(produce("orders").transactional().acks(Acks::Leader)), "an idempotent producer"),

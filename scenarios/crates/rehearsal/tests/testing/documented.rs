@@ -1,4 +1,5 @@
-//! The tests that the README and the guide show. A test of the documents compares the two.
+//! The tests shown in the README and the guide. A documentation test checks that the examples match
+//! this file.
 
 use rehearsal::{Scenario, ScenarioError, build::*};
 

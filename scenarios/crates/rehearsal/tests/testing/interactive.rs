@@ -5,7 +5,7 @@ use std::time::Duration;
 use rehearsal::build::*;
 use rehearsal::{Scenario, Verdict};
 
-/// Three servers, three brokers, one topic and one producer, for two minutes.
+/// A two-minute scenario with three ZooKeeper servers, three brokers, one topic and one producer.
 fn orders() -> Builder {
     let orders = topic("orders").replicas([[1, 2, 3]]).min_insync_replicas(2);
     Scenario::builder("orders")
@@ -15,7 +15,7 @@ fn orders() -> Builder {
 }
 
 #[test]
-fn a_test_controls_a_run_and_looks_at_the_cluster() -> Result<(), Box<dyn std::error::Error>> {
+fn a_test_controls_a_run_and_inspects_the_cluster() -> Result<(), Box<dyn std::error::Error>> {
     let mut sim = orders().build()?.start(7)?;
     sim.step_until(|state| state.leader("orders", 0) == Some(1))?;
     assert_eq!(sim.inspect(|state| state.registered_brokers()), [1, 2, 3]);
@@ -30,7 +30,7 @@ fn a_test_controls_a_run_and_looks_at_the_cluster() -> Result<(), Box<dyn std::e
     let before = sim.now();
     sim.run_for(Duration::from_secs(5));
     assert_eq!(sim.now() - before, Duration::from_secs(5));
-    sim.restart("victims(step-1)");
+    sim.start("victims(step-1)");
     sim.step_until(|state| state.isr("orders", 0).len() == 3)?;
     assert_eq!(
         sim.inspect(|state| (state.lost_records("orders"), state.leader_epoch("orders", 0))),
@@ -40,14 +40,14 @@ fn a_test_controls_a_run_and_looks_at_the_cluster() -> Result<(), Box<dyn std::e
     assert!(nodes.is_empty(), "an admin command picks no nodes");
     let run = sim.finish();
     assert!(run.timeline().contains("! step-1         kill kafka-1"), "{}", run.timeline());
-    // The producer was interrupted. Without expectations that does not fail the run.
+    // The producer had an outage. Without expectations, that does not fail the run.
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
-    assert!(run.impact.outages.iter().any(|one| one.operation.starts_with("produce(")));
+    assert!(run.impact.outages.iter().any(|outage| outage.operation.starts_with("produce(")));
     Ok(())
 }
 
 #[test]
-fn a_run_without_interference_is_the_same_as_always() -> Result<(), Box<dyn std::error::Error>> {
+fn stepping_does_not_change_the_fingerprint() -> Result<(), Box<dyn std::error::Error>> {
     let scenario = orders().duration(secs(20)).build()?;
     let mut sim = scenario.start(3)?;
     for _ in 0..7 {
@@ -58,13 +58,13 @@ fn a_run_without_interference_is_the_same_as_always() -> Result<(), Box<dyn std:
 }
 
 #[test]
-fn a_time_out_shows_the_state_of_the_cluster() -> Result<(), rehearsal::ScenarioError> {
+fn a_timeout_shows_the_cluster_state() -> Result<(), rehearsal::ScenarioError> {
     let mut sim = orders().build()?.start(1)?;
     sim.set_timeout(Duration::from_secs(30));
     let error =
         sim.step_until(|state| state.leader("orders", 0) == Some(9)).expect_err("no broker 9");
     insta::assert_snapshot!(error, @"
-    the condition did not come true in 30.000 s
+    the condition did not become true within 30.000 s
     zookeeper   leader with a quorum: zk-3
     brokers     registered 1, 2, 3; controller 1
     orders-0    leader 1; in sync 1, 2, 3
@@ -72,25 +72,29 @@ fn a_time_out_shows_the_state_of_the_cluster() -> Result<(), rehearsal::Scenario
     ");
     assert_eq!((error.waited(), error.has_scenario_ended()), (Duration::from_secs(30), false));
     sim.kill("zk-1, zk-2");
-    let error = sim.run_until("zk.quorum and controller is kafka-1").expect_err("two are dead");
+    let error = sim
+        .run_until("zk.quorum and controller is kafka-1")
+        .expect_err("two of three servers are down");
     let text = error.to_string();
-    assert!(
-        text.starts_with("`zk.quorum and controller is kafka-1` did not come true in 30.000 s\n")
-    );
+    assert!(text.starts_with(
+        "`zk.quorum and controller is kafka-1` did not become true within 30.000 s\n"
+    ));
     assert!(text.contains("\ndown        zk-1, zk-2\n"), "{text}");
     sim.set_timeout(Duration::from_secs(300));
     let error = sim.step_until(|state| state.topic_exists("invoices")).expect_err("no such topic");
     assert!(
-        error.to_string().contains(" did not come true in 60.000 s, and the scenario is over\n")
+        error
+            .to_string()
+            .contains(" did not become true within 60.000 s, and the scenario has ended\n")
     );
     assert!(error.has_scenario_ended());
     Ok(())
 }
 
 #[test]
-fn wrong_steps_are_errors_of_the_language() -> Result<(), rehearsal::ScenarioError> {
+fn invalid_steps_return_scenario_errors() -> Result<(), rehearsal::ScenarioError> {
     let mut sim = orders().build()?.start(1)?;
-    let error = sim.perform(kill("kafka-4")).expect_err("there are three");
+    let error = sim.perform(kill("kafka-4")).expect_err("there are only three brokers");
     assert!(error.to_string().contains("no node `kafka-4`"), "{error}");
     let error = sim.perform(kill("explode(kafka-1)")).expect_err("no such selector");
     assert!(error.to_string().contains("`explode(…)`"), "{error}");

@@ -1,26 +1,26 @@
-//! Brokers on clusters imported from users' files: correct clusters keep their guarantees, and
-//! mistakes in the files have their real consequences.
+//! Runs on imported clusters: correctly configured clusters keep their guarantees, and
+//! configuration errors have the same effects as on real Kafka.
 
 use import::{Source, import_sources};
 use proptest::prelude::*;
 use rehearsal::{Run, Scenario, Verdict};
 
-fn file(folder: &str) -> String {
-    format!("../../clusters/{folder}/docker-compose.yml")
+fn file(directory: &str) -> String {
+    format!("../../clusters/{directory}/docker-compose.yml")
 }
 
 #[test]
 fn corrected_files_survive_the_loss_of_a_leader() {
-    for folder in
+    for directory in
         ["wurstmeister-corrected", "confluent-corrected", "bitnami-three", "debezium-three"]
     {
-        let scenario = Scenario::open("../../library/lose-the-leader-broker.toml");
-        scenario.expect("it is in the library").on(file(folder).as_str()).assert_holds();
+        let scenario = Scenario::open("../../library/lose-the-leader-broker-2-5.toml");
+        scenario.expect("the library has the scenario").on(file(directory).as_str()).assert_holds();
     }
 }
 
 #[test]
-fn a_published_broker_serves_clients_outside() {
+fn a_broker_with_a_published_port_serves_external_clients() {
     let scenario = Scenario::parse(
         r#"
         name     = "through-the-machine"
@@ -32,7 +32,10 @@ fn a_published_broker_serves_clients_outside() {
         finally = ["acked(p1) > 50", "failed(p1) = 0"]
         "#,
     );
-    scenario.expect("it is a scenario").on(file("wurstmeister-published").as_str()).assert_holds();
+    scenario
+        .expect("the scenario is valid")
+        .on(file("wurstmeister-published").as_str())
+        .assert_holds();
 }
 
 /// The brokers start, a topic is created, and a producer sends records.
@@ -47,11 +50,11 @@ fn just_started(duration: &str) -> Scenario {
         topics = [{{ name = "orders", partitions = 1, replication-factor = 1 }}]
         "#
     );
-    Scenario::parse(&scenario).expect("it is a scenario")
+    Scenario::parse(&scenario).expect("the scenario is valid")
 }
 
-/// The final state of each broker, and the number of partitions that it leads. Sorted, because any
-/// of them may have been the first.
+/// The final state of each broker and the number of partitions it leads. Sorted, because the
+/// brokers may start in any order.
 fn brokers(run: &Run) -> String {
     let rows = run.final_state[1].rows.iter().map(|row| format!("{} {}", row[2], row[4]));
     let mut rows: Vec<String> = rows.collect();
@@ -60,7 +63,7 @@ fn brokers(run: &Run) -> String {
 }
 
 #[test]
-fn brokers_with_wrong_settings_end_as_in_reality() {
+fn misconfigured_brokers_behave_like_real_kafka() {
     let all_exit = "exited 1 0, exited 1 0, exited 1 0";
     let cases = [
         ("wurstmeister-three-by-mistake", "20s", all_exit),
@@ -77,13 +80,13 @@ fn brokers_with_wrong_settings_end_as_in_reality() {
         ("confluent-localhost-lists", "45s", all_exit),
         ("confluent-mistakes", "20s", "controller 1, exited 1 0, exited 1 0"),
     ];
-    for (folder, duration, expected) in cases {
+    for (directory, duration, expected) in cases {
         // With seed 1, two brokers register at the same time and do not see each other's address.
-        let seed = if folder == "wurstmeister-one-address" { 2 } else { 1 };
-        let runs = just_started(duration).on(file(folder).as_str()).seed(seed).run();
-        let run = runs.expect("it can run").remove(0);
-        assert_ne!(run.verdict, Verdict::Pass, "{folder}: its files are wrong");
-        assert_eq!(brokers(&run), expected, "{folder}");
+        let seed = if directory == "wurstmeister-one-address" { 2 } else { 1 };
+        let runs = just_started(duration).on(file(directory).as_str()).seed(seed).run();
+        let run = runs.expect("the scenario runs").remove(0);
+        assert_ne!(run.verdict, Verdict::Pass, "{directory}: the cluster is misconfigured");
+        assert_eq!(brokers(&run), expected, "{directory}");
     }
 }
 
@@ -91,10 +94,10 @@ fn on_compose_file(scenario: &str, services: &str) -> Scenario {
     let text = format!("services:\n{services}");
     let source = Source { name: "docker-compose.yml".to_owned(), text };
     let cluster = import_sources(&[source]).expect("a valid compose file");
-    Scenario::parse(scenario).expect("it is a scenario").on(cluster)
+    Scenario::parse(scenario).expect("the scenario is valid").on(cluster)
 }
 
-/// One ZooKeeper and one broker with this restart policy.
+/// One ZooKeeper server and one broker with this restart policy.
 fn small_server(policy: &str) -> String {
     format!(
         "  zoo:
@@ -116,8 +119,9 @@ volumes: {{ zd: , zl: , sd: }}
     )
 }
 
-/// The broker cannot hand over without ZooKeeper, so Docker kills it after its grace period. Then
-/// it exits until its old session has expired, and its policy starts it before the last step does.
+/// A controlled shutdown cannot complete without ZooKeeper, so Docker kills the broker after the
+/// grace period. The broker then keeps exiting until its old session expires, and the restart
+/// policy starts it before the last step does.
 #[test]
 fn a_restart_waits_for_the_grace_period_and_may_come_after_the_restart_policy() {
     let scenario = r#"
@@ -128,19 +132,19 @@ fn a_restart_waits_for_the_grace_period_and_may_come_after_the_restart_policy() 
         steps = [
           { at = "15s", do = "pause", nodes = "zoo", for = "5s" },
           { at = "15s", do = "stop", nodes = "shop", for = "1s" },
-          { at = "65s", do = "restart", nodes = "shop" },
+          { at = "65s", do = "start", nodes = "shop" },
         ]
         [expect]
         finally = ["shop is registered"]
         "#;
     let runs = on_compose_file(scenario, &small_server("always")).seed(1).assert_holds();
     let timeline = runs[0].timeline();
-    assert!(timeline.contains("grace period") && timeline.contains("after its exit"), "{timeline}");
+    assert!(timeline.contains("grace period") && timeline.contains("after exiting"), "{timeline}");
     assert!(runs[0].steps.last().is_some_and(|step| !step.had_effect()));
 }
 
-/// After a reboot the old session of the broker is still open, so it exits. Docker starts it again
-/// until the session has expired: 18 s after the return of ZooKeeper, and up to two ticks.
+/// After a reboot, the broker exits because its old session is still open. Docker restarts it until
+/// the session expires, which is 18 s plus up to two ticks after ZooKeeper recovers.
 #[test]
 fn a_restart_policy_brings_a_broker_back_after_a_reboot() {
     let scenario = |end: &str| {
@@ -153,7 +157,7 @@ fn a_restart_policy_brings_a_broker_back_after_a_reboot() {
             [timeline]
             steps = [
               {{ id = "reboot", at = "20s", do = "kill", nodes = "zoo, shop" }},
-              {{ id = "back", at = "reboot + 10s", do = "restart", nodes = "zoo, shop" }},
+              {{ id = "back", at = "reboot + 10s", do = "start", nodes = "zoo, shop" }},
             ]
             [expect]
             always  = [{{ condition = "shop is down", during = "reboot + 1s..back - 1s" }}]
@@ -166,14 +170,14 @@ fn a_restart_policy_brings_a_broker_back_after_a_reboot() {
         let scenario = scenario(eventually);
         on_compose_file(&scenario, &small_server(policy)).seeds(1..=50).assert_holds();
     }
-    // Three times is too few: the pauses last less than a second.
+    // Three restarts are too few, because the backoff between them is under a second.
     for policy in ["'no'", "on-failure:3"] {
         let scenario = scenario("shop is down");
         on_compose_file(&scenario, &small_server(policy)).seeds(1..=3).assert_holds();
     }
 }
 
-/// Without ZooKeeper, a controlled shutdown tries for longer than the grace period.
+/// Without ZooKeeper, a controlled shutdown retries for longer than the grace period.
 #[test]
 fn a_container_that_does_not_stop_in_time_is_killed() {
     let scenario = r#"
@@ -199,7 +203,7 @@ fn a_container_that_does_not_stop_in_time_is_killed() {
 }
 
 #[test]
-fn a_broker_without_an_id_loses_it_with_its_disk() {
+fn a_generated_broker_id_is_lost_with_the_disk() {
     let broker = |name: &str| {
         format!(
             "  {name}:
@@ -226,7 +230,7 @@ fn a_broker_without_an_id_loses_it_with_its_disk() {
         [timeline]
         steps = [
           { id = "gone", at = "25s", do = "wipe", nodes = "one" },
-          { id = "back", at = "gone + 30s", do = "restart", nodes = "one" },
+          { id = "back", at = "gone + 30s", do = "start", nodes = "one" },
         ]
         [expect]
         outage  = [{ operation = "produce(p1)", may-begin = "gone - 1s..gone + 1s", ends = "<= gone + 23s" }]
@@ -235,8 +239,9 @@ fn a_broker_without_an_id_loses_it_with_its_disk() {
     on_compose_file(scenario, &services).seeds(1..=10).assert_holds();
 }
 
-/// Servers 4 and 5 were added, and the other three do not know them yet. They follow and serve, and
-/// do not vote: with two of the three gone there is no quorum.
+/// Servers 4 and 5 were added, but the other three do not list them yet. The new servers follow the
+/// leader and serve clients but do not vote, so the quorum is lost if two of the original three
+/// fail.
 #[test]
 fn new_zookeepers_join_servers_that_do_not_list_them() {
     let entry = |id: u64| format!("server.{id}=z{id}:2888:3888;2181");
@@ -290,7 +295,11 @@ fn replicas_are_spread_over_racks() {
         from   = ["docker-compose.yml"]
         topics = [{ name = "orders", partitions = 6, replication-factor = 3 }]
         "#;
-    Scenario::parse(scenario).expect("it is a scenario").on(cluster).seeds(1..=5).assert_holds();
+    Scenario::parse(scenario)
+        .expect("the scenario is valid")
+        .on(cluster)
+        .seeds(1..=5)
+        .assert_holds();
 }
 
 const FILES: [&str; 4] = [
@@ -305,21 +314,21 @@ proptest! {
 
     /// After any random change, a file that can still be imported can also be simulated.
     #[test]
-    fn a_cluster_that_is_imported_can_run(
+    fn any_importable_cluster_runs_without_a_panic(
         file in 0..FILES.len(),
         at in any::<prop::sample::Index>(),
         new in "[\\PC0-9:/.,_-]{0,2}",
     ) {
         let text = FILES[file];
-        let places: Vec<usize> = text.char_indices().map(|(at, _)| at).collect();
-        let at = *at.get(&places);
+        let offsets: Vec<usize> = text.char_indices().map(|(at, _)| at).collect();
+        let at = *at.get(&offsets);
         let length = text[at..].chars().next().map_or(0, char::len_utf8);
         let text = format!("{}{new}{}", &text[..at], &text[at + length..]);
         let source = Source { name: "docker-compose.yml".to_owned(), text };
         if let Ok(cluster) = import_sources(&[source]) {
             let runs = just_started("4s").on(cluster).run();
             let violations = runs.iter().flatten().flat_map(|run| &run.violations);
-            let panics: Vec<_> = violations.filter(|one| one.check == "panic").collect();
+            let panics: Vec<_> = violations.filter(|violation| violation.invariant == "panic").collect();
             prop_assert!(panics.is_empty(), "{panics:?}");
         }
     }

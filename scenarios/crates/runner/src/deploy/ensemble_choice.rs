@@ -1,9 +1,9 @@
-//! Determines which Kafka cluster a broker joins: the one below its chroot, in the ensemble that
-//! its connect string leads to.
+//! Determines which Kafka cluster a broker joins: the cluster under its chroot, in the ensemble
+//! that its connect string resolves to.
 //!
-//! If a connect string names servers of several ensembles, the broker may connect to any of them.
-//! In the simulation each incarnation of a broker picks one at random and keeps it. A real broker
-//! may switch when its server dies.
+//! If a connect string lists servers from several ensembles, the broker may connect to any of them.
+//! In the simulation, each broker incarnation picks one ensemble at random and keeps it. A real
+//! broker may switch ensembles when its server dies.
 use std::sync::Arc;
 
 use broker::config::KafkaConfig;
@@ -27,7 +27,7 @@ pub(super) struct EnsembleChoice {
 }
 
 impl EnsembleChoice {
-    /// `found` maps the addresses of the connect string to the servers that answer there.
+    /// `found` maps the addresses in the connect string to the servers that listen on them.
     pub(super) fn new(
         connect: &str,
         found: &SortedMap<Arc<str>, NodeId>,
@@ -54,7 +54,7 @@ impl EnsembleChoice {
     }
 
     /// Picks an ensemble for this incarnation. `None` if no server is reachable.
-    pub(super) fn draw(&self, name: &str, incarnation: u64) -> Option<&(ClusterRoot, String)> {
+    pub(super) fn choose(&self, name: &str, incarnation: u64) -> Option<&(ClusterRoot, String)> {
         let key = RngKey { component: 0, purpose: "island" };
         Rng::for_key(self.seed, name, incarnation, key).choose(&self.candidates)
     }
@@ -66,7 +66,7 @@ impl EnsembleChoice {
         let incarnation = if config.release.broker.checks_cluster_id { incarnation } else { 1 };
         let mut config = config.clone();
         if self.candidates.len() > 1
-            && let Some((_, connect)) = self.draw(name, incarnation)
+            && let Some((_, connect)) = self.choose(name, incarnation)
         {
             config.zookeeper_connect.clone_from(connect);
         }

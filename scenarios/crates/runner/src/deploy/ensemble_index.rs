@@ -1,4 +1,5 @@
-//! Groups ZooKeeper servers into ensembles: those whose configurations name the same members.
+//! Groups ZooKeeper servers into ensembles. Servers belong to the same ensemble if their
+//! configurations list the same members.
 
 use machine::SortedMap;
 use world::{HostId, NodeId};
@@ -7,12 +8,12 @@ use zookeeper::id::ServerId;
 use zookeeper::mechanism::Mechanisms;
 use zookeeper::quorum::Voters;
 
-/// A server with the members of its own list.
+/// A server and the ensemble members that its configuration lists.
 pub(super) struct ListedServer {
     pub node: NodeId,
-    /// `None` if it does not start.
+    /// `None` if the server fails to start.
     pub config: Option<QuorumPeerConfig>,
-    /// What its server list leads to. Empty for a standalone server.
+    /// The resolved address of each listed member. Empty for a standalone server.
     members: SortedMap<ServerId, String>,
 }
 
@@ -28,18 +29,18 @@ impl ListedServer {
             let address = format!("{}:{}", server.host, server.quorum_port);
             let is_local = server.host == "localhost" || server.host.starts_with("127.");
             let resolved = if is_local { None } else { resolve(&address) };
-            let place = match resolved {
+            let endpoint = match resolved {
                 Some((host, port)) => format!("{}:{port}", host.0),
                 None => address,
             };
-            (*id, place)
+            (*id, endpoint)
         };
         let servers = config.iter().flat_map(|config| &config.servers);
         let members = servers.map(member).collect();
         Self { node, config, members }
     }
 
-    /// The voting servers, without injected defects.
+    /// The voting servers, ignoring injected bugs.
     fn voters(&self) -> Voters {
         let config = self
             .config
@@ -48,12 +49,13 @@ impl ListedServer {
         config.map(|config| config.voters()).unwrap_or_default()
     }
 
-    /// Whether this server was added to the ensemble of `other`, which does not list it yet. It
-    /// follows their leader if they are a quorum of its own list.
+    /// Returns `true` if this server was added to the ensemble of `other`, which does not list it
+    /// yet. It follows that ensemble's leader if the members that both list form a quorum of its
+    /// own configuration.
     fn joins(&self, other: &Self) -> bool {
         let id = self.config.as_ref().map(|config| config.id).unwrap_or_default();
-        let is_listed = |id: &ServerId, place: &String| other.members.get(id) == Some(place);
-        let common = self.members.iter().filter(|(id, place)| is_listed(id, place));
+        let is_listed = |id: &ServerId, endpoint: &String| other.members.get(id) == Some(endpoint);
+        let common = self.members.iter().filter(|(id, endpoint)| is_listed(id, endpoint));
         let common: Vec<ServerId> = common.map(|(id, _)| *id).collect();
         !common.is_empty()
             && !other.members.contains_key(&id)
@@ -74,23 +76,23 @@ impl EnsembleIndex {
         &self.0
     }
 
-    /// Each server with the number of its ensemble and the voting members of that. A standalone
-    /// server is an ensemble of its own.
+    /// Returns each server with its ensemble index and that ensemble's voters. A standalone server
+    /// forms its own ensemble.
     pub fn assign(&self) -> Vec<(usize, &ListedServer, Voters)> {
         let mut numbers: Vec<&SortedMap<ServerId, String>> = Vec::new();
         let assign = |server| {
-            let of_list: &ListedServer =
+            let reference: &ListedServer =
                 self.0.iter().find(|other| ListedServer::joins(server, other)).unwrap_or(server);
-            let known = numbers.iter().position(|members| **members == of_list.members);
+            let known = numbers.iter().position(|members| **members == reference.members);
             let number = if let Some(number) = known
-                && !of_list.members.is_empty()
+                && !reference.members.is_empty()
             {
                 number
             } else {
-                numbers.push(&of_list.members);
+                numbers.push(&reference.members);
                 numbers.len() - 1
             };
-            (number, server, of_list.voters())
+            (number, server, reference.voters())
         };
         self.0.iter().map(assign).collect()
     }

@@ -8,13 +8,13 @@ use scenario::client::ProducerWorkload;
 
 #[derive(Clone, Copy)]
 pub(crate) enum Feed {
-    /// While the story lasts.
+    /// The input that is produced during the scenario.
     Main,
-    /// Afterwards, to see whether the application still works.
+    /// The final records, produced after the scenario to verify that the application still works.
     Last { first_number: u64, records: u64 },
 }
 
-/// `None` if the application has no input.
+/// Returns the input producer's configuration, or `None` if the application has no input.
 pub(super) fn config(
     application: &Application,
     feed: Feed,

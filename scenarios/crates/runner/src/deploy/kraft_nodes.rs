@@ -1,5 +1,5 @@
-//! What the deployment knows about KRaft nodes beyond their processes: the quorum that is observed,
-//! and what an operator does to a node's storage before it starts.
+//! KRaft deployment state outside the node processes: which quorum is observed, and how an operator
+//! formats a node's storage before it starts.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -9,7 +9,7 @@ use kraft::raft::{InitialControllers, StorageFormat};
 use machine::{Duration, SortedMap};
 use world::{HostId, NodeId};
 
-/// Shared with the function that creates the processes of a node.
+/// A node's storage format, shared with the factory that creates the node's processes.
 pub(super) type SharedFormat = Rc<RefCell<StorageFormat>>;
 
 #[derive(Default)]
@@ -25,8 +25,8 @@ pub(crate) struct KRaftNodes {
 }
 
 impl KRaftNodes {
-    /// Whether a node is in the observed quorum: that of the first node that reaches a controller.
-    /// `resolve` returns what is behind an address, as seen from this node.
+    /// Returns `true` if a node belongs to the observed quorum, which is the quorum of the first
+    /// node that can reach a controller. `resolve` resolves an address as seen from this node.
     pub(super) fn observe(
         &mut self,
         config: &KafkaConfig,
@@ -36,7 +36,10 @@ impl KRaftNodes {
         let addresses = voters.chain(&config.quorum.bootstrap_servers);
         let found: Vec<_> = addresses.filter_map(|address| resolve(address)).collect();
         let known = &mut self.observed_quorum;
-        if !known.is_empty() && !found.is_empty() && !found.iter().any(|it| known.contains(it)) {
+        if !known.is_empty()
+            && !found.is_empty()
+            && !found.iter().any(|endpoint| known.contains(endpoint))
+        {
             return false;
         }
         known.extend(found);
@@ -63,14 +66,15 @@ impl KRaftNodes {
         self.nodes.get(&node)?.1.as_ref()
     }
 
-    /// A new disk is formatted with `--no-initial-controllers`, as Kafka's documentation says.
+    /// Formats a replacement disk with `--no-initial-controllers`, as the Kafka documentation
+    /// recommends.
     pub(super) fn disk_replaced(&self, node: NodeId) {
         if let Some((format, _)) = self.nodes.get(&node) {
             format.borrow_mut().initial_controllers = InitialControllers::None;
         }
     }
 
-    /// The next process of this controller makes itself the only voter.
+    /// Makes this controller the only voter when it next starts.
     pub fn force_standalone(&self, node: NodeId) {
         if let Some((format, Some(_))) = self.nodes.get(&node) {
             format.borrow_mut().force_standalone = true;

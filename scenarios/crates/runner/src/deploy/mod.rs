@@ -13,14 +13,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use application::{Bridge, BridgeConfig};
-use broker::defect::InjectedDefect;
+use broker::defect::InjectedBug;
 use broker::mechanism::Mechanisms;
 use broker::zk::zookeeper_shell::ZooKeeperShell;
 use cluster::migration::FilesPhase;
 use cluster::{Cluster, Container, DOCKER_HOST, PublishedPort, StartTime, ZooKeeper};
 use history::zk_server::EnsembleConfig;
 use history::{CommittedState, History, MetadataOwner, ObservedZkClient, ObservedZkServer};
-use invariants::obstacles::ObstacleLog;
+use invariants::blockers::BlockerLog;
 use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command, ConsumerConfig, GroupProtocol};
 use kafka_proxy::{Proxy, Rule, Rules};
 use kafka_wire::id::{BrokerId, TopicPartition};
@@ -30,6 +30,7 @@ use scenario::action::ActionKind;
 use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::application::Application;
 use scenario::client::ClientWorkload;
+use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::{self, Plan, Trigger};
 use world::{Fault, Hardware, HostId, HostSpec, NodeId, World};
 use zookeeper::client::ConnectString;
@@ -47,19 +48,19 @@ use node_changes::{NodeChanges, StartConfig};
 
 /// How long a process takes to open a file that existed when it started.
 const FILE_OPEN_TIME: Duration = Duration::from_micros(200);
-/// `terminationGracePeriodSeconds` of Kubernetes, for a step that stops the application.
+/// Kubernetes' `terminationGracePeriodSeconds`, used when a step stops the application.
 const APPLICATION_GRACE_PERIOD: Duration = Duration::from_secs(30);
 
 /// A simulated world with all nodes. None of them is started yet.
 pub struct Deployment {
-    /// The world.
+    /// The simulated world.
     pub world: World<Node>,
     /// Node ids by name.
     pub nodes: SortedMap<String, NodeId>,
     /// The history, to be updated with the events of the nodes.
     pub history: History,
-    /// Why clients have waited.
-    pub obstacles: ObstacleLog,
+    /// The causes of client waits.
+    pub blockers: BlockerLog,
     /// ZooKeeper servers, in the order of the cluster.
     pub servers: Vec<NodeId>,
     /// Dedicated KRaft controllers, in the order of the cluster.
@@ -70,8 +71,9 @@ pub struct Deployment {
     pub clients: Vec<NodeId>,
     /// Guest programs of a test, in the order in which they were added.
     pub guests: Vec<NodeId>,
-    /// The application: its nodes, the producer of its input, and what its processes share.
-    pub(crate) copies: Vec<NodeId>,
+    /// The application's instances. `feeder` produces its input, and `site` is the state that its
+    /// processes share.
+    pub(crate) instances: Vec<NodeId>,
     pub(crate) feeder: Option<NodeId>,
     pub(crate) site: Option<Rc<BridgeConfig>>,
     request_rules: Rc<RefCell<Rules>>,
@@ -79,19 +81,21 @@ pub struct Deployment {
     pub topic_creators: Vec<NodeId>,
     /// Admin tools of steps, by the step's index in the plan.
     pub step_admins: Vec<(usize, NodeId)>,
-    /// Nodes in containers that start their server.
+    /// The nodes that run in a container and whose server can start.
     pub containers: SortedMap<NodeId, Container>,
     /// The version of the first broker. It determines the defaults and messages of clients.
     pub release: &'static KafkaRelease,
+    /// The Kafka version and mode at the start; `None` if the cluster has only ZooKeeper.
+    pub kafka_variant: Option<KafkaVariant>,
     /// Remarks for the report, such as assumptions and unsupported settings.
     pub notices: Vec<String>,
-    /// Those of `notices` that follow from a node's own configuration.
+    /// The subset of `notices` that result from a node's own configuration.
     pub node_notices: SortedSet<String>,
     /// All networks of the cluster. Nodes outside of the cluster are connected to all of them.
     networks: SortedSet<String>,
-    /// By step: the node whose coverage mark has triggered it.
-    pub(crate) marked_nodes: SortedMap<String, NodeId>,
-    /// Where clients reach the brokers.
+    /// The node whose coverage point triggered each step, keyed by step id.
+    pub(crate) trigger_nodes: SortedMap<String, NodeId>,
+    /// The broker addresses that clients use.
     broker_addresses: Vec<String>,
     /// The client port of each ZooKeeper server.
     client_ports: Vec<(NodeId, u16)>,
@@ -99,9 +103,10 @@ pub struct Deployment {
     changes: NodeChanges,
     /// The nodes that wait for a step to start them.
     pub(crate) new_nodes: SortedSet<NodeId>,
-    /// Whether the files are those of a migration in which KRaft has taken over.
+    /// Whether the configuration files describe a migration in which KRaft has already taken over.
     pub(crate) begins_after_copy: bool,
-    /// By step: what its tool is waiting for, or why it has given up.
+    /// The status of each unfinished rolling restart, keyed by step id: what it is waiting for, or
+    /// why it gave up.
     pub unfinished_rolls: SortedMap<String, String>,
     dns_cache: Duration,
     pub(crate) kraft_nodes: KRaftNodes,
@@ -109,7 +114,7 @@ pub struct Deployment {
     client_configs: SortedMap<NodeId, Rc<RefCell<ClientConfig>>>,
     /// The published ports of the Docker host, each with its container.
     published_ports: Vec<(PublishedPort, HostId)>,
-    injected_defects: SortedSet<InjectedDefect>,
+    injected_bugs: SortedSet<InjectedBug>,
     /// The Kafka cluster that is observed, and the addresses of brokers in other clusters.
     observed_cluster: Option<ClusterRoot>,
     other_cluster_brokers: SortedSet<String>,
@@ -117,11 +122,11 @@ pub struct Deployment {
     pub(crate) real_exits: Option<SortedMap<NodeId, RealExit>>,
 }
 
-/// What runs on the nodes.
+/// Whether the nodes run simulated or real processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Processes {
     Simulated,
-    /// The world only keeps track of faults. See [`crate::real_run`].
+    /// The simulation only keeps track of faults. See [`crate::real_run`].
     Real,
 }
 
@@ -139,23 +144,24 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     let mut all_networks = SortedSet::new();
     for host in &cluster.hosts {
         all_networks.extend(host.networks.iter().map(|network| network.name.clone()));
-        let networks = host.networks.iter().map(|one| (one.name.clone(), one.aliases.clone()));
+        let networks =
+            host.networks.iter().map(|network| (network.name.clone(), network.aliases.clone()));
         let spec = HostSpec { name: host.name.clone(), networks: networks.collect() };
         hosts.insert(&host.name, world.add_host(spec));
     }
     let mut deployment = Deployment {
         published_ports: publish_ports(&mut world, cluster, &hosts),
-        injected_defects: plan.kafka_mechanisms(Mechanisms::default()).injected_defects,
+        injected_bugs: plan.kafka_mechanisms(Mechanisms::default()).injected_bugs,
         world,
         nodes: SortedMap::new(),
         history: History::default(),
-        obstacles: ObstacleLog::default(),
+        blockers: BlockerLog::default(),
         servers: Vec::new(),
         controllers: Vec::new(),
         brokers: Vec::new(),
         clients: Vec::new(),
         guests: Vec::new(),
-        copies: Vec::new(),
+        instances: Vec::new(),
         feeder: None,
         site: None,
         request_rules: Rc::new(RefCell::new(request_rules(plan))),
@@ -166,11 +172,12 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
             .brokers
             .first()
             .or(cluster.controllers.first())
-            .map_or(KafkaRelease::LAST_WITH_ZOOKEEPER, |one| one.release),
+            .map_or(KafkaRelease::LAST_WITH_ZOOKEEPER, |node| node.release),
+        kafka_variant: KafkaVariant::of(cluster),
         notices: Vec::new(),
         node_notices: SortedSet::new(),
         networks: all_networks,
-        marked_nodes: SortedMap::new(),
+        trigger_nodes: SortedMap::new(),
         broker_addresses: cluster.brokers.iter().map(cluster::Broker::client_address).collect(),
         client_ports: Vec::new(),
         generated_ids: GeneratedIds::default(),
@@ -237,7 +244,7 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     deployment
 }
 
-/// The partitions that do not begin empty, with their sizes.
+/// Returns the partitions that start with existing data, and their sizes.
 pub(crate) fn old_bytes(plan: &Plan) -> SortedMap<TopicPartition, u64> {
     let mut sizes = SortedMap::new();
     for topic in &plan.topics {
@@ -263,24 +270,24 @@ fn request_rules(plan: &Plan) -> Rules {
     rules
 }
 
-/// Publishes container ports on the hosts that carry the containers. Returns those of the Docker
-/// host, which need not be a host of the cluster.
+/// Publishes container ports on the hosts that run the containers. Returns the ports published on
+/// the Docker host, which need not be one of the cluster's hosts.
 fn publish_ports(
     world: &mut World<Node>,
     cluster: &Cluster,
     hosts: &SortedMap<&str, HostId>,
 ) -> Vec<(PublishedPort, HostId)> {
-    let mut of_docker_host = Vec::new();
+    let mut docker_host_ports = Vec::new();
     for port in &cluster.published_ports {
         let Some(host) = hosts.get(&*port.host) else { continue };
         if let Some(machine) = hosts.get(&*port.published_by).filter(|machine| *machine != host) {
             world.forward_port(*machine, port.host_port, *host, port.container_port);
         }
         if port.published_by == DOCKER_HOST {
-            of_docker_host.push((port.clone(), *host));
+            docker_host_ports.push((port.clone(), *host));
         }
     }
-    of_docker_host
+    docker_host_ports
 }
 
 impl Deployment {
@@ -311,7 +318,7 @@ impl Deployment {
         let server = ObservedZkServer::new(name, sid, 0);
         self.history.servers.insert(node, server);
         if config.is_ok() {
-            self.containers.extend(zookeeper.container.map(|it| (node, it)));
+            self.containers.extend(zookeeper.container.map(|container| (node, container)));
         }
         let resolve = |address: &str| self.world.resolve(host, address);
         ensembles.add(ListedServer::new(node, config.ok(), resolve));
@@ -357,7 +364,7 @@ impl Deployment {
                 let address = format!("{}:{}", peer.host, peer.election_port);
                 let (host, _) = self.world.resolve(here, &address)?;
                 let is_there = |other: &&ListedServer| {
-                    let id = other.config.as_ref().map(|its| its.id);
+                    let id = other.config.as_ref().map(|config| config.id);
                     id == Some(*sid) && self.world.host_of(other.node) == host
                 };
                 ensembles.servers().iter().find(is_there).map(|peer| peer.node)
@@ -377,7 +384,7 @@ impl Deployment {
         self.history.ensembles = vec![CommittedState::default(); count];
     }
 
-    /// Leads the port for clients with TLS to the client port: TLS is not simulated.
+    /// Forwards the secure client port to the plaintext client port, because TLS is not simulated.
     fn open_secure_ports(&mut self, cluster: &Cluster, hosts: &SortedMap<&str, HostId>) {
         for server in &cluster.zookeepers {
             let config = server.config(server.release, server.release.mechanisms()).ok();
@@ -436,13 +443,16 @@ impl Deployment {
         let config = self.note_warnings(name, config).map(|mut config| {
             config.kraft_mechanisms =
                 plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(release));
-            // Controllers are formatted with the id that ZooKeeper has.
-            config.new_cluster_id =
-                self.changes.first.migration_controller().map(|it| it.format.cluster_id.clone());
+            // Controllers are formatted with the cluster id from ZooKeeper.
+            config.new_cluster_id = self
+                .changes
+                .first
+                .migration_controller()
+                .map(|controller| controller.format.cluster_id.clone());
             config
                 .migration
                 .iter_mut()
-                .for_each(|it| it.begins_after_copy = self.begins_after_copy);
+                .for_each(|migration| migration.begins_after_copy = self.begins_after_copy);
             config.old_bytes = Arc::new(old_bytes(plan));
             let found = self.servers_at(host, &config.zookeeper_connect);
             let servers = &self.history.servers;
@@ -463,7 +473,7 @@ impl Deployment {
         if let Ok((config, choice)) = &config {
             if broker.is_kraft() {
                 if config.migration.is_some()
-                    && let Some((root, _)) = choice.draw(name, 1)
+                    && let Some((root, _)) = choice.choose(name, 1)
                 {
                     self.is_observed_cluster(root);
                 }
@@ -471,23 +481,25 @@ impl Deployment {
                     self.kraft_nodes.observe(config, &|address| self.world.resolve(host, address));
                 if !is_observed {
                     self.notices.push(format!(
-                        "{name} is in another quorum: checks and clients use that of the first node"
+                        "{name} belongs to a different quorum; invariants and clients use the \
+                         first node's quorum"
                     ));
                 }
-            } else if let Some((root, connect)) = choice.draw(name, 1) {
+            } else if let Some((root, connect)) = choice.choose(name, 1) {
                 is_observed = self.is_observed_cluster(root);
                 let count = choice.candidates.len();
                 if count > 1 {
                     let remark = format!(
-                        "its connect string names {count} separate ensembles; until it restarts \
-                         it uses {connect}"
+                        "its connect string lists {count} separate ensembles; it uses {connect} \
+                         until it restarts"
                     );
                     self.note_about_node(name, remark);
                 }
                 if !is_observed {
                     self.notices.push(format!(
-                        "{name} is in another Kafka cluster ({connect}): checks and clients use \
-                         that of the first broker"
+                        "{name} belongs to a different Kafka cluster ({connect}); the simulated \
+                         clients and the invariants cover only the cluster of the first broker \
+                         listed"
                     ));
                 }
             }
@@ -499,8 +511,11 @@ impl Deployment {
             Ok((config, _)) => config.id,
             Err(_) => broker.id().map_or(BrokerId::NONE, BrokerId),
         };
-        let kraft_config =
-            if broker.is_kraft() { config.as_ref().ok().map(|it| it.0.clone()) } else { None };
+        let kraft_config = if broker.is_kraft() {
+            config.as_ref().ok().map(|start| start.0.clone())
+        } else {
+            None
+        };
         let format = SharedFormat::new(broker.format.clone().into());
         format.borrow_mut().is_from_zookeeper = self.begins_after_copy && broker.is_broker();
         let is_startable = config.is_ok();
@@ -555,7 +570,7 @@ impl Deployment {
             self.history.kafka.has_foreign_brokers = true;
         }
         if is_startable {
-            self.containers.extend(broker.container.map(|it| (node, it)));
+            self.containers.extend(broker.container.map(|container| (node, container)));
         }
         if is_startable && is_observed {
             self.changes.add(node, broker, config);
@@ -563,16 +578,17 @@ impl Deployment {
         self.brokers.extend(broker.is_broker().then_some(node));
     }
 
-    /// Called when the disk of a node was emptied.
+    /// Called when a node's disk is wiped.
     pub(crate) fn disk_wiped(&mut self, node: NodeId) {
         self.generated_ids.disk_wiped(self.world.name_of(node));
-        // A container formats an empty disk as it did the first time.
+        // A container formats an empty disk the same way as on its first start.
         if !self.containers.contains_key(&node) {
             self.kraft_nodes.disk_replaced(node);
         }
     }
 
-    /// Tells the admin tool of a step which controller or broker it is about. `None` if it is none.
+    /// Sets the controller or broker that a step's admin tool operates on. Returns `None` if `name`
+    /// is not a valid target.
     pub(crate) fn choose_target(&self, tool: NodeId, name: &str) -> Option<()> {
         let node = *self.nodes.get(name)?;
         let replica = self.history.raft.replica(node)?;
@@ -599,7 +615,8 @@ impl Deployment {
         }
     }
 
-    /// Whether this is the observed Kafka cluster: the one of the first broker that joins any.
+    /// Returns `true` if this is the observed Kafka cluster, which is the first cluster that any
+    /// broker joins.
     fn is_observed_cluster(&mut self, root: &ClusterRoot) -> bool {
         let kafka = &mut self.history.kafka;
         let observed = self.observed_cluster.get_or_insert_with(|| {
@@ -611,8 +628,8 @@ impl Deployment {
         (observed.ensemble, &observed.chroot) == (root.ensemble, &root.chroot)
     }
 
-    /// Adds a producer, consumer or admin tool on its own host. It only connects to the observed
-    /// cluster if it knows any broker there.
+    /// Adds a producer, consumer or admin tool on its own host. If any of its bootstrap servers is
+    /// in the observed cluster, it connects only to that cluster.
     fn add_kafka_client(&mut self, mut config: ClientConfig) -> NodeId {
         if let ClientKind::Consumer(ConsumerConfig { group: Some(group), .. }) = &mut config.kind
             && matches!(group.protocol, GroupProtocol::Consumer { .. })
@@ -623,7 +640,7 @@ impl Deployment {
         if config.bootstrap.iter().any(is_observed) {
             config.bootstrap.retain(is_observed);
         }
-        config.injected_defects = self.injected_defects.clone();
+        config.injected_bugs = self.injected_bugs.clone();
         let name = config.id.clone();
         let host = self.add_external_host(&name);
         let config = Rc::new(RefCell::new(config));
@@ -664,19 +681,24 @@ impl Deployment {
         self.add_own_admin("final read-back".to_owned(), AdminToolCommand::ReadBack)
     }
 
-    /// The bootstrap servers of a Kafka client, if no process listens at any of them.
+    /// Returns a Kafka client's bootstrap servers if no process is listening on any of them.
     pub fn dead_bootstrap_servers(&self, client: NodeId) -> Option<Vec<String>> {
         let servers = self.client_configs.get(&client)?.borrow().bootstrap.clone();
-        servers.iter().all(|it| self.world.listener_at(client, it).is_none()).then_some(servers)
+        servers
+            .iter()
+            .all(|address| self.world.listener_at(client, address).is_none())
+            .then_some(servers)
     }
 
-    /// Whether a client finds a broker at the address that the broker advertises.
+    /// Whether a client can reach a broker at the broker's advertised address.
     pub(crate) fn is_advertised_to(&self, client: NodeId, broker: NodeId) -> bool {
         let mut addresses = self.broker_addresses.iter();
-        addresses.any(|it| self.world.listener_at(client, it).is_some_and(|(to, _)| to == broker))
+        addresses.any(|address| {
+            self.world.listener_at(client, address).is_some_and(|(to, _)| to == broker)
+        })
     }
 
-    /// Adds an admin tool that no step has asked for.
+    /// Adds an admin tool for the runner's own use.
     fn add_own_admin(&mut self, name: String, command: AdminToolCommand) -> NodeId {
         let admin = AdminAction {
             command,
@@ -696,13 +718,13 @@ impl Deployment {
         };
         let node = match &step.action.kind {
             ActionKind::Admin(admin) => self.add_admin(name, admin),
-            // It gets its commands from `start_check`.
+            // `start_check` sets the tool's actual commands.
             ActionKind::Roll(_) => self.add_own_admin(name, AdminToolCommand::ListTopics),
             ActionKind::ZooKeeperShell(command) => {
                 let host = self.add_external_host(&name);
                 let controller = self.changes.first.migration_controller();
-                let connect = controller.and_then(|it| {
-                    it.property("zookeeper.connect")?.value.parse::<ConnectString>().ok()
+                let connect = controller.and_then(|controller| {
+                    controller.property("zookeeper.connect")?.value.parse::<ConnectString>().ok()
                 });
                 let command = command.clone();
                 self.add_node(&name, host, move |_| match connect.clone() {
@@ -717,7 +739,8 @@ impl Deployment {
         self.step_admins.push((index, node));
     }
 
-    /// Gives the tool of a roll its next command, and returns the fault that starts it.
+    /// Sets the next command for a rolling restart's admin tool, and returns the fault that starts
+    /// the tool.
     pub(crate) fn start_check(&self, tool: NodeId, command: Command) -> Fault {
         let mut config = self.client_configs[&tool].borrow_mut();
         config.bootstrap = match command {
@@ -726,7 +749,7 @@ impl Deployment {
                 .kafka
                 .controllers
                 .iter()
-                .filter_map(|it| self.files_of(it.node)?.controller_address())
+                .filter_map(|controller| self.files_of(controller.node)?.controller_address())
                 .collect(),
             _ => self.broker_addresses.clone(),
         };
@@ -741,7 +764,7 @@ impl Deployment {
         Some(self.client_configs.get(&node)?.borrow().clone())
     }
 
-    /// The error of an admin tool that has exited; `None` if it has succeeded.
+    /// Returns the error of an admin tool that has exited, or `None` if it succeeded.
     pub(crate) fn admin_error(&self, tool: NodeId) -> Option<String> {
         let Some(client) = self.history.kafka.client_on(tool) else {
             return self
@@ -751,8 +774,10 @@ impl Deployment {
                 .map(|(_, why)| why.to_owned());
         };
         let results = &client.admin_results;
-        let result = results.get(self.world.name_of(tool)).filter(|it| it.exit_code != 0)?;
-        let mut lines = result.output.lines();
+        let result =
+            results.get(self.world.name_of(tool)).filter(|result| result.exit_code != 0)?;
+        // kafka-topics may print a warning about metric names before the error.
+        let mut lines = result.output.lines().filter(|line| !line.starts_with("WARNING: Due to"));
         let mut error = lines.next().unwrap_or("no output").to_owned();
         if error.ends_with(':') {
             error = format!("{error} {}", lines.next().unwrap_or_default().trim());
@@ -772,7 +797,7 @@ impl Deployment {
             release: self.release,
             start_delay: Duration::ZERO,
             kind: ClientKind::Admin(kind),
-            injected_defects: self.injected_defects.clone(),
+            injected_bugs: self.injected_bugs.clone(),
         })
     }
 
@@ -780,11 +805,11 @@ impl Deployment {
 
     fn add_application(&mut self, application: &Application) {
         let site = Rc::new(BridgeConfig::new(application.clone(), self.broker_addresses.clone()));
-        for (copy, name) in (1..).zip(application.nodes()) {
+        for (instance, name) in (1..).zip(application.nodes()) {
             let host = self.add_external_host(&name);
             let site = site.clone();
             let node = self.add_node(&name, host, move |start| {
-                Node::Application(Box::new(Bridge::new(site.clone(), &start.node, copy)))
+                Node::Application(Box::new(Bridge::new(site.clone(), &start.node, instance)))
             });
             let container = Container {
                 restart_policy: application.restart,
@@ -792,7 +817,7 @@ impl Deployment {
                 pod: None,
             };
             self.containers.insert(node, container);
-            self.copies.push(node);
+            self.instances.push(node);
         }
         if let Some(config) = feeder::config(application, Feed::Main, self.release) {
             self.feeder = Some(self.add_kafka_client(ClientConfig {
@@ -801,25 +826,25 @@ impl Deployment {
                 release: self.release,
                 start_delay: Duration::ZERO,
                 kind: ClientKind::Producer(config),
-                injected_defects: SortedSet::new(),
+                injected_bugs: SortedSet::new(),
             }));
         }
         self.site = Some(site);
         self.history.has_guests = true;
     }
 
-    /// Prepares the next process of the feeder, and returns the faults that start it.
+    /// Configures the input producer's next process, and returns the faults that start it.
     pub(crate) fn feed(&self, feed: Feed) -> Vec<Fault> {
         let (Some(node), Some(site)) = (self.feeder, &self.site) else { return Vec::new() };
-        let config =
-            feeder::config(&site.application, feed, self.release).expect("it has an input");
+        let config = feeder::config(&site.application, feed, self.release)
+            .expect("the application has an input");
         self.client_configs[&node].borrow_mut().kind = ClientKind::Producer(config);
         vec![Fault::Kill { node }, Fault::Restart { node }]
     }
 
     // -- nodes
 
-    /// Adds a guest program of a test.
+    /// Adds a test's guest program.
     pub fn add_guest(&mut self, name: &str, handler: GuestHandler) -> NodeId {
         let host = self.add_external_host(name);
         let node = self.add_node(name, host, move |_| Node::Guest(handler.clone()));
@@ -844,8 +869,9 @@ impl Deployment {
             None => self.world.add_node(name, host, make),
             Some(exits) => {
                 let exit = RealExit::default();
-                let of_process = exit.clone();
-                let node = self.world.add_node(name, host, move |_| Node::Real(of_process.clone()));
+                let process_exit = exit.clone();
+                let node =
+                    self.world.add_node(name, host, move |_| Node::Real(process_exit.clone()));
                 exits.insert(node, exit);
                 node
             }
@@ -855,7 +881,7 @@ impl Deployment {
         node
     }
 
-    /// Adds a host that is connected to all networks and has the published ports.
+    /// Adds a host that is connected to all networks and exposes the published container ports.
     fn add_external_host(&mut self, name: &str) -> HostId {
         let networks = self.networks.iter().map(|name| (name.clone(), Vec::new())).collect();
         let host = self.world.add_host(HostSpec { name: name.to_owned(), networks });
@@ -886,7 +912,7 @@ fn workload_kind(work: &ClientWorkload) -> WorkloadKind {
         }
         ClientWorkload::Multi { path, every } => WorkloadKind::Multi { path, interval: every },
         ClientWorkload::Produce(_) | ClientWorkload::Consume(_) => {
-            unreachable!("Kafka's clients are added by another function")
+            unreachable!("Kafka clients are added by `add_kafka_client`")
         }
     }
 }

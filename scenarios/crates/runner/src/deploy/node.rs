@@ -1,4 +1,4 @@
-//! The machine type that represents every kind of node.
+//! The `Machine` implementation that covers every kind of node.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -15,7 +15,7 @@ use zookeeper::event::QuorumPeerEvent;
 use zookeeper::quorum_peer::{QuorumPeer, QuorumPeerView};
 use zookeeper::workload::{WorkloadClient, WorkloadClientView};
 
-/// The exit code and the reason, once a real process has ended.
+/// The exit code and reason of a real process, once it has exited.
 pub type RealExit = Rc<RefCell<Option<(i32, String)>>>;
 
 /// Handles the inputs of a guest's node.
@@ -29,19 +29,20 @@ pub enum Node {
     ZooKeeperClient(Box<WorkloadClient>),
     /// A Kafka broker.
     Broker(Box<KafkaProcess>),
-    /// The tool of a step that edits a znode.
+    /// The ZooKeeper shell of a step that edits a znode.
     ZooKeeperShell(Box<ZooKeeperShell>),
     /// A producer, a consumer or an admin tool.
     KafkaClient(Box<kafka_client::Client>),
     /// A process of the user's application.
     Application(Box<Bridge>),
-    /// One of these two, if a step waits for one of its requests.
+    /// A Kafka client or application behind a proxy, used when a step is triggered by one of its
+    /// requests.
     Proxied(Box<Proxy<Node>>),
-    /// A guest program of a test.
+    /// Test code that runs as a node in the simulation.
     Guest(GuestHandler),
     /// A container that exits before it starts a server, with the reason.
     FailsToStart(String),
-    /// Stands for a process of real Kafka, and does nothing but end with it.
+    /// A placeholder for a real Kafka process. It does nothing except exit when that process does.
     Real(RealExit),
 }
 
@@ -49,20 +50,20 @@ pub enum Node {
 #[derive(Clone, Debug, Serialize)]
 #[serde(untagged)]
 pub enum NodeView {
-    /// Of a ZooKeeper server.
+    /// The state of a ZooKeeper server.
     ZooKeeper(Box<QuorumPeerView>),
-    /// Of a ZooKeeper client.
+    /// The state of a ZooKeeper client.
     ZooKeeperClient(Box<WorkloadClientView>),
-    /// Of a broker.
+    /// The state of a broker.
     Broker(Box<BrokerView>),
-    /// Of a Kafka client.
+    /// The state of a Kafka client.
     KafkaClient(Box<KafkaClientView>),
     /// Any other node.
     Empty,
 }
 
 impl Node {
-    /// The process of the application, if this is one.
+    /// Returns the bridge to the application process, if this node runs the application.
     pub(crate) fn bridge(&self) -> Option<&Bridge> {
         match self {
             Self::Application(bridge) => Some(bridge),
@@ -102,7 +103,7 @@ impl Machine for Node {
             Self::Real(exit) => {
                 if input == Input::Booted {
                     exit.take();
-                    // So that wiping the disk is a change.
+                    // Write a file, so that wiping the disk counts as having an effect.
                     cx.disk().append("/data", b".").expect("no fault reaches this disk");
                 } else if let Some((code, why)) = exit.take() {
                     cx.exit(code, &why);

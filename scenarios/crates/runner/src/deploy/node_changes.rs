@@ -1,4 +1,5 @@
-//! Nodes that come back changed. A step edits the files of a node, and its next process reads them.
+//! Node reconfiguration. A step edits a node's configuration files, and the node's next process
+//! reads them.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -15,27 +16,27 @@ use world::{Fault, NodeId};
 use super::Deployment;
 use super::ensemble_choice::EnsembleChoice;
 
-/// What a process of a Kafka node starts with, or why it does not start.
+/// The configuration that a Kafka node's process starts with, or the reason why it fails to start.
 pub(super) type StartConfig = Result<(KafkaConfig, EnsembleChoice), String>;
 
 #[derive(Default)]
 pub(super) struct NodeChanges {
-    /// The hardware, and in a migration the nodes as they were at first.
+    /// The initial cluster: its hardware and, for a migration, its original nodes.
     pub first: Cluster,
-    /// The Kafka nodes that could start at first.
+    /// The Kafka nodes that can start with their initial configuration.
     nodes: SortedMap<NodeId, KafkaNode>,
-    /// Their next process has a new address.
+    /// The nodes that get a new address when they next start.
     moving: SortedSet<NodeId>,
-    /// The files with which nodes have started after an edit, in order.
+    /// The edited configurations that nodes have started with, in chronological order.
     applied: Vec<(Instant, Broker)>,
 }
 
 struct KafkaNode {
     first_release: &'static KafkaRelease,
-    /// Its files now, and whether a process has read them.
+    /// The node's current configuration files. `is_applied` is set once a process has read them.
     current: Broker,
     is_applied: bool,
-    /// Shared with the function that creates its processes.
+    /// The start configuration, shared with the factory that creates the node's processes.
     config: Rc<RefCell<StartConfig>>,
 }
 
@@ -60,7 +61,8 @@ impl NodeChanges {
 }
 
 impl Deployment {
-    /// Returns whether this node can have the change.
+    /// Records a change for the node's next start. Returns `false` if the change does not apply to
+    /// this node.
     pub(crate) fn change_node(&mut self, node: NodeId, change: &NodeChange, step: &str) -> bool {
         self.changes.moving.extend(change.has_new_address.then_some(node));
         let Some(known) = self.changes.nodes.get_mut(&node) else { return !change.needs_kafka() };
@@ -69,20 +71,22 @@ impl Deployment {
         true
     }
 
-    /// The files of a Kafka node now.
+    /// Returns a Kafka node's current configuration files.
     pub fn files_of(&self, node: NodeId) -> Option<&Broker> {
         Some(&self.changes.nodes.get(&node)?.current)
     }
 
-    /// Whether a change still waits for the next process of the node.
+    /// Whether a change is still waiting for the node's next start.
     pub(crate) fn has_pending_change(&self, node: NodeId) -> bool {
         let changes = &self.changes;
-        changes.moving.contains(&node) || changes.nodes.get(&node).is_some_and(|it| !it.is_applied)
+        changes.moving.contains(&node)
+            || changes.nodes.get(&node).is_some_and(|known| !known.is_applied)
     }
 
-    /// Called just before a process starts. Returns the fault that gives it a new address.
+    /// Applies pending changes just before a process starts. Returns the fault that gives the node
+    /// a new address, if any.
     pub(crate) fn apply_changes(&mut self, node: NodeId, plan: &Plan) -> Option<Fault> {
-        if let Some(known) = self.changes.nodes.get_mut(&node).filter(|it| !it.is_applied) {
+        if let Some(known) = self.changes.nodes.get_mut(&node).filter(|known| !known.is_applied) {
             known.is_applied = true;
             self.reconfigure(node, plan);
         }
@@ -91,7 +95,10 @@ impl Deployment {
         {
             if self.world.now() > Instant::ZERO {
                 config.catch_up_time = self.changes.first.hardware.catch_up_time;
-                config.migration.iter_mut().for_each(|it| it.begins_after_copy = false);
+                config
+                    .migration
+                    .iter_mut()
+                    .for_each(|migration| migration.begins_after_copy = false);
             }
             self.history.broker_starts(node, config);
         }
@@ -112,18 +119,20 @@ impl Deployment {
             self.kraft_nodes.add_timeouts(config);
         }
         *known.config.borrow_mut() = config;
-        let all: Vec<_> = self.changes.nodes.values().map(|it| it.config.borrow()).collect();
-        let configs = all.iter().filter_map(|it| Some(&it.as_ref().ok()?.0));
+        let all: Vec<_> = self.changes.nodes.values().map(|known| known.config.borrow()).collect();
+        let configs = all.iter().filter_map(|config| Some(&config.as_ref().ok()?.0));
         self.history.kafka.limits.replace_topic_defaults(configs);
         self.changes.applied.push((self.world.now(), broker));
     }
 
-    /// The cluster that was deployed, with the releases and settings that its nodes had at a time.
+    /// Returns the deployed cluster with the releases and settings that its nodes had at time `at`.
     pub fn cluster_at<'c>(&self, at: Instant, first: &'c Cluster) -> Cow<'c, Cluster> {
         let mut cluster = Cow::Borrowed(first);
         for (_, changed) in self.changes.applied.iter().take_while(|(since, _)| *since <= at) {
             let Cluster { brokers, controllers, .. } = cluster.to_mut();
-            for node in brokers.iter_mut().chain(controllers).filter(|it| it.name == changed.name) {
+            for node in
+                brokers.iter_mut().chain(controllers).filter(|node| node.name == changed.name)
+            {
                 node.clone_from(changed);
             }
         }

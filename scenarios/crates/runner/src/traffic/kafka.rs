@@ -1,4 +1,4 @@
-//! What the requests and responses of Kafka mean, including those of its Raft.
+//! Decodes and classifies Kafka requests and responses, including those of KRaft.
 
 use std::collections::VecDeque;
 
@@ -14,13 +14,13 @@ use report::traffic::{MessageKind, Purpose};
 
 use super::meaning::{Decoder, Meaning, Side};
 
-/// `is_from_broker`: a broker has opened the connection.
+/// Creates a decoder for one connection. `is_from_broker` is set if a broker opened the connection.
 pub(super) fn decoder(release: &'static KafkaRelease, is_from_broker: bool) -> Box<dyn Decoder> {
     Box::new(KafkaPort {
         release,
         is_from_broker,
         frames: [(); 2].map(|()| FrameDecoder::new(i32::MAX as usize)),
-        unanswered: VecDeque::new(),
+        pending: VecDeque::new(),
         last_fetch: None,
     })
 }
@@ -29,13 +29,14 @@ struct KafkaPort {
     release: &'static KafkaRelease,
     is_from_broker: bool,
     frames: [FrameDecoder; 2],
-    /// By correlation id.
-    unanswered: VecDeque<(i32, Header, Meaning)>,
-    /// The offset of the last fetch. One that repeats it only shows that its sender is alive.
+    /// The requests that await a response, with their correlation ids.
+    pending: VecDeque<(i32, Header, Meaning)>,
+    /// The offset of the last fetch. A fetch for the same offset only shows that its sender is
+    /// alive.
     last_fetch: Option<i64>,
 }
 
-/// What it takes to decode a response.
+/// The request header data that is needed to decode a response.
 #[derive(Clone, Copy)]
 enum Header {
     Kafka(Api, i16),
@@ -59,26 +60,22 @@ impl KafkaPort {
         if let Some((header, mut body)) = raft::read_request(frame.clone())
             && let Some(meaning) = self.raft_request(header.api, &mut body)
         {
-            self.unanswered.push_back((
-                header.correlation_id,
-                Header::Raft(header),
-                meaning.clone(),
-            ));
+            self.pending.push_back((header.correlation_id, Header::Raft(header), meaning.clone()));
             return Some(meaning);
         }
         let request = frames::decode_request(&frame)?;
         let meaning = self.kafka_request(&request.body);
         let header = Header::Kafka(request.body.api(), request.version);
         if frames::expects_response(&request.body) {
-            self.unanswered.push_back((request.correlation_id, header, meaning.clone()));
+            self.pending.push_back((request.correlation_id, header, meaning.clone()));
         }
         Some(meaning)
     }
 
     fn response(&mut self, frame: Bytes) -> Option<Meaning> {
         let id = kafka_wire::correlation_id(&frame)?;
-        let place = self.unanswered.iter().position(|(known, ..)| *known == id)?;
-        let (_, header, request) = self.unanswered.remove(place)?;
+        let index = self.pending.iter().position(|(known, ..)| *known == id)?;
+        let (_, header, request) = self.pending.remove(index)?;
         let answer = match header {
             Header::Raft(header) => header
                 .read_response(frame)
@@ -90,21 +87,21 @@ impl KafkaPort {
         Some(answer.unwrap_or_else(|| request.answer(MessageKind::Answer)))
     }
 
-    /// `None` if it is not about the metadata log.
+    /// Returns `None` if the request is not for the metadata log.
     fn raft_request(&mut self, api: QuorumApi, body: &mut Reader) -> Option<Meaning> {
-        let of_election = |kind, name| Meaning::new(kind, Purpose::Votes, name);
+        let election_message = |kind, name| Meaning::new(kind, Purpose::Votes, name);
         Some(match api {
             QuorumApi::Vote => {
                 let vote = raft::VoteRequest::read(body)?.partition.0?;
                 let kind =
                     if vote.pre_vote { MessageKind::AskPreVote } else { MessageKind::AskVote };
-                of_election(kind, "Vote").with_number(vote.replica_epoch.0)
+                election_message(kind, "Vote").with_number(vote.replica_epoch.0)
             }
             QuorumApi::BeginQuorumEpoch => {
                 let epoch = raft::BeginQuorumEpochRequest::read(body)?.partition.0?.leader_epoch;
-                of_election(MessageKind::NewLeader, "BeginQuorumEpoch").with_number(epoch.0)
+                election_message(MessageKind::NewLeader, "BeginQuorumEpoch").with_number(epoch.0)
             }
-            QuorumApi::EndQuorumEpoch => of_election(MessageKind::Resign, "EndQuorumEpoch"),
+            QuorumApi::EndQuorumEpoch => election_message(MessageKind::Resign, "EndQuorumEpoch"),
             QuorumApi::Fetch => {
                 let offset = raft::RaftFetchRequest::read(body)?.partition.0?.fetch_offset;
                 self.fetch(Some(offset.0), Purpose::Quorum)
@@ -160,14 +157,14 @@ impl KafkaPort {
         let (kind, purpose) = match request {
             Request::Produce(body) => {
                 let records: i64 =
-                    body.partitions.iter().map(|it| count_records(&it.records)).sum();
+                    body.partitions.iter().map(|partition| count_records(&partition.records)).sum();
                 return Meaning::new(Kind::Produce, Purpose::Writes, name).with_number(records);
             }
             Request::Fetch(body) if body.partitions.len() > 1 => {
                 (Kind::Fetch, self.purpose_of_fetches())
             }
             Request::Fetch(body) => {
-                let offset = body.partitions.first().map(|it| it.fetch_offset.0);
+                let offset = body.partitions.first().map(|partition| partition.fetch_offset.0);
                 return self.fetch(offset, self.purpose_of_fetches());
             }
             Request::OffsetForLeaderEpoch(_) => (Kind::CatchUp, self.purpose_of_fetches()),
@@ -210,16 +207,17 @@ impl KafkaPort {
         }
         match response {
             Response::Produce(body) => Meaning {
-                number: body.partitions.first().map(|it| it.base_offset.0),
+                number: body.partitions.first().map(|partition| partition.base_offset.0),
                 ..request.answer(MessageKind::Written)
             },
             Response::Fetch(body)
-                if body.partitions.iter().any(|it| it.diverging_epoch.is_some()) =>
+                if body.partitions.iter().any(|partition| partition.diverging_epoch.is_some()) =>
             {
                 request.answer(MessageKind::Diverged).with_purpose(self.purpose_of_fetches())
             }
             Response::Fetch(body) => {
-                let records = body.partitions.iter().map(|it| count_records(&it.records)).sum();
+                let records =
+                    body.partitions.iter().map(|partition| count_records(&partition.records)).sum();
                 fetched(request, records, self.purpose_of_fetches())
             }
             Response::SyncGroup(_) => request.answer(MessageKind::Assignment),
@@ -252,23 +250,35 @@ fn count_records(batches: &Bytes) -> i64 {
     batches.iter().map(|(header, _)| i64::from(header.record_count)).sum()
 }
 
-/// Of the responses whose errors matter in the picture. All others are just answers.
+/// Returns the error codes of the response types whose errors appear in the traffic diagram. All
+/// other types are shown as plain responses.
 fn error_codes(response: &Response) -> Vec<i16> {
     match response {
-        Response::Produce(body) => body.partitions.iter().map(|it| it.error_code).collect(),
-        Response::Fetch(body) => {
-            body.partitions.iter().map(|it| it.error_code).chain([body.error_code]).collect()
+        Response::Produce(body) => {
+            body.partitions.iter().map(|partition| partition.error_code).collect()
         }
+        Response::Fetch(body) => body
+            .partitions
+            .iter()
+            .map(|partition| partition.error_code)
+            .chain([body.error_code])
+            .collect(),
         Response::AlterPartition(body) => {
             let partitions = body.topics.iter().flat_map(|topic| &topic.partitions);
-            partitions.map(|it| it.error_code).chain([body.error_code]).collect()
+            partitions.map(|partition| partition.error_code).chain([body.error_code]).collect()
         }
-        Response::OffsetCommit(body) => {
-            body.topics.iter().flat_map(|topic| &topic.partitions).map(|it| it.error_code).collect()
-        }
-        Response::TxnOffsetCommit(body) => {
-            body.topics.iter().flat_map(|topic| &topic.partitions).map(|it| it.error_code).collect()
-        }
+        Response::OffsetCommit(body) => body
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .map(|partition| partition.error_code)
+            .collect(),
+        Response::TxnOffsetCommit(body) => body
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .map(|partition| partition.error_code)
+            .collect(),
         Response::LeaderAndIsr(body) => vec![body.error_code],
         Response::UpdateMetadata(body) => vec![body.error_code],
         Response::BrokerHeartbeat(body) => vec![body.error_code],

@@ -1,12 +1,12 @@
-//! What the decoders of the protocols have in common.
+//! Types shared by the protocol decoders.
 
 use bytes::Bytes;
 use report::traffic::{MessageKind, MessageType, Purpose};
 
-/// An end of a connection.
+/// One end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
-    /// It has opened the connection.
+    /// The end that opened the connection.
     Client,
     Server,
 }
@@ -17,9 +17,9 @@ impl Side {
     }
 }
 
-/// Reads both directions of a connection from their beginning.
+/// Decodes both directions of a connection, starting from its first byte.
 pub(super) trait Decoder {
-    /// The messages that these bytes complete.
+    /// Consumes `bytes` and returns the messages that they complete.
     fn read(&mut self, sender: Side, bytes: &Bytes) -> Vec<Meaning>;
 }
 
@@ -44,7 +44,7 @@ impl Meaning {
         self
     }
 
-    /// An answer to this request.
+    /// Creates a response to this request.
     pub fn answer(&self, kind: MessageKind) -> Self {
         let message_type = MessageType { kind, is_answer: true, ..self.message_type.clone() };
         Self { message_type, number: None }

@@ -1,5 +1,5 @@
-//! Records what moves in a run. Like a packet capture, it reads the bytes that nodes send and
-//! receive; the timeouts are those that the nodes list themselves.
+//! Records the network traffic and timeouts of a run. Like a packet capture, the recorder decodes
+//! the bytes that nodes send and receive. Nodes report their own timeouts.
 
 mod kafka;
 mod meaning;
@@ -17,25 +17,25 @@ use world::{NodeId, Output, Step};
 use crate::deploy::{Deployment, Node};
 use meaning::{Decoder, Meaning, Side};
 
-/// A deadline that moves by less is the same countdown.
+/// A deadline that moves by less than this belongs to the same countdown.
 const RESTART_MIN: Duration = Duration::from_millis(20);
-/// Every follower lags for a moment after each append.
+/// Shorter lag countdowns are dropped, because every follower lags briefly after each append.
 const LAG_MIN: Duration = Duration::from_secs(1);
 
 /// The part of a run whose traffic is recorded.
 #[derive(Clone, Copy, Debug)]
 pub struct TrafficWindow {
-    /// Its beginning.
+    /// The start of the window.
     pub from: Instant,
-    /// It ends after this many messages.
+    /// The window ends after this many messages.
     pub messages_max: usize,
-    /// Of equal messages on a link, only one in this time is recorded. Those of elections, of
-    /// controllers and of groups are all recorded.
+    /// At most one message of each type per link is recorded in this interval. Election, controller
+    /// and consumer group messages are always recorded.
     pub spacing: Duration,
 }
 
 impl TrafficWindow {
-    /// All messages from this time on, as many as a browser takes in its stride.
+    /// Records every message from `from` onwards, up to a limit that a browser can render smoothly.
     pub fn complete(from: Instant) -> Self {
         Self { from, messages_max: 30_000, spacing: Duration::ZERO }
     }
@@ -45,33 +45,34 @@ pub(crate) struct TrafficRecorder {
     window: TrafficWindow,
     traffic: Traffic,
     connections: Vec<Connection>,
-    /// The index of the connection that each process knows by this name.
+    /// The connection index and side for each process's connection handle.
     ends: SortedMap<(NodeId, u64, Conn), (usize, Side)>,
-    /// Who has last listened at an address, as each node understands it.
+    /// The last known listener at each address, as resolved by each node.
     listeners: SortedMap<(NodeId, Arc<str>), (NodeId, &'static str)>,
-    /// The places of the countdowns that run, by owner, and then by subject and kind.
+    /// The indices of the running countdowns, keyed by owner and then by subject and kind.
     running: SortedMap<NodeId, SortedMap<(NodeId, CountdownKind), usize>>,
-    /// When the next message of a type is recorded, by sender and receiver.
+    /// The earliest time at which the next message is recorded, keyed by sender, receiver and
+    /// message type.
     next_recorded_at: SortedMap<(NodeId, NodeId, usize), Instant>,
     next_sample_at: Instant,
     tallies: SortedMap<NodeId, Option<Tally>>,
 }
 
 struct Connection {
-    /// By [`Side`].
+    /// The nodes at both ends, indexed by [`Side`].
     nodes: [NodeId; 2],
     streams: [Stream; 2],
     decoder: Box<dyn Decoder>,
-    /// The message that stands for the attempt to connect, until that succeeds.
+    /// The index of the message that represents the connection attempt, until the attempt succeeds.
     attempt: Option<usize>,
 }
 
-/// What one side sends.
+/// The byte stream that one side sends.
 #[derive(Default)]
 struct Stream {
     sent_bytes: usize,
     received_bytes: usize,
-    /// The messages on their way, each with the place where it ends.
+    /// The messages in flight, as (end position in the stream, message index).
     in_flight: VecDeque<(usize, usize)>,
 }
 
@@ -91,7 +92,8 @@ impl TrafficRecorder {
         }
     }
 
-    /// Whether the story is to have the logs of this moment, so that they fit the messages.
+    /// Returns `true` if the recording should sample the logs now, so that they stay consistent
+    /// with the recorded messages.
     pub(crate) fn takes_sample(&mut self, now: Instant) -> bool {
         let is_due = self.is_recording(now) && self.next_sample_at <= now;
         if is_due {
@@ -133,8 +135,9 @@ impl TrafficRecorder {
         let now = step.at.as_micros();
         match &step.input {
             Input::Opened { conn, peer: Peer::Accepted { .. } } => {
-                let Some((peer, its_conn)) = world.peer_of(step.node, *conn) else { return };
-                if let Some(&(index, _)) = self.ends.get(&(peer, world.incarnation(peer), its_conn))
+                let Some((peer, peer_conn)) = world.peer_of(step.node, *conn) else { return };
+                if let Some(&(index, _)) =
+                    self.ends.get(&(peer, world.incarnation(peer), peer_conn))
                 {
                     self.ends.insert((step.node, step.incarnation, *conn), (index, Side::Server));
                 }
@@ -150,7 +153,8 @@ impl TrafficRecorder {
                 let stream = &mut self.connections[index].streams[side.other() as usize];
                 stream.received_bytes += bytes.len();
                 let received = stream.received_bytes;
-                while let Some((_, message)) = stream.in_flight.pop_front_if(|it| it.0 <= received)
+                while let Some((_, message)) =
+                    stream.in_flight.pop_front_if(|entry| entry.0 <= received)
                 {
                     self.traffic.messages[message].arrived = Some(now);
                 }
@@ -199,7 +203,8 @@ impl TrafficRecorder {
         }
     }
 
-    /// Returns its index, unless it is outside of the window or stays in its process.
+    /// Records a message and returns its index. Returns `None` if the message is outside the
+    /// window, is sent by a node to itself, or is dropped by sampling.
     fn add_message(
         &mut self,
         step: &Step<NodeEvent>,
@@ -237,10 +242,10 @@ impl TrafficRecorder {
 
     fn record_countdowns(&mut self, owner: NodeId, now: Instant, deployment: &Deployment) {
         let countdowns = countdowns_of(owner, deployment);
-        let tally = countdowns.tally.map(|it| Tally {
-            candidate: it.candidate,
-            votes: it.votes,
-            is_pre_vote: it.is_pre_vote,
+        let tally = countdowns.tally.map(|tally| Tally {
+            candidate: tally.candidate,
+            votes: tally.votes,
+            is_pre_vote: tally.is_pre_vote,
         });
         if self.tallies.insert(owner, tally).flatten() != tally {
             self.traffic.tallies.push((owner.0, now.as_micros(), tally));
@@ -251,7 +256,7 @@ impl TrafficRecorder {
         for ((subject, kind), left) in by_subject(owner, countdowns, deployment) {
             let deadline = (now + left).as_micros();
             let continues = |index: &usize| {
-                // One that has run out stays so until its owner acts.
+                // An expired countdown stays expired until its owner acts on it.
                 let expected = all[*index].deadline.max(now.as_micros());
                 deadline.abs_diff(expected) < RESTART_MIN.as_micros()
             };
@@ -288,7 +293,7 @@ impl TrafficRecorder {
         traffic.nodes = world.nodes().map(|node| world.name_of(node).to_owned()).collect();
         traffic.spacing = self.window.spacing.as_micros();
         let Traffic { from, until, types, messages, countdowns, .. } = &mut traffic;
-        // A connection that was opened shows in its messages.
+        // Drop successful connection attempts, which are evident from the messages that follow.
         messages.retain(|message| {
             let is_connect = types[message.message_type].kind == MessageKind::Connect;
             message.sent < *until
@@ -316,14 +321,16 @@ fn countdowns_of(owner: NodeId, deployment: &Deployment) -> Countdowns {
     countdowns
 }
 
-/// The time that is left of the timeouts of a node, by subject and kind. Of several, the first one.
+/// Returns the time remaining on a node's timeouts, keyed by subject and kind. If there are several
+/// for one key, the earliest is used.
 fn by_subject(
     owner: NodeId,
     countdowns: Countdowns,
     deployment: &Deployment,
 ) -> SortedMap<(NodeId, CountdownKind), Duration> {
     let brokers = &deployment.history.kafka.brokers;
-    let with_id = |id: i32| brokers.iter().find(|it| it.id.0 == id).map(|it| it.node);
+    let with_id =
+        |id: i32| brokers.iter().find(|broker| broker.id.0 == id).map(|broker| broker.node);
     let mut first = SortedMap::new();
     for (timeout, left) in countdowns.running {
         let (subject, kind) = match timeout {
@@ -331,8 +338,9 @@ fn by_subject(
             Timeout::Leader => (Some(owner), CountdownKind::Leader),
             Timeout::Majority => (Some(owner), CountdownKind::Majority),
             Timeout::ZooKeeperSession(session) => {
-                let broker = brokers.iter().find(|it| it.zk_session.0.cast_unsigned() == session);
-                (broker.map(|it| it.node), CountdownKind::Session)
+                let broker =
+                    brokers.iter().find(|broker| broker.zk_session.0.cast_unsigned() == session);
+                (broker.map(|broker| broker.node), CountdownKind::Session)
             }
             Timeout::BrokerSession(id) => (with_id(id), CountdownKind::Session),
             Timeout::GroupSession(client) => {

@@ -1,4 +1,4 @@
-//! What the messages on the three ports of a ZooKeeper server mean.
+//! Decodes and classifies the messages on a ZooKeeper server's election, quorum and client ports.
 
 use std::collections::VecDeque;
 
@@ -19,7 +19,7 @@ pub(super) fn decoder(listener: &str) -> Box<dyn Decoder> {
         _ => Box::new(ClientPort {
             frames: [(); 2].map(|()| FrameDecoder::new(i32::MAX as usize)),
             has_session: [false; 2],
-            unanswered: VecDeque::new(),
+            pending: VecDeque::new(),
         }),
     }
 }
@@ -55,29 +55,30 @@ impl Decoder for QuorumPort {
     fn read(&mut self, sender: Side, bytes: &Bytes) -> Vec<Meaning> {
         let stream = &mut self.0[sender as usize];
         stream.push(bytes);
-        std::iter::from_fn(|| stream.take().ok().flatten()).map(|it| of_packet(&it)).collect()
+        std::iter::from_fn(|| stream.take().ok().flatten())
+            .map(|packet| classify_packet(&packet))
+            .collect()
     }
 }
 
-fn of_packet(packet: &QuorumPacket) -> Meaning {
-    let of_quorum = |kind, name| Meaning::new(kind, Purpose::Quorum, name);
+fn classify_packet(packet: &QuorumPacket) -> Meaning {
+    let quorum_message = |kind, name| Meaning::new(kind, Purpose::Quorum, name);
     let catch_up = |name| Meaning::new(MessageKind::CatchUp, Purpose::Other, name);
     match packet {
         QuorumPacket::LeaderRequest(_) => {
             Meaning::new(MessageKind::Write, Purpose::Writes, "REQUEST")
         }
-        QuorumPacket::Proposal(entry) => {
-            of_quorum(MessageKind::Proposal, "PROPOSAL").with_number(entry.header.zxid.counter())
-        }
+        QuorumPacket::Proposal(entry) => quorum_message(MessageKind::Proposal, "PROPOSAL")
+            .with_number(entry.header.zxid.counter()),
         QuorumPacket::Ack { zxid } if zxid.counter() == 0 => catch_up("ACK"),
         QuorumPacket::Ack { zxid } => {
-            of_quorum(MessageKind::Ack, "ACK").with_number(zxid.counter())
+            quorum_message(MessageKind::Ack, "ACK").with_number(zxid.counter())
         }
         QuorumPacket::Commit { zxid } => {
-            of_quorum(MessageKind::Commit, "COMMIT").with_number(zxid.counter())
+            quorum_message(MessageKind::Commit, "COMMIT").with_number(zxid.counter())
         }
         QuorumPacket::Inform(entry) => {
-            of_quorum(MessageKind::Commit, "INFORM").with_number(entry.header.zxid.counter())
+            quorum_message(MessageKind::Commit, "INFORM").with_number(entry.header.zxid.counter())
         }
         QuorumPacket::Ping { .. } => {
             Meaning::new(MessageKind::Heartbeat, Purpose::Heartbeats, "PING")
@@ -104,8 +105,8 @@ struct ClientPort {
     frames: [FrameDecoder; 2],
     /// The first frame of each side opens the session.
     has_session: [bool; 2],
-    /// By xid.
-    unanswered: VecDeque<(i32, Meaning)>,
+    /// The requests that await a reply, with their xids.
+    pending: VecDeque<(i32, Meaning)>,
 }
 
 impl Decoder for ClientPort {
@@ -144,7 +145,7 @@ impl ClientPort {
             opcode::GET_CHILDREN | opcode::GET_CHILDREN2 => read("getChildren"),
             _ => Meaning::new(MessageKind::Request, Purpose::Other, "request"),
         };
-        self.unanswered.push_back((header.xid, meaning.clone()));
+        self.pending.push_back((header.xid, meaning.clone()));
         Some(meaning)
     }
 
@@ -153,8 +154,8 @@ impl ClientPort {
         if header.xid == xid::NOTIFICATION {
             return Some(Meaning::new(MessageKind::Notice, Purpose::Control, "WatcherEvent"));
         }
-        let place = self.unanswered.iter().position(|(xid, _)| *xid == header.xid)?;
-        let (_, request) = self.unanswered.remove(place)?;
+        let index = self.pending.iter().position(|(xid, _)| *xid == header.xid)?;
+        let (_, request) = self.pending.remove(index)?;
         Some(match request.message_type.kind {
             _ if header.err != error_code::OK => request.refusal(error_code::describe(header.err)),
             MessageKind::Write => request.answer(MessageKind::Written),

@@ -1,4 +1,4 @@
-//! Tests of the rules. The examples for scenario files are tested in the scenario language.
+//! Tests for the rule explanations. The scenario language's tests run the scenario examples.
 
 use super::{all_rules, find_rule, similar_codes};
 use machine::SortedMap;
@@ -20,10 +20,10 @@ fn every_section_is_a_rule_with_a_unique_code() {
 #[test]
 fn rules_are_found_by_their_code_and_similar_codes_are_suggested() {
     insta::assert_snapshot!(find_rule("w0607").expect("there is this rule").explanation_text(), @r#"
-    W0607 (warning): unknown mark
+    W0607 (warning): unknown coverage point
 
-    `sometimes` lists marks, which a run reaches when something notable happens. This mark does not
-    exist, so no run reaches it.
+    `sometimes` lists coverage points: named events that at least one run must reach. This coverage
+    point does not exist, so no run can reach it.
 
     Wrong:
 

@@ -1,0 +1,108 @@
+//! Every invariant that a report can name: those on the cluster, and those with which the runner
+//! evaluates a scenario. `docs/reference/invariants.md` is generated from this list.
+
+pub use invariants::InvariantDescription;
+pub use invariants::SkipReason;
+use report::known::KnownIssueInfo;
+pub use scenario::known_issue::KnownIssue;
+
+/// Verifies the conditions in `[expect]`.
+pub const EXPECT: InvariantDescription = InvariantDescription {
+    name: "expect",
+    rule: "The scenario's expectations are met.",
+    explanation: "Covers the `eventually`, `always`, `never` and `finally` conditions in the \
+         `[expect]` table, and the exit code and output that a step expects from an admin tool.",
+    exemptions: &[],
+    exempt_during: &[],
+};
+
+/// Verifies `outage` in `[expect]`.
+pub const OUTAGE: InvariantDescription = InvariantDescription {
+    name: "outage",
+    rule: "Client outages match those that the scenario expects.",
+    explanation: "In a scenario with an `[expect]` table, every outage must be listed in \
+         `outage`, and every listed outage must occur. `rehearsal accept` generates these \
+         entries. A client that never succeeds fails any scenario.",
+    exemptions: &[],
+    exempt_during: &[],
+};
+
+/// Verifies `recovers` in `[expect]`.
+pub const RECOVERY: InvariantDescription = InvariantDescription {
+    name: "recovery",
+    rule: "The cluster and its clients recover after the last fault.",
+    explanation: "The cluster has recovered when the quorum has a leader, all brokers are \
+         registered and serving, every partition has a leader and a full ISR, and no client has \
+         an outage. The report lists anything that cannot recover by design, such as a partition \
+         whose last in-sync replica is permanently lost.",
+    exemptions: &[],
+    exempt_during: &[],
+};
+
+/// Verifies `no-data-loss` in `[expect]`.
+pub const DATA_LOSS: InvariantDescription = InvariantDescription {
+    name: "data-loss",
+    rule: "No acknowledged records or committed metadata are lost.",
+    explanation: "Enabled by `no-data-loss = true` in the `[expect]` table, or by `--deny \
+         data-loss`. This invariant fails even for losses that Kafka's design permits, and for \
+         records that are not on any replica at the end of the run. Kafka's internal topics are \
+         excluded.",
+    exemptions: &[],
+    exempt_during: &[],
+};
+
+/// Verifies that a test's guest programs succeed.
+pub const GUEST: InvariantDescription = InvariantDescription {
+    name: "guest",
+    rule: "A test's guest programs succeed.",
+    explanation: "A guest is a test's own async code, running inside the simulation. The run \
+         fails if a guest returns an error or panics.",
+    exemptions: &[],
+    exempt_during: &[],
+};
+
+/// Verifies the internal assertions of the simulated nodes.
+pub const PANIC: InvariantDescription = InvariantDescription {
+    name: "panic",
+    rule: "No assertion fails in a simulated server or client.",
+    explanation: "Raft, ZAB, the controllers, partitions, logs and coordinators assert their \
+         preconditions and postconditions, and arithmetic must not overflow. No fault or peer \
+         message may trigger these assertions, so a failure is a bug in the simulator. A failure \
+         aborts the run and reports the source file and line. Some assertions are disabled in a \
+         node with an injected bug, so that the other invariants get a chance to detect the bug.",
+    exemptions: &[],
+    exempt_during: &[],
+};
+
+/// The cluster invariants, in evaluation order.
+pub fn invariants() -> impl Iterator<Item = &'static InvariantDescription> {
+    invariants::ALL_INVARIANTS.iter().map(|invariant| &invariant.description)
+}
+
+/// All invariants, including those of the runner and the application.
+pub fn all() -> impl Iterator<Item = &'static InvariantDescription> {
+    [&EXPECT, &OUTAGE, &RECOVERY, &DATA_LOSS, &GUEST, &PANIC]
+        .into_iter()
+        .chain(application::verdict::INVARIANTS)
+        .chain(invariants())
+}
+
+/// Returns the invariant with this name.
+pub fn find(name: &str) -> Option<&'static InvariantDescription> {
+    all().find(|invariant| invariant.name == name)
+}
+
+/// Returns the description of a known issue for use in reports.
+pub fn describe_known(issue: KnownIssue) -> KnownIssueInfo {
+    let description = issue.description();
+    let mut info = KnownIssueInfo::default();
+    info.name = description.name.to_owned();
+    info.what_happens = description.what_happens.to_owned();
+    info.affects = description.affects.to_owned();
+    info.source = description.source.to_owned();
+    info.workaround = description.workaround.to_owned();
+    info.seen_on =
+        description.evidence.seen_on().iter().map(|version| (*version).to_owned()).collect();
+    info.evidence = description.evidence.to_string();
+    info
+}
