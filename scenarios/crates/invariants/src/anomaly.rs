@@ -1,5 +1,5 @@
-//! What a violation is about, as a type. A known behaviour explains a violation only if its rule
-//! has acted on the same partition, client or node, and leads to this anomaly.
+//! A typed description of a violation. A known issue explains a violation only if the issue was
+//! triggered on the same partition, client or node, and can cause this anomaly.
 
 use std::sync::Arc;
 
@@ -8,86 +8,88 @@ use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use world::NodeId;
 use zookeeper::id::{Epoch, Zxid};
 
-/// Only violations to which some known behaviour leads have an anomaly.
+/// The symptom of a violation. Only violations that some known issue can cause have an anomaly.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Anomaly {
-    // -- of a topic or a partition
+    // -- Topic and partition anomalies
     NoLeader(TopicPartition),
     DeadInIsr(TopicPartition),
-    /// A controlled shutdown or a preferred election has left it with its leader.
+    /// A controlled shutdown or preferred leader election did not move the partition's leadership.
     NotHandedOver(TopicPartition),
     /// The broker still has this deleted topic, on its disk or in its metadata.
     DeletedTopicStays(NodeId, Arc<str>),
-    /// A replica with all committed records is no longer eligible.
+    /// A replica that has all committed records is no longer eligible for leadership.
     EligibilityLost(TopicPartition),
     ReassignmentUnfinished(TopicPartition),
     ReplicationFactorDiffers(TopicPartition),
-    /// Partitions have vanished or moved.
+    /// Partitions disappeared or moved to other brokers.
     AssignmentReplaced {
         topic: Arc<str>,
         was: Arc<Assignment>,
         now: Arc<Assignment>,
     },
-    /// The config of a topic with this key is not as it was requested.
+    /// The topic config with this key differs from the requested value.
     ConfigDiffers(Arc<str>, String),
     /// There are two different batches at this offset.
     RecordsDiffer(TopicPartition, Offset),
-    /// The tombstone at this offset is gone, and an earlier value of its key is not.
+    /// The tombstone at this offset was removed, but an earlier value for its key remains.
     TombstoneMissing(TopicPartition, Offset),
-    /// Consumers get the records of a transaction as if its marker at this offset did not exist.
+    /// Consumers receive a transaction's records as if its marker at this offset did not exist.
     MarkerIgnored(TopicPartition, Offset),
-    /// This client has an acknowledgement for a batch that was not appended there.
+    /// This client received an acknowledgement for a batch that was not appended at the
+    /// acknowledged offset.
     AckedWithoutAppend(NodeId, TopicPartition),
 
-    // -- of a broker and a partition
+    // -- Replica anomalies
     OutdatedMetadata(NodeId, TopicPartition),
-    /// It has no role, or one in an old epoch.
-    TakesNoPart(NodeId, TopicPartition),
-    CopiesNothing(NodeId, TopicPartition),
+    /// The replica is neither leader nor follower, or is in a stale leader epoch.
+    NoCurrentRole(NodeId, TopicPartition),
+    ReplicationStalled(NodeId, TopicPartition),
     NotInIsr(NodeId, TopicPartition),
     JoinsInOldEpoch(NodeId, TopicPartition),
-    /// It is in the ISR or the ELR, and lacks committed records.
+    /// The replica is in the ISR or the ELR but lacks committed records.
     ElectableWithoutRecords(NodeId, TopicPartition),
     LeaderLacksRecords(BrokerId, TopicPartition),
 
-    // -- of a client
+    // -- Client anomalies
     Duplicate(ClientBatchId),
     OutOfOrder(ClientBatchId),
-    /// A healthy leader does not answer a request.
+    /// A healthy leader does not respond to a request.
     LeaderSilent(NodeId, TopicPartition),
-    /// The transaction of this producer id does not end.
+    /// The transaction with this producer id never completes.
     TransactionOpen(i64),
-    /// Some records have another outcome than the transaction with this index.
+    /// Some records of the transaction with this index have a different outcome from the
+    /// transaction.
     TransactionSplit(usize),
-    /// A member of this group is turned away before the end of its session.
+    /// A member of this group is rejected before its session expires.
     MemberRejected(Arc<str>),
     /// A transactional producer gets a fatal error.
     ProducerFailed(NodeId),
-    Interrupted(NodeId),
+    Unavailable(NodeId),
 
-    // -- of a migration
-    /// The metadata has not come over from ZooKeeper as it was.
+    // -- Migration anomalies
+    /// The metadata that was migrated to KRaft differs from the metadata in ZooKeeper.
     CopyDiffers,
     DualWriteBehind,
     FinalizedEarly,
-    /// ZooKeeper is in charge again, without all that KRaft had.
+    /// After a rollback, ZooKeeper lacks some of the metadata that KRaft had.
     RollbackDiffers,
 
-    // -- of a server
+    // -- Server anomalies
     /// The only voter recovers without records that it had committed, but not flushed.
     UnflushedCommitLost,
     NotServing(NodeId),
     NotRegistered(NodeId),
-    /// A ZooKeeper server goes on without this transaction.
+    /// A ZooKeeper server continues with this transaction missing from its history.
     HistoryGap(NodeId, Zxid),
-    /// It is in an epoch, without the history up to the transaction with which that began.
+    /// The server is in this epoch but lacks the epoch's initial history, which ends at this zxid.
     EpochWithoutHistory(NodeId, Epoch, Zxid),
-    /// It had stored this epoch, and recovers an earlier one.
+    /// The server had persisted this epoch but recovered an earlier one.
     EpochForgotten(NodeId, Epoch),
 }
 
 impl Anomaly {
-    /// The partition that it is about, if it names one.
+    /// Returns the affected partition, if the anomaly names one.
     pub fn partition(&self) -> Option<&TopicPartition> {
         match self {
             Self::NoLeader(name)
@@ -100,8 +102,8 @@ impl Anomaly {
             | Self::MarkerIgnored(name, _)
             | Self::AckedWithoutAppend(_, name)
             | Self::OutdatedMetadata(_, name)
-            | Self::TakesNoPart(_, name)
-            | Self::CopiesNothing(_, name)
+            | Self::NoCurrentRole(_, name)
+            | Self::ReplicationStalled(_, name)
             | Self::NotInIsr(_, name)
             | Self::JoinsInOldEpoch(_, name)
             | Self::ElectableWithoutRecords(_, name)
@@ -111,7 +113,8 @@ impl Anomaly {
         }
     }
 
-    /// Whether a server has wrong data from now on, so that many other checks can fail.
+    /// Returns `true` if the anomaly leaves a server with corrupt data, which can cause many other
+    /// invariants to fail.
     pub fn corrupts_data(&self) -> bool {
         matches!(
             self,

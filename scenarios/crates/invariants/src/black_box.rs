@@ -1,6 +1,6 @@
-//! The checks from outside. The model of the crate `guarantees` finds what contradicts Kafka's
-//! promises, and knows nothing of faults. These checks give its findings their names and
-//! subjects.
+//! Black-box invariants. The model in the `guarantees` crate finds client observations that
+//! contradict Kafka's guarantees, and is unaware of faults. These invariants give each finding a
+//! name and identify the partitions, nodes or records that it depends on (its subjects).
 
 use std::sync::Arc;
 
@@ -13,23 +13,23 @@ use kafka_wire::id::{Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{self, Detection};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::kafka::groups::durable_partition;
 use crate::skip::SkipReason;
 
-/// The group of a finding, if its state is stored durably.
-fn durable_group<'a>(finding: &'a Finding, cx: &CheckContext<'_>) -> Option<&'a Arc<str>> {
+/// Returns the finding's consumer group, if the group's state is stored durably.
+fn durable_group<'a>(finding: &'a Finding, cx: &InvariantContext<'_>) -> Option<&'a Arc<str>> {
     let Subject::Group(group) = &finding.subject else { return None };
     durable_partition(group, cx).map(|_| group)
 }
 
-/// What a finding depends on.
+/// Returns the subjects that a finding depends on.
 fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<detection::Subject> {
     use detection::Subject as Needed;
     let key = |name: &TopicPartition| kafka.find_partition_key(&name.topic, name.partition);
     let mut subjects = Vec::new();
-    // Whether a client that the model does not see could have caused it.
+    // True if a client that the model does not observe could have caused the finding.
     let needs_all_requests = match &finding.subject {
         Subject::Record(name, offset) if finding.guarantee == Guarantee::Records => {
             subjects.extend(key(name).map(|key| Needed::record(key, *offset)));
@@ -67,13 +67,13 @@ fn subjects(finding: &Finding, kafka: &KafkaState) -> Vec<detection::Subject> {
     subjects
 }
 
-fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut CheckContext<'_>) {
+fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut InvariantContext<'_>) {
     let kafka = &cx.state.kafka;
-    // acks=1 guarantees nothing across a change of the leader. `acks-one-record-lost` covers that.
+    // acks=1 guarantees nothing across a leader change. `acks-one-record-lost` covers that case.
     if let Subject::Record(name, _) = &finding.subject
         && finding.is_about_acks_one
         && let epoch = kafka.leader_epoch(&name.topic, name.partition)
-        && cx.skips(name, &[(epoch.is_none_or(|it| it.0 > 0), SkipReason::UnreplicatedWrite)])
+        && cx.skips(name, &[(epoch.is_none_or(|epoch| epoch.0 > 0), SkipReason::UnreplicatedWrite)])
     {
         return;
     }
@@ -89,42 +89,46 @@ fn report(finding: &Finding, anomaly: Option<Anomaly>, cx: &mut CheckContext<'_>
     cx.report(detection);
 }
 
-declare_check! {
-    /// That is the number given when its topic was created, or the broker's default for a topic
-    /// that it creates by itself, including the internal ones (KIP-115). Partitions that are added
-    /// get as many as the first one (KIP-195). A reassignment sets the number anew, and while it
-    /// lasts there are the old replicas and the new ones.
+declare_invariant! {
+    /// The requested number is the replication factor specified at topic creation, or the broker
+    /// default for automatically created topics, including internal topics (KIP-115). Added
+    /// partitions get the same number of replicas as the first partition (KIP-195). A reassignment
+    /// sets a new replication factor; while it is in progress, the partition has both the old and
+    /// the new replicas.
     ///
-    /// With too few replicas, everything works until the first broker fails. To break it: give
-    /// added partitions one replica, or create the offsets topic on the brokers that are alive.
+    /// A partition with too few replicas works normally until the first broker fails. Example bugs:
+    /// added partitions get only one replica; the offsets topic is created with only as many
+    /// replicas as there are live brokers.
     ///
-    /// Judged whenever replicas are assigned, and in what every broker tells a read-back.
+    /// Evaluated whenever replicas are assigned, and against the metadata that each broker returns
+    /// when a client reads back all topics.
     ReplicationFactor {
         name: "replication-factor",
-        rule: "Every partition has as many replicas as were asked for.",
+        rule: "Every partition has the requested number of replicas.",
         subscription: Kafka(AssignmentChanged { .. }),
         exemptions: [ForeignBrokers, Guests],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct ReplicationFactor;
 
-impl Check for ReplicationFactor {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ReplicationFactor {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::AssignmentChanged { topic, was, now } = change else { return };
         cx.mark_evaluated();
         let mut changed =
             now.iter().filter(|(number, replicas)| was.get(*number) != Some(replicas));
-        let judge =
-            |(number, replicas): (&i32, &Vec<_>)| cx.model.judge_replicas(topic, *number, replicas);
-        if let Some(finding) = changed.find_map(judge) {
+        let evaluate = |(number, replicas): (&i32, &Vec<_>)| {
+            cx.model.evaluate_replicas(topic, *number, replicas)
+        };
+        if let Some(finding) = changed.find_map(evaluate) {
             self.on_finding(&finding, cx);
         }
     }
 
-    fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
+    fn on_finding(&mut self, finding: &Finding, cx: &mut InvariantContext<'_>) {
         if finding.guarantee == Guarantee::ReplicationFactor {
             let anomaly = match &finding.subject {
                 Subject::Partition(name) => Some(Anomaly::ReplicationFactorDiffers(name.clone())),
@@ -135,30 +139,31 @@ impl Check for ReplicationFactor {
     }
 }
 
-declare_check! {
-    /// Every broker tells a read-back of the topics that were created and not deleted, with the
-    /// requested partitions, brokers and configs. A partition is spread over the racks (KIP-36),
-    /// and a reassigned one is on its new brokers once they are in sync (KIP-455).
+declare_invariant! {
+    /// When a client reads back all topics, every broker reports the topics that were created and
+    /// not deleted, with the requested partitions, replica assignments and configs. Each partition
+    /// is spread across racks (KIP-36), and a reassigned partition is on its target brokers once
+    /// they are in sync (KIP-455).
     ///
-    /// To break it: leave the configs of topics out of a snapshot of the metadata.
+    /// Example bug: metadata snapshots omit topic configs.
     TopicsAsRequested {
         name: "topics-as-requested",
-        rule: "Clients find the topics as operators have asked for them.",
+        rule: "The topics that clients see match what the operator requested.",
         subscription: Ticks,
         exemptions: [NoLiveReplica, ForeignBrokers, Guests],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct TopicsAsRequested;
 
-impl Check for TopicsAsRequested {
-    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut CheckContext<'_>) {
+impl Invariant for TopicsAsRequested {
+    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated_if(contents.topics.values().any(|topics| !topics.is_empty()));
     }
 
-    fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
+    fn on_finding(&mut self, finding: &Finding, cx: &mut InvariantContext<'_>) {
         match (finding.guarantee, &finding.subject) {
             (Guarantee::Topics, Subject::Config(topic, key)) => {
                 report(finding, Some(Anomaly::ConfigDiffers(topic.clone(), key.clone())), cx);
@@ -172,66 +177,69 @@ impl Check for TopicsAsRequested {
     }
 }
 
-declare_check! {
-    /// A read-back finds every batch that was acknowledged with acks=all at its offset, unless it
-    /// is old enough, or the log large enough, for retention. It finds no batch that was not sent
-    /// to the partition, no more copies than were sent, and nothing from before the deletion of the
-    /// topic.
+declare_invariant! {
+    /// Reading the log back returns every batch that was acknowledged with acks=all, at its
+    /// acknowledged offset, unless time-based or size-based retention may have deleted it. The log
+    /// contains no batch that was not sent to the partition, no more copies of a batch than were
+    /// sent, and no records from a deleted topic with the same name.
     ///
-    /// To break it: let a fetch pass over the first batch of a segment.
+    /// Example bug: a fetch skips the first batch of a segment.
     LogHasWhatWasWritten {
         name: "log-has-what-was-written",
-        rule: "A log has the acknowledged records, and only records that were sent to it.",
+        rule: "A log contains all acknowledged records, and only records that were sent to it.",
         subscription: Ticks,
         exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct LogHasWhatWasWritten;
 
-impl Check for LogHasWhatWasWritten {
-    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut CheckContext<'_>) {
+impl Invariant for LogHasWhatWasWritten {
+    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated_if(contents.logs.values().any(|log| !log.batches.is_empty()));
     }
 
-    fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
+    fn on_finding(&mut self, finding: &Finding, cx: &mut InvariantContext<'_>) {
         if finding.guarantee == Guarantee::Records {
             report(finding, None, cx);
         }
     }
 }
 
-declare_check! {
-    /// In a compacted topic, a read-back finds the latest committed record of each key, at its
-    /// offset and with its value. Every record stays for `min.compaction.lag.ms`, and a tombstone
-    /// for `delete.retention.ms`. When a tombstone is gone, so are all values before it. The marker
-    /// of a transaction stays as long as any of its records.
+declare_invariant! {
+    /// Reading back a compacted topic returns the latest committed record for each key, with its
+    /// original offset and value. Every record is retained for `min.compaction.lag.ms`, and every
+    /// tombstone for `delete.retention.ms`. Once a tombstone is removed, all earlier values for its
+    /// key are removed too. A transaction marker is retained as long as any of the transaction's
+    /// records.
     ///
-    /// Applications restore their state from such topics. To break it: let the cleaner keep the
-    /// first record of each key instead of the last.
+    /// Applications restore their state from compacted topics. Example bug: the log cleaner keeps
+    /// the first record for each key instead of the last.
     CompactionKeepsLatest {
         name: "compaction-keeps-latest",
-        rule: "Compaction keeps the latest value of each key, and a tombstone for its time.",
+        rule: "Compaction keeps the latest value of each key and does not remove tombstones early.",
         subscription: Ticks,
         exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct CompactionKeepsLatest;
 
-impl Check for CompactionKeepsLatest {
-    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut CheckContext<'_>) {
+impl Invariant for CompactionKeepsLatest {
+    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
-        let mut read =
-            contents.logs.keys().filter_map(|it| kafka.find_partition(&it.topic, it.partition));
+        let mut read = contents
+            .logs
+            .keys()
+            .filter_map(|name| kafka.find_partition(&name.topic, name.partition));
         cx.mark_evaluated_if(read.any(|partition| partition.cleaned_before > Offset::ZERO));
     }
 
-    fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
+    fn on_finding(&mut self, finding: &Finding, cx: &mut InvariantContext<'_>) {
         let anomaly = match (finding.guarantee, &finding.subject) {
             (Guarantee::LatestValues, _) => None,
             (Guarantee::DeletedKeys, Subject::Record(name, tombstone)) => {
@@ -243,34 +251,35 @@ impl Check for CompactionKeepsLatest {
     }
 }
 
-declare_check! {
-    /// A read-back with `read_committed` gets the transactions that their producers have committed,
-    /// and no others (KIP-98). If the offsets of an input are committed in the transactions of its
-    /// output, each input before them has exactly one output (KIP-447).
+declare_invariant! {
+    /// Reading a log back with `read_committed` returns the transactions that their producers
+    /// committed, and no others (KIP-98). If input offsets are committed in the same transaction as
+    /// the output, each input record before the committed offset has exactly one output record
+    /// (KIP-447).
     ///
-    /// To break it: let the offsets of an aborted transaction take effect.
+    /// Example bug: the offsets in an aborted transaction take effect.
     ///
-    /// Input may be processed again after its offsets were deleted or out of range, and before
-    /// Kafka 2.5 by a member that has lost its partition.
+    /// Input may be reprocessed if the group's offsets were deleted or out of range. Before Kafka
+    /// 2.5, it may also be reprocessed by a member that has lost its partition.
     ExactlyOnce {
         name: "exactly-once",
         rule: "With transactions, every input has exactly one committed output.",
         subscription: Ticks,
         exemptions: [CorruptDisk, LostRecords, ForeignBrokers, Guests],
-        suspended_by: [OffsetsNotDurable, LostMetadata],
+        exempt_during: [OffsetsNotDurable, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct ExactlyOnce;
 
-impl Check for ExactlyOnce {
-    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut CheckContext<'_>) {
+impl Invariant for ExactlyOnce {
+    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut InvariantContext<'_>) {
         let mut batches = contents.logs.values().flat_map(|log| &log.batches);
         cx.mark_evaluated_if(batches.any(|batch| batch.visibility == Visibility::Marker));
     }
 
-    fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
+    fn on_finding(&mut self, finding: &Finding, cx: &mut InvariantContext<'_>) {
         let applies = match finding.guarantee {
             Guarantee::Transactions => true,
             Guarantee::ExactlyOnce => durable_group(finding, cx).is_some(),
@@ -282,40 +291,41 @@ impl Check for ExactlyOnce {
     }
 }
 
-declare_check! {
-    /// A member is only told an offset that its group has committed, so a group never starts beyond
-    /// what it has read. A read-back finds the latest commit. The offsets of a deleted group stay
-    /// deleted (KIP-229).
+declare_invariant! {
+    /// The coordinator returns only offsets that the group has committed, so a group never resumes
+    /// beyond the records it has read. Reading the offsets back returns the latest commit. The
+    /// offsets of a deleted group stay deleted (KIP-229).
     ///
-    /// To break it: let a new coordinator ignore the tombstones in its log.
+    /// Example bug: a new coordinator ignores the tombstones in its log.
     ///
-    /// The coordinator answers a deletion before its tombstones are replicated
-    /// (`GroupMetadataManager.cleanupGroupMetadata`). So a deletion is not judged if they were not.
+    /// The coordinator acknowledges a group deletion before the tombstones are replicated
+    /// (`GroupMetadataManager.cleanupGroupMetadata`), so a deletion is not evaluated if its
+    /// tombstones were never replicated.
     GroupOffsetsAsCommitted {
         name: "group-offsets-as-committed",
-        rule: "A group has the offsets that it has committed last, and none once it is deleted.",
+        rule: "A group's offsets are the ones it last committed, and a deleted group has none.",
         subscription: Kafka(GroupChanged { .. } | CommandStarted(..) | CommandSucceeded(_)),
         exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
-        suspended_by: [OffsetsNotDurable, LostMetadata],
+        exempt_during: [OffsetsNotDurable, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct GroupOffsetsAsCommitted {
-    /// By tool: the group that it deletes.
+    /// The group that each admin client is deleting.
     deletions: SortedMap<ClientKey, Arc<str>>,
-    /// By group: the broker that has last removed offsets.
+    /// The broker that last removed each group's offsets.
     removed_by: SortedMap<Arc<str>, BrokerKey>,
-    /// By group: the last batch in that broker's log when the deletion had succeeded.
+    /// For each group, the last batch in the coordinator's log when the deletion succeeded.
     tombstones: SortedMap<Arc<str>, BatchInfo>,
 }
 
-impl Check for GroupOffsetsAsCommitted {
-    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut CheckContext<'_>) {
+impl Invariant for GroupOffsetsAsCommitted {
+    fn on_read_back(&mut self, contents: &ClusterContents, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated_if(contents.offsets.values().any(|offsets| !offsets.is_empty()));
     }
 
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         match change {
             StateChange::CommandStarted(tool, command) => {
                 if let Command::DeleteGroup { group } = &**command {
@@ -331,7 +341,7 @@ impl Check for GroupOffsetsAsCommitted {
                 if let Some(group) = self.deletions.remove(tool)
                     && let Some(by) = self.removed_by.remove(&group)
                     && let Some(partition) = cx.state.kafka.offsets_partition(&group)
-                    && let Some(last) = partition.replica(by).and_then(|it| it.log.last())
+                    && let Some(last) = partition.replica(by).and_then(|replica| replica.log.last())
                 {
                     self.tombstones.insert(group, *last);
                 }
@@ -340,15 +350,20 @@ impl Check for GroupOffsetsAsCommitted {
         }
     }
 
-    fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
+    fn on_finding(&mut self, finding: &Finding, cx: &mut InvariantContext<'_>) {
         if !matches!(finding.guarantee, Guarantee::GroupOffsets | Guarantee::DeletedOffsets) {
             return;
         }
         let Some(group) = durable_group(finding, cx) else { return };
-        let partition = cx.state.kafka.offsets_partition(group).expect("it is durable");
-        let leaders = partition.replicas.iter().filter(|it| it.role == ReplicaRole::Leading);
+        let partition = cx
+            .state
+            .kafka
+            .offsets_partition(group)
+            .expect("a durable group has an offsets partition");
+        let leaders =
+            partition.replicas.iter().filter(|replica| replica.role == ReplicaRole::Leading);
         let is_unreplicated =
-            self.tombstones.get(group).is_some_and(|it| !partition.committed.has_records(it));
+            self.tombstones.get(group).is_some_and(|batch| !partition.committed.has_records(batch));
         let reasons = [
             (leaders.count() > 1, SkipReason::ReplacedCoordinator),
             (is_unreplicated, SkipReason::UnreplicatedWrite),
@@ -360,40 +375,42 @@ impl Check for GroupOffsetsAsCommitted {
     }
 }
 
-declare_check! {
-    /// When a heartbeat is accepted, the member stays in its group for `session.timeout.ms`, also
-    /// under the next coordinator, and nobody takes its `group.instance.id` (KIP-345). In that
-    /// time no other member gets or commits a partition that it has not given up (KIP-848).
+declare_invariant! {
+    /// After a heartbeat is accepted, the member stays in its group for `session.timeout.ms`, even
+    /// across a coordinator change, and no other member takes over its `group.instance.id`
+    /// (KIP-345). During that time, no other member is assigned, or commits offsets for, a
+    /// partition that the member has not released (KIP-848).
     ///
-    /// Otherwise it loses its partitions without a commit, and records are processed twice. To
-    /// break it: let a new coordinator load a group without its members.
+    /// Otherwise the member loses its partitions without committing, and records are processed
+    /// twice. Example bug: a new coordinator loads a group without its members.
     ///
-    /// A heartbeat promises nothing if a coordinator accepts it that has been replaced, or that is
-    /// still loading its groups (`GroupCoordinator.handleHeartbeat`). The consumer protocol
-    /// assigns by topic id: a topic that is created again has other partitions of the same names.
+    /// The guarantee does not apply to a heartbeat accepted by a coordinator that has been replaced
+    /// or is still loading its groups (`GroupCoordinator.handleHeartbeat`). The consumer protocol
+    /// assigns partitions by topic id, so the partitions of a recreated topic are distinct from the
+    /// old partitions with the same names.
     HealthyMemberStays {
         name: "healthy-member-stays",
-        rule: "A member whose heartbeats are accepted keeps its place and its partitions.",
+        rule: "A member whose heartbeats are accepted keeps its membership and its partitions.",
         subscription: Kafka(GroupChanged { .. } | TopicRemoved(_)),
         exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
-        suspended_by: [OffsetsNotDurable, LostMetadata],
+        exempt_during: [OffsetsNotDurable, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct HealthyMemberStays {
-    /// By group: the longest session that a member has asked for.
+    /// The longest session timeout that any member of each group has requested.
     session_timeouts: SortedMap<Arc<str>, Duration>,
-    /// By group: when a heartbeat was last accepted that promises nothing.
+    /// For each group, when a replaced or loading coordinator last accepted a heartbeat.
     misled_at: SortedMap<Arc<str>, Instant>,
-    /// The epoch of each group with the consumer protocol.
+    /// The epoch of each group that uses the consumer protocol.
     epochs: SortedMap<Arc<str>, i32>,
-    /// By topic: these epochs when it was last deleted.
+    /// The group epochs at the time each topic was last deleted.
     epochs_at_deletion: SortedMap<Arc<str>, SortedMap<Arc<str>, i32>>,
 }
 
-impl Check for HealthyMemberStays {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for HealthyMemberStays {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::TopicRemoved(topic) = change {
             self.epochs_at_deletion.insert(topic.clone(), self.epochs.clone());
         }
@@ -412,7 +429,7 @@ impl Check for HealthyMemberStays {
             GroupEvent::HeartbeatAccepted(_) => {
                 cx.mark_evaluated();
                 let partition = cx.state.kafka.offsets_partition(group);
-                if partition.is_some_and(|it| it.confirmed_leader != Some(*by)) {
+                if partition.is_some_and(|partition| partition.confirmed_leader != Some(*by)) {
                     self.misled_at.insert(group.clone(), cx.state.now);
                 }
             }
@@ -420,7 +437,7 @@ impl Check for HealthyMemberStays {
         }
     }
 
-    fn on_finding(&mut self, finding: &Finding, cx: &mut CheckContext<'_>) {
+    fn on_finding(&mut self, finding: &Finding, cx: &mut InvariantContext<'_>) {
         if finding.guarantee != Guarantee::Membership {
             return;
         }

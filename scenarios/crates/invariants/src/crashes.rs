@@ -1,41 +1,43 @@
-//! Servers do not crash without a reason.
+//! Servers do not crash unexpectedly.
 
 use locales::message;
 
-use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 
-declare_check! {
-    /// A ZooKeeper server, controller or broker that has started exits only when it is stopped, or
-    /// when its disk fails. A process that refuses to start is covered by `recovery`.
+declare_invariant! {
+    /// Once started, a ZooKeeper server, controller or broker exits only when it is stopped or its
+    /// disk fails. A process that fails to start is covered by `recovery`.
     ///
-    /// A service manager restarts the process and hides the crash, but each one is a failover. To
-    /// break it: halt a follower whose log is longer than its leader's (KAFKA-3410).
+    /// A service manager hides a crash by restarting the process, but every crash causes a
+    /// failover. Example bug: a follower halts when its log is longer than the leader's
+    /// (KAFKA-3410).
     ///
-    /// A node also exits when `metadata.version` is beyond what its release supports, and a
-    /// controller when it is to migrate a log that began without the migration.
+    /// A node also exits if its release does not support the cluster's `metadata.version`. A
+    /// controller exits if it is configured to migrate from ZooKeeper but its metadata log was
+    /// created without a migration.
     ServerCrashes {
         name: "server-crashes",
         rule: "A running server exits only when it is stopped or its disk fails.",
         subscription: Ticks,
         exemptions: [DiskErrors, IncompatibleNode],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct ServerCrashes {
-    /// How many of the history's crashes were checked.
+    /// The number of crashes in the history that have been evaluated.
     checked: usize,
 }
 
-impl Check for ServerCrashes {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for ServerCrashes {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         for (index, crash) in state.crashes.iter().enumerate().skip(self.checked) {
             let message = message!(
                 "crashed",
-                "{node} has crashed: {reason}",
+                "{node} crashed: {reason}",
                 node = crash.name,
                 reason = crash.reason
             );
@@ -45,7 +47,7 @@ impl Check for ServerCrashes {
         self.checked = state.crashes.len();
     }
 
-    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+    fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated();
         self.on_tick(cx);
     }

@@ -1,5 +1,5 @@
-//! A violation as an invariant reports it, before any exemption: what it is about, and which
-//! offsets or times it depends on.
+//! A violation as reported by an invariant, before exemptions are applied: its subjects (the nodes
+//! or partitions involved), and the offsets or times that it depends on.
 
 use std::ops::Range;
 use std::panic::Location;
@@ -14,7 +14,7 @@ use world::NodeId;
 
 use crate::anomaly::Anomaly;
 
-/// Something on which a violation depends.
+/// A part of the cluster or its data that a violation depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
     /// The records at these offsets.
@@ -23,19 +23,19 @@ pub enum Subject {
     Log { partition: PartitionKey, since: Instant },
     /// The disk of a node at this time.
     Disk { node: NodeId, at: Instant },
-    /// The records below `end` that a leader has, and another broker lacks.
+    /// The records below `end` that a leader has but another broker lacks.
     MissingRecords { leader: ReplicaKey, on: BrokerKey, end: Offset },
-    /// The partitions of a topic, by their numbers, that a broker does not describe.
+    /// The numbers of the partitions that are missing from a broker's description of a topic.
     AbsentPartitions { topic: Arc<str>, numbers: Vec<i32> },
     /// The crash with this index in the history.
     Crash(usize),
-    /// The positions that the reader with this index has in a partition.
+    /// The positions in one partition of the consumer group or standalone consumer with this index.
     Positions { reader: usize, partition: PartitionKey },
-    /// That the black-box model has seen all requests to the cluster.
+    /// The assumption that the black-box model has observed every request to the cluster.
     Requests,
 }
 
-/// Where a fault was.
+/// The part of the cluster that a fault affected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scope {
     Cluster,
@@ -49,7 +49,7 @@ impl Subject {
         Self::Records { partition, offsets: offset..Offset(offset.0.saturating_add(1)) }
     }
 
-    /// A record and all later ones, which include the marker that ends its transaction.
+    /// A record and all later records, including the marker that ends its transaction.
     pub(crate) fn records_from(partition: PartitionKey, offset: Offset) -> Self {
         Self::Records { partition, offsets: offset..Offset(i64::MAX) }
     }
@@ -62,26 +62,27 @@ impl Subject {
         kafka.find_partition_key(&name.topic, name.partition).map(Self::whole_log)
     }
 
-    /// What a coordinator has stored of a group, and the group has not written again since.
+    /// The group's stored state in `__consumer_offsets`, since the group last rewrote it.
     pub(crate) fn group(group: &str, kafka: &KafkaState) -> Option<Self> {
         let number = kafka.offsets_partition(group)?.name.partition;
         let partition = kafka.find_partition_key(CONSUMER_OFFSETS, number)?;
         Some(Self::Log { partition, since: kafka.groups.rewritten_at(group) })
     }
 
-    /// The same for a transactional id.
+    /// The transactional id's stored state in `__transaction_state`, since it was last rewritten.
     pub(crate) fn transactional_id(id: &str, kafka: &KafkaState) -> Option<Self> {
         let partition = kafka.transaction_state_partition(id)?;
         Some(Self::Log { partition, since: kafka.transactions.rewritten_at(id) })
     }
 
-    /// The state of all transactional ids, for a violation that cannot tell which one it is about.
+    /// The stored state of all transactional ids, for violations that cannot be attributed to a
+    /// single id.
     pub(crate) fn all_transactional_ids(kafka: &KafkaState) -> impl Iterator<Item = Self> {
         let ids = kafka.transactions.ids.keys();
         ids.filter_map(|id| kafka.transaction_state_partition(id)).map(Self::whole_log)
     }
 
-    /// The partition that a change is about, for an invariant that names no subjects itself.
+    /// The partition that a state change affects. Used when an invariant specifies no subjects.
     pub(crate) fn of_change(change: &StateChange, kafka: &KafkaState) -> Option<Self> {
         use StateChange::*;
         Some(Self::whole_log(match change {
@@ -119,9 +120,10 @@ impl Subject {
         }))
     }
 
-    /// The partitions that an anomaly is about: its own, or those that its client has used.
+    /// The partitions that an anomaly affects: the partition it names, or those that its client has
+    /// used.
     pub fn of_anomaly(anomaly: &Anomaly, kafka: &KafkaState) -> Vec<Self> {
-        let (Anomaly::Interrupted(node) | Anomaly::ProducerFailed(node)) = anomaly else {
+        let (Anomaly::Unavailable(node) | Anomaly::ProducerFailed(node)) = anomaly else {
             return Vec::from_iter(anomaly.partition().and_then(|name| Self::named(name, kafka)));
         };
         let is_used = |key: &PartitionKey| {
@@ -143,8 +145,8 @@ impl Subject {
     }
 }
 
-/// The brokers that have ever led one of these partitions. Their clocks may have stamped
-/// or expired its records.
+/// Returns the brokers that have ever led any of these partitions. Their clocks may have been used
+/// to timestamp or expire the records.
 pub(crate) fn clocks_of(
     partitions: impl IntoIterator<Item = PartitionKey>,
     kafka: &KafkaState,
@@ -156,13 +158,15 @@ pub(crate) fn clocks_of(
     nodes.into_iter().collect()
 }
 
-/// Something has happened too early or too late by `size`, measured from `since` by these clocks.
+/// A timing error: an event occurred `size` too early or too late, as measured from `since` by
+/// `clocks`.
 #[derive(Clone, Debug)]
 pub(crate) struct ClockError {
     pub clocks: Vec<NodeId>,
     pub since: Instant,
     pub size: Duration,
-    /// `None` if it is not the age of a timestamp, or if either direction explains it.
+    /// The direction of the error in a timestamp's age. `None` if the error is not about an age, or
+    /// if either direction explains it.
     pub age: Option<WrongAge>,
 }
 
@@ -176,10 +180,11 @@ pub(crate) enum WrongAge {
 #[derive(Clone, Debug)]
 pub(crate) struct Detection {
     pub message: Message,
-    /// The statement that detected it, which distinguishes the ways to violate one invariant.
+    /// The source location that detected the violation. It distinguishes the different ways to
+    /// violate one invariant.
     pub location: &'static Location<'static>,
     pub anomaly: Option<Anomaly>,
-    /// If there are none, the partition of the anomaly or of the change that is being checked.
+    /// If empty, defaults to the partition of the anomaly or of the state change being evaluated.
     pub subjects: Vec<Subject>,
     pub clock_error: Option<ClockError>,
 }
@@ -196,20 +201,21 @@ impl Detection {
         self
     }
 
-    /// A known issue may lead to it.
+    /// Attaches an anomaly, so that the violation can be attributed to a known issue.
     pub fn with(self, anomaly: impl Into<Option<Anomaly>>) -> Self {
         Self { anomaly: anomaly.into(), ..self }
     }
 
-    /// It is no violation if these wall clocks have together moved by `size` since that time.
+    /// Makes the violation exemptible if these wall clocks have shifted by a total of at least
+    /// `size` since `since`.
     pub fn off_by(self, size: Duration, clocks: impl Into<Vec<NodeId>>, since: Instant) -> Self {
         let error = ClockError { clocks: clocks.into(), since, size, age: None };
         Self { clock_error: Some(error), ..self }
     }
 
-    /// Narrows [`Self::off_by`]: the age of a timestamp must be wrong in this direction.
+    /// Restricts [`Self::off_by`] to clock shifts that distort a timestamp's age in this direction.
     pub fn with_age(mut self, age: WrongAge) -> Self {
-        self.clock_error.as_mut().expect("it is off by some time").age = Some(age);
+        self.clock_error.as_mut().expect("`off_by` was called first").age = Some(age);
         self
     }
 }

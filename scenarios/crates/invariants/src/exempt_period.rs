@@ -1,5 +1,6 @@
-//! When invariants are not evaluated: a time limit pauses while a node that it needs is disturbed,
-//! and invariants that rest on the metadata stop once that is lost. Reports list these times.
+//! Periods during which invariants are not evaluated. A time limit pauses while a node that it
+//! depends on is faulted, and invariants that depend on the metadata are disabled once metadata is
+//! lost. Reports list these periods.
 
 use broker::topic_names::CONSUMER_OFFSETS;
 use history::faults::Work;
@@ -10,25 +11,26 @@ use world::NodeId;
 use crate::detection::Scope;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SuspensionCause {
-    /// Invariants ask the world and the stability tracker which nodes are disturbed.
-    Disturbed,
+pub enum ExemptionCause {
+    /// A node is faulted. Invariants query the simulator and the stability tracker to find such
+    /// nodes.
+    Faulted,
     SlowQuorum,
     CatchingUp,
     OldRelease,
     OffsetsNotDurable,
-    /// Invariants that declare it are no longer called.
+    /// Committed metadata was lost. Invariants that declare this cause are no longer called.
     LostMetadata,
 }
 
-/// One controller's share of an election: it opens a connection, asks for the versions and for a
-/// vote, and writes its state and the state's directory twice.
+/// The work that one controller does in an election: it opens a connection, requests API versions
+/// and a vote, and twice writes its state file and that file's directory.
 const ELECTION_WORK: Work = Work { inputs: 20, syncs: 4, packets: 6 };
 
-impl SuspensionCause {
+impl ExemptionCause {
     pub fn name(self) -> &'static str {
         match self {
-            Self::Disturbed => "disturbed",
+            Self::Faulted => "faulted",
             Self::SlowQuorum => "slow-quorum",
             Self::CatchingUp => "catching-up",
             Self::OldRelease => "old-release",
@@ -37,24 +39,29 @@ impl SuspensionCause {
         }
     }
 
-    /// Why it applies, as a clause about its node.
+    /// The user-facing reason, as a clause about the affected node or the cluster.
     pub fn reason(self) -> &'static str {
         match self {
-            Self::Disturbed => {
-                "it was down, paused, cut off or very slow, so no time limit applies"
+            Self::Faulted => {
+                "the node was down, paused, partitioned or very slow, so liveness deadlines were \
+                 suspended"
             }
-            Self::SlowQuorum => "it was so slow that elections can time out",
-            Self::CatchingUp => "it was copying old data, or a throttle held it back",
-            Self::OldRelease => "its release is too old for metadata.version",
-            Self::OffsetsNotDurable => "__consumer_offsets was deleted, or is not compacted",
-            Self::LostMetadata => "committed metadata was lost, or the disks of a majority",
+            Self::SlowQuorum => "the node was slow enough for elections to time out",
+            Self::CatchingUp => "the node was replicating a backlog or was throttled",
+            Self::OldRelease => "the node's Kafka version is too old for metadata.version",
+            Self::OffsetsNotDurable => "__consumer_offsets was deleted or is not compacted",
+            Self::LostMetadata => {
+                "committed metadata was lost, or a majority of the voters lost their disks"
+            }
         }
     }
 }
 
-/// A candidate and a voter together must be faster than the shortest timeout of the quorum.
+/// Returns `true` if a controller is too slow to take part in an election. The combined delay of a
+/// candidate and a voter must be below the quorum's shortest timeout.
 pub(crate) fn is_too_slow_to_vote(node: NodeId, history: &History) -> bool {
-    let Some(replica) = history.raft.replica(node).filter(|it| it.config.is_controller) else {
+    let Some(replica) = history.raft.replica(node).filter(|replica| replica.config.is_controller)
+    else {
         return false;
     };
     if history.faults.active_on(node).next().is_none() {
@@ -66,39 +73,43 @@ pub(crate) fn is_too_slow_to_vote(node: NodeId, history: &History) -> bool {
     history.faults.delay(node, &peers, ELECTION_WORK) >= timeout.divided_by(2)
 }
 
-fn is_disturbed(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool {
+fn is_faulted(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool {
     let has_bad_link = || {
         let mut others = history.faults.cluster_nodes().iter().filter(|other| **other != node);
         others.any(|other| !world.has_healthy_link(node, *other))
     };
     !world.is_healthy(node)
-        || history.kafka.migration.as_ref().is_some_and(|it| it.neglects_zk_brokers(history.now))
-        || history.kafka.broker_on(node).is_some_and(|it| history.now < it.catches_up_until)
+        || history
+            .kafka
+            .migration
+            .as_ref()
+            .is_some_and(|migration| migration.neglects_zk_brokers(history.now))
+        || history.kafka.broker_on(node).is_some_and(|broker| history.now < broker.catches_up_until)
         || history.transfers.is_recovering(node)
-        || history.raft.replica(node).is_some_and(|it| it.is_timer_stalled)
+        || history.raft.replica(node).is_some_and(|replica| replica.is_timer_stalled)
         || history.faults.active_on(node).next().is_some() && has_bad_link()
 }
 
-/// A time in which the invariants that declare its cause were not evaluated for its scope.
+/// A period during which the invariants that declare `cause` were not evaluated for `scope`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Suspension {
-    pub cause: SuspensionCause,
+pub struct ExemptPeriod {
+    pub cause: ExemptionCause,
     pub scope: Scope,
     pub from: Instant,
-    /// `None` if it lasts.
+    /// `None` if the period has not ended.
     pub to: Option<Instant>,
 }
 
-/// The suspensions of a run, as seen at the ticks of the invariants.
+/// The exempt periods of a run, sampled at each invariant tick.
 #[derive(Debug, Default)]
-pub(crate) struct SuspensionLog {
-    ended: Vec<Suspension>,
-    active: Vec<Suspension>,
+pub(crate) struct ExemptPeriodLog {
+    ended: Vec<ExemptPeriod>,
+    active: Vec<ExemptPeriod>,
 }
 
-impl SuspensionLog {
+impl ExemptPeriodLog {
     pub fn update(&mut self, history: &History, world: &dyn WorldQuery) {
-        use SuspensionCause::*;
+        use ExemptionCause::*;
         let now = history.now;
         let mut applying = Vec::new();
         if history.kafka.may_have_lost_metadata {
@@ -109,7 +120,7 @@ impl SuspensionLog {
         }
         for &node in history.faults.cluster_nodes() {
             for (cause, applies) in [
-                (Disturbed, is_disturbed(node, history, world)),
+                (Faulted, is_faulted(node, history, world)),
                 (SlowQuorum, is_too_slow_to_vote(node, history)),
                 (CatchingUp, history.transfers.is_catching_up(node, None, now)),
                 (OldRelease, history.kafka.is_too_old(node)),
@@ -117,18 +128,22 @@ impl SuspensionLog {
                 applying.extend(applies.then_some((cause, Scope::Node(node))));
             }
         }
-        let ended = self.active.extract_if(.., |it| !applying.contains(&(it.cause, it.scope)));
-        self.ended.extend(ended.map(|suspension| Suspension { to: Some(now), ..suspension }));
+        let ended =
+            self.active.extract_if(.., |period| !applying.contains(&(period.cause, period.scope)));
+        self.ended
+            .extend(ended.map(|exempt_period| ExemptPeriod { to: Some(now), ..exempt_period }));
         for (cause, scope) in applying {
-            if !self.active.iter().any(|it| it.cause == cause && it.scope == scope) {
-                self.active.push(Suspension { cause, scope, from: now, to: None });
+            if !self.active.iter().any(|period| period.cause == cause && period.scope == scope) {
+                self.active.push(ExemptPeriod { cause, scope, from: now, to: None });
             }
         }
     }
 
-    pub fn all(&self) -> Vec<Suspension> {
+    pub fn all(&self) -> Vec<ExemptPeriod> {
         let mut all = [&self.ended[..], &self.active].concat();
-        all.sort_by_key(|suspension| (suspension.from, suspension.cause, suspension.scope));
+        all.sort_by_key(|exempt_period| {
+            (exempt_period.from, exempt_period.cause, exempt_period.scope)
+        });
         all
     }
 }

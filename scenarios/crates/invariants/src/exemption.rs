@@ -1,7 +1,9 @@
-//! The one place that exempts a violation. Invariants only detect, and report a [`Detection`].
+//! Decides whether a violation is exempt. Invariants only detect violations and report them as a
+//! [`Detection`].
 //!
-//! An exemption applies only if its invariant declares it, and if an injected fault has affected
-//! one of the violation's subjects within its interval. Reports list the exemptions that were used.
+//! An exemption applies only if the invariant declares it and an injected fault affected one of the
+//! violation's subjects (the nodes, partitions or records involved) during the relevant interval.
+//! Reports list the exemptions that were applied.
 
 use broker::topic_names::{CONSUMER_OFFSETS, is_internal};
 use history::faults::FaultKind;
@@ -48,30 +50,39 @@ impl Exemption {
         }
     }
 
-    /// Why it applies, as a clause about its node or partition.
+    /// The user-facing reason, as a clause about the affected node or partition.
     pub fn reason(self) -> &'static str {
         match self {
-            Self::ClockMoved => "its clock had been changed by enough to explain the difference",
-            Self::IgnoredSyncs => "its disk ignored syncs",
-            Self::DiskErrors => "its disk was full, failing or corrupt",
-            Self::CorruptDisk => "these records were on a disk that has corrupted data",
-            Self::LostRecords => "it had lost records on which the invariant depends",
+            Self::ClockMoved => {
+                "the node's clock was shifted by enough to explain the timing error"
+            }
+            Self::IgnoredSyncs => "the node's disk ignored fsync",
+            Self::DiskErrors => "the node's disk was full, failing or corrupt",
+            Self::CorruptDisk => "the records were stored on a corrupted disk",
+            Self::LostRecords => "the partition had lost records that the invariant depends on",
             Self::RevivedRecords => {
-                "its new leader still had records that the previous one had lost"
+                "the new leader still had records that the previous leader had lost"
             }
             Self::NoLiveReplica => {
-                "its brokers are away, so a controller on ZooKeeper has not given it a first state"
+                "all replicas are offline, so the ZooKeeper-mode controller has not initialised \
+                 the partition"
             }
-            Self::IncompatibleNode => "its release or its settings do not fit the metadata",
-            Self::DeletedTopic => "its group may have offsets of a deleted topic with this name",
-            Self::ForeignBrokers => "clients may reach the brokers of another cluster",
+            Self::IncompatibleNode => {
+                "the node's Kafka version or configuration is incompatible with the cluster \
+                 metadata"
+            }
+            Self::DeletedTopic => {
+                "the consumer group may still have offsets from a deleted topic with the same name"
+            }
+            Self::ForeignBrokers => "clients may have connected to another cluster's brokers",
             Self::Guests => {
-                "a request of a test's own program, which no model sees, may explain it"
+                "the violation may have been caused by a request from the test's own code, which \
+                 the black-box checks cannot observe"
             }
         }
     }
 
-    /// The node or partition whose fault explains a violation.
+    /// Returns the node or partition whose fault explains the violation, if this exemption applies.
     fn explains(self, detection: &Detection, history: &History) -> Option<Scope> {
         let kafka = &history.kafka;
         let mut subjects = detection.subjects.iter();
@@ -107,7 +118,7 @@ impl Exemption {
                 let keys = numbers.iter().map(|number| {
                     kafka
                         .find_partition_key(topic, *number)
-                        .filter(|key| cannot_begin(*key, history))
+                        .filter(|key| cannot_initialize(*key, history))
                 });
                 keys.collect::<Option<Vec<_>>>()?.first().copied().map(Scope::Partition)
             }),
@@ -122,28 +133,33 @@ impl Exemption {
             }),
             Self::ForeignBrokers => kafka.has_foreign_brokers.then_some(Scope::Cluster),
             Self::Guests => {
-                let applies = history.has_guests && subjects.any(|it| *it == Subject::Requests);
+                let applies =
+                    history.has_guests && subjects.any(|subject| *subject == Subject::Requests);
                 applies.then_some(Scope::Cluster)
             }
         }
     }
 }
 
-/// The first of `declared` that applies to a violation, with the node or partition whose fault
-/// explains it.
+/// Returns the first exemption in `declared` that applies to a violation, and the node or partition
+/// whose fault explains the violation.
 pub(crate) fn find(
     declared: &[Exemption],
     detection: &Detection,
     history: &History,
 ) -> Option<(Exemption, Scope)> {
-    declared.iter().find_map(|it| Some((*it, it.explains(detection, history)?)))
+    declared
+        .iter()
+        .find_map(|exemption| Some((*exemption, exemption.explains(detection, history)?)))
 }
 
-/// The clock that has moved most, if all together have moved by at least the error.
+/// Returns the node whose clock shifted the most, if the combined shift of all clocks is at least
+/// as large as the error.
 fn moved_clock(error: &ClockError, history: &History) -> Option<Scope> {
     let History { faults, now, .. } = history;
-    let shifts =
-        |since| error.clocks.iter().map(move |it| (faults.clock_shift(*it, since, *now), *it));
+    let shifts = |since| {
+        error.clocks.iter().map(move |node| (faults.clock_shift(*node, since, *now), *node))
+    };
     let (possible, (_, node)) = match error.age {
         None => {
             let sum = shifts(error.since).fold(Duration::ZERO, |sum, (shift, _)| sum + shift);
@@ -163,8 +179,8 @@ fn ignored_syncs(node: NodeId, at: Instant, history: &History) -> bool {
     recent.any(|fault| fault.node == node && fault.kind == FaultKind::IgnoredSyncs)
 }
 
-/// Whether the subject needs records that were on a disk when that corrupted data. It ends when all
-/// replicas have deleted them.
+/// Returns `true` if the subject depends on records that were on a disk when the disk was
+/// corrupted. This stops applying once all replicas have deleted those records.
 fn may_be_corrupt(subject: &Subject, kafka: &KafkaState) -> bool {
     match subject {
         Subject::Records { partition, offsets } => {
@@ -174,20 +190,26 @@ fn may_be_corrupt(subject: &Subject, kafka: &KafkaState) -> bool {
             let partition = kafka.partition(*partition);
             // Only a coordinator reads an internal topic.
             let was_read = !is_internal(&partition.name.topic)
-                || partition.corrupt_replicas.iter().any(|it| partition.leaders.contains(it));
+                || partition
+                    .corrupt_replicas
+                    .iter()
+                    .any(|broker| partition.leaders.contains(broker));
             let mut replicas = partition.replicas.iter();
-            was_read && replicas.any(|it| it.exists && it.log_start < partition.corrupt_before)
+            was_read
+                && replicas
+                    .any(|replica| replica.exists && replica.log_start < partition.corrupt_before)
         }
         _ => false,
     }
 }
 
-/// Whether a loss that Kafka's rules allow overlaps the subject.
+/// Returns `true` if the subject overlaps a data loss that Kafka's design permits.
 fn is_tainted(subject: &Subject, kafka: &KafkaState) -> bool {
     match subject {
         Subject::Records { partition, offsets } => {
             let mut taints = kafka.partition(*partition).taints();
-            taints.any(|it| it.offsets.start < offsets.end && offsets.start < it.offsets.end)
+            taints
+                .any(|taint| taint.offsets.start < offsets.end && offsets.start < taint.offsets.end)
         }
         Subject::Log { partition, since } => {
             kafka.partition(*partition).taints().any(|taint| taint.until >= *since)
@@ -204,17 +226,18 @@ fn lacks_only_revived_records(subject: &Subject, kafka: &KafkaState) -> Option<b
     Some(partition.has_all_of(on, leader, partition.revived_from(leader, end)?))
 }
 
-/// Whether faults keep all brokers of a new partition unregistered. Nobody hears of it then
+/// Returns `true` if faults keep all brokers of a new partition unregistered. In that case no
+/// broker is notified of the partition
 /// (`ZkPartitionStateMachine.initializeLeaderAndIsrForPartitions`).
-fn cannot_begin(key: PartitionKey, history: &History) -> bool {
+fn cannot_initialize(key: PartitionKey, history: &History) -> bool {
     let kafka = &history.kafka;
     let partition = kafka.partition(key);
-    let is_away =
+    let is_offline =
         |node| !kafka.is_registered(node) && history.faults.active_on(node).next().is_some();
     kafka.metadata_owner() == MetadataOwner::ZooKeeper
         && partition.state.is_none()
         && !partition.assigned_replicas.is_empty()
-        && partition.assigned_replicas.iter().all(|id| kafka.node_of(*id).is_some_and(is_away))
+        && partition.assigned_replicas.iter().all(|id| kafka.node_of(*id).is_some_and(is_offline))
 }
 
 /// With `offsets.commit.required.acks=1`, a clean election can lose commits.
@@ -229,20 +252,20 @@ fn has_lost_unreplicated_commits(key: PartitionKey, since: Instant, kafka: &Kafk
         })
 }
 
-/// The violations of one invariant that one fault has explained.
+/// An exemption that was applied to violations of one invariant in one scope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UsedExemption {
     pub exemption: Exemption,
     pub scope: Scope,
-    pub check: &'static str,
-    /// When the first and the last of them were detected.
+    pub invariant: &'static str,
+    /// When the first and the last exempted violation were detected.
     pub first_at: Instant,
     pub last_at: Instant,
 }
 
-/// Records a use, together with earlier ones for the same invariant and scope.
+/// Records an applied exemption, merging it with earlier ones for the same invariant and scope.
 pub(crate) fn record(used: &mut Vec<UsedExemption>, new: UsedExemption) {
-    let key = |it: &UsedExemption| (it.exemption, it.scope, it.check);
+    let key = |entry: &UsedExemption| (entry.exemption, entry.scope, entry.invariant);
     match used.iter_mut().find(|earlier| key(earlier) == key(&new)) {
         Some(earlier) => earlier.last_at = new.last_at,
         None => used.push(new),

@@ -1,5 +1,5 @@
-//! Calls the checks of a run. A run has millions of events, so each check is only called for those
-//! to which it has subscribed.
+//! Dispatches events to invariants. A run has millions of events, so each invariant receives only
+//! the events that it subscribes to.
 
 use std::cell::Cell;
 use std::mem::{Discriminant, discriminant};
@@ -15,74 +15,77 @@ use machine::{Duration, Instant};
 use report::failure_id::FailureReason;
 use world::NodeId;
 
-use crate::check::{
-    Check, CheckContext, CheckDefinition, CheckFailure, CheckProgress, ClientEvent, ClientReply,
-    PermissibleLoss, RaftReplicaEvent, ServerEvent, Subscription,
-};
+use crate::exempt_period::{ExemptPeriod, ExemptPeriodLog, ExemptionCause};
 use crate::exemption::UsedExemption;
+use crate::invariant::{
+    ClientEvent, ClientReply, Invariant, InvariantContext, InvariantDefinition, InvariantFailure,
+    InvariantProgress, PermissibleLoss, RaftReplicaEvent, ServerEvent, Subscription,
+};
 use crate::metadata_loss;
-use crate::registry::ALL_CHECKS;
+use crate::registry::ALL_INVARIANTS;
 use crate::skip::Skip;
 use crate::stability::{StabilityTracker, UnsettledPartitions};
-use crate::suspension::{Suspension, SuspensionCause, SuspensionLog};
 use crate::timers::{ConditionTimers, OpenCondition};
 
-/// A check with the state that it has in one run.
-struct RunningCheck {
-    definition: &'static CheckDefinition,
-    check: Box<dyn Check>,
+/// An invariant and its state in the current run.
+struct RunningInvariant {
+    definition: &'static InvariantDefinition,
+    invariant: Box<dyn Invariant>,
 }
 
-/// How often [`Check::on_tick`] is called.
+/// How often [`Invariant::on_tick`] is called.
 const TICK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// An answer to a read-back that violates a rule, unless its broker was only behind.
-pub struct OutdatedAnswer {
-    pub failure: CheckFailure,
+/// A read-back response that violates an invariant, unless the broker was merely lagging.
+pub struct StaleResponse {
+    pub failure: InvariantFailure,
     subject: Subject,
 }
 
-impl OutdatedAnswer {
-    /// Whether both are about the same rule and subject.
+impl StaleResponse {
+    /// Returns `true` if both responses concern the same invariant and subject.
     pub fn is_like(&self, other: &Self) -> bool {
-        self.failure.check == other.failure.check && self.subject == other.subject
+        self.failure.invariant == other.failure.invariant && self.subject == other.subject
     }
 }
 
-/// All checks of a run, in the order in which they are called.
-pub struct CheckSet {
-    checks: Vec<RunningCheck>,
-    /// One for each of `checks`.
-    progress: Vec<CheckProgress>,
-    on_server_event: CheckIndexSet,
-    on_client_event: CheckIndexSet,
-    on_raft_event: CheckIndexSet,
-    /// The checks for each kind of change. Computed when that kind first occurs.
-    on_change: Vec<(ChangeKind, CheckIndexSet)>,
+/// All invariants of a run, in evaluation order.
+pub struct InvariantSet {
+    invariants: Vec<RunningInvariant>,
+    /// The evaluation status of each entry in `invariants`.
+    progress: Vec<InvariantProgress>,
+    on_server_event: InvariantIndexSet,
+    on_client_event: InvariantIndexSet,
+    on_raft_event: InvariantIndexSet,
+    /// The subscribers for each kind of state change, computed when that kind first occurs.
+    on_change: Vec<(ChangeKind, InvariantIndexSet)>,
     stability: StabilityTracker,
     model: KafkaModel,
-    /// Of the last read-back: the brokers that have answered, and what they may not know yet.
+    /// The brokers that responded to the last read-back. `stale_responses` holds their responses
+    /// that may be stale.
     read_brokers: Vec<BrokerId>,
-    outdated_answers: Vec<OutdatedAnswer>,
+    stale_responses: Vec<StaleResponse>,
     unsettled: UnsettledPartitions,
-    suspensions: SuspensionLog,
+    exempt_periods: ExemptPeriodLog,
     used_exemptions: Vec<UsedExemption>,
-    /// The checks that are no longer called once metadata is lost.
-    need_metadata: CheckIndexSet,
+    /// The invariants that are disabled once metadata is lost.
+    need_metadata: InvariantIndexSet,
     next_tick_at: Instant,
-    /// How many replacements of the committed history the checks know of.
+    /// The number of times that the committed history was replaced, counting only replacements that
+    /// have been handled.
     replacements: u64,
     replaced_quorums: u64,
 }
 
-/// The variant of a change, and whether it is an append or a high watermark of a follower.
+/// The variant of a state change, and whether it is an append or high watermark update on a
+/// follower.
 type ChangeKind = (Discriminant<StateChange>, bool);
 
-/// Indices of checks, one bit for each.
+/// A bit set of invariant indices.
 #[derive(Clone, Copy, Debug, Default)]
-struct CheckIndexSet([u64; ALL_CHECKS.len().div_ceil(64)]);
+struct InvariantIndexSet([u64; ALL_INVARIANTS.len().div_ceil(64)]);
 
-impl FromIterator<usize> for CheckIndexSet {
+impl FromIterator<usize> for InvariantIndexSet {
     fn from_iter<T: IntoIterator<Item = usize>>(indices: T) -> Self {
         let mut set = Self::default();
         for index in indices {
@@ -92,7 +95,7 @@ impl FromIterator<usize> for CheckIndexSet {
     }
 }
 
-impl CheckIndexSet {
+impl InvariantIndexSet {
     fn union(self, other: Self) -> Self {
         Self(std::array::from_fn(|word| self.0[word] | other.0[word]))
     }
@@ -113,48 +116,50 @@ impl CheckIndexSet {
     }
 }
 
-impl CheckSet {
-    /// The checks from outside get their findings from `model`.
-    pub fn with_model(definitions: &'static [CheckDefinition], model: KafkaModel) -> Self {
+impl InvariantSet {
+    /// Creates a set whose black-box invariants receive their findings from `model`.
+    pub fn with_model(definitions: &'static [InvariantDefinition], model: KafkaModel) -> Self {
         Self { model, ..Self::new(definitions) }
     }
 
-    pub(crate) fn new(definitions: impl IntoIterator<Item = &'static CheckDefinition>) -> Self {
-        let start = |definition: &'static CheckDefinition| RunningCheck {
+    pub(crate) fn new(definitions: impl IntoIterator<Item = &'static InvariantDefinition>) -> Self {
+        let start = |definition: &'static InvariantDefinition| RunningInvariant {
             definition,
-            check: (definition.new)(),
+            invariant: (definition.new)(),
         };
-        let checks: Vec<_> = definitions.into_iter().map(start).collect();
-        let progress = checks.iter().map(|one| CheckProgress {
-            description: &one.definition.description,
+        let invariants: Vec<_> = definitions.into_iter().map(start).collect();
+        let progress = invariants.iter().map(|running| InvariantProgress {
+            description: &running.definition.description,
             is_evaluated: Cell::new(false),
             timers: ConditionTimers::default(),
             skips: Vec::new(),
         });
         Self {
             progress: progress.collect(),
-            on_server_event: indices(&checks, |sees| {
-                matches!(sees, Subscription::Servers | Subscription::ZooKeeper)
+            on_server_event: indices(&invariants, |subscription| {
+                matches!(subscription, Subscription::Servers | Subscription::ZooKeeper)
             }),
-            on_client_event: indices(&checks, |sees| {
-                matches!(sees, Subscription::Clients | Subscription::ZooKeeper)
+            on_client_event: indices(&invariants, |subscription| {
+                matches!(subscription, Subscription::Clients | Subscription::ZooKeeper)
             }),
-            on_raft_event: indices(&checks, |sees| matches!(sees, Subscription::Raft)),
-            need_metadata: (0..checks.len())
+            on_raft_event: indices(&invariants, |subscription| {
+                matches!(subscription, Subscription::Raft)
+            }),
+            need_metadata: (0..invariants.len())
                 .filter(|index| {
-                    let causes = checks[*index].definition.description.suspended_by;
-                    causes.contains(&SuspensionCause::LostMetadata)
+                    let causes = invariants[*index].definition.description.exempt_during;
+                    causes.contains(&ExemptionCause::LostMetadata)
                 })
                 .collect(),
             used_exemptions: Vec::new(),
-            checks,
+            invariants,
             on_change: Vec::new(),
             stability: StabilityTracker::default(),
             model: KafkaModel::default(),
             read_brokers: Vec::new(),
-            outdated_answers: Vec::new(),
+            stale_responses: Vec::new(),
             unsettled: UnsettledPartitions::default(),
-            suspensions: SuspensionLog::default(),
+            exempt_periods: ExemptPeriodLog::default(),
             next_tick_at: Instant::ZERO,
             replacements: 0,
             replaced_quorums: 0,
@@ -162,12 +167,12 @@ impl CheckSet {
     }
 
     #[inline]
-    fn subscribers(&mut self, change: &StateChange) -> CheckIndexSet {
-        let of_follower = matches!(
+    fn subscribers(&mut self, change: &StateChange) -> InvariantIndexSet {
+        let is_on_follower = matches!(
             change,
             Appended { as_leader: false, .. } | HighWatermarkMoved { as_leader: false, .. }
         );
-        let kind = (discriminant(change), of_follower);
+        let kind = (discriminant(change), is_on_follower);
         if let Some((_, known)) = self.on_change.iter().rfind(|(known, _)| *known == kind) {
             return *known;
         }
@@ -175,18 +180,20 @@ impl CheckSet {
     }
 
     #[cold]
-    fn add_kind(&mut self, kind: ChangeKind, change: &StateChange) -> CheckIndexSet {
-        let sees = |sees: &Subscription| matches!(sees, Subscription::Kafka(sees) if sees(change));
-        let subscribers = indices(&self.checks, sees);
+    fn add_kind(&mut self, kind: ChangeKind, change: &StateChange) -> InvariantIndexSet {
+        let is_subscribed = |subscription: &Subscription| matches!(subscription, Subscription::Kafka(filter) if filter(change));
+        let subscribers = indices(&self.invariants, is_subscribed);
         self.on_change.push((kind, subscribers));
         subscribers
     }
 
-    fn subscribers_of_all(&mut self, changes: &[StateChange]) -> CheckIndexSet {
-        changes.iter().fold(CheckIndexSet::default(), |all, it| all.union(self.subscribers(it)))
+    fn subscribers_of_all(&mut self, changes: &[StateChange]) -> InvariantIndexSet {
+        changes
+            .iter()
+            .fold(InvariantIndexSet::default(), |all, change| all.union(self.subscribers(change)))
     }
 
-    /// Runs the checks for an event. The history already includes it.
+    /// Evaluates the invariants for an event that has already been applied to the history.
     #[inline(always)]
     pub fn on_event(
         &mut self,
@@ -194,16 +201,16 @@ impl CheckSet {
         event: &NodeEvent,
         state: &History,
         world: &dyn WorldQuery,
-    ) -> Vec<CheckFailure> {
+    ) -> Vec<InvariantFailure> {
         match (event, &state.kafka.changes[..]) {
             (NodeEvent::Broker(BrokerEvent::Raft(_)), _) => {
                 self.on_any_event(node, event, state, world)
             }
             (NodeEvent::Broker(_) | NodeEvent::KafkaClient(_), []) => Vec::new(),
-            // The usual event.
+            // Fast path: most events cause exactly one state change.
             (NodeEvent::Broker(_) | NodeEvent::KafkaClient(_), [change]) => {
                 let wanted = self.subscribers(change);
-                self.call(wanted, state, world, |check, cx| check.on_change(change, cx))
+                self.call(wanted, state, world, |invariant, cx| invariant.on_change(change, cx))
             }
             _ => self.on_any_event(node, event, state, world),
         }
@@ -216,21 +223,27 @@ impl CheckSet {
         event: &NodeEvent,
         state: &History,
         world: &dyn WorldQuery,
-    ) -> Vec<CheckFailure> {
+    ) -> Vec<InvariantFailure> {
         if self.replacements != state.metadata_wipes.replacements() {
             self.replacements = state.metadata_wipes.replacements();
-            for one in self.checks.iter_mut().filter(|it| metadata_loss::restarts(it.definition)) {
-                one.check = (one.definition.new)();
+            for running in self
+                .invariants
+                .iter_mut()
+                .filter(|running| metadata_loss::restarts(running.definition))
+            {
+                running.invariant = (running.definition.new)();
             }
         }
         if let Some(migration) = &state.kafka.migration
             && self.replaced_quorums != migration.replaced_quorums
         {
             self.replaced_quorums = migration.replaced_quorums;
-            for one in
-                self.checks.iter_mut().filter(|it| metadata_loss::remembers_quorum(it.definition))
+            for running in self
+                .invariants
+                .iter_mut()
+                .filter(|running| metadata_loss::remembers_quorum(running.definition))
             {
-                one.check = (one.definition.new)();
+                running.invariant = (running.definition.new)();
             }
         }
         let on_event = match event {
@@ -238,7 +251,7 @@ impl CheckSet {
             NodeEvent::ZooKeeperClient(_) => self.on_client_event,
             NodeEvent::Broker(BrokerEvent::Raft(_)) => self.on_raft_event,
             _ if state.kafka.changes.is_empty() => return Vec::new(),
-            _ => CheckIndexSet::default(),
+            _ => InvariantIndexSet::default(),
         };
         let wanted = on_event.union(self.subscribers_of_all(&state.kafka.changes));
         let server = match event {
@@ -253,7 +266,9 @@ impl CheckSet {
             && state.kafka.changes.is_empty()
         {
             let event = ServerEvent { node, server, kind };
-            return self.call(on_event, state, world, |check, cx| check.on_server_event(event, cx));
+            return self.call(on_event, state, world, |invariant, cx| {
+                invariant.on_server_event(event, cx)
+            });
         }
         let raft = match (event, &state.raft.before, state.raft.replica(node)) {
             (NodeEvent::Broker(BrokerEvent::Raft(kind)), Some(before), Some(replica)) => {
@@ -264,30 +279,31 @@ impl CheckSet {
         if let Some(event) = raft
             && state.kafka.changes.is_empty()
         {
-            return self.call(on_event, state, world, |check, cx| check.on_raft_event(event, cx));
+            return self
+                .call(on_event, state, world, |invariant, cx| invariant.on_raft_event(event, cx));
         }
         let reply = client.and_then(|event| ClientReply::from_event(event, state));
-        self.call(wanted, state, world, |check, cx| {
+        self.call(wanted, state, world, |invariant, cx| {
             if let Some((server, kind)) = server {
-                check.on_server_event(ServerEvent { node, server, kind }, cx);
+                invariant.on_server_event(ServerEvent { node, server, kind }, cx);
             }
             if let Some(event) = client {
-                check.on_client_event(event, cx);
+                invariant.on_client_event(event, cx);
             }
             if let Some(event) = raft {
-                check.on_raft_event(event, cx);
+                invariant.on_raft_event(event, cx);
             }
             if let Some(reply) = &reply {
-                check.on_reply(reply, cx);
+                invariant.on_reply(reply, cx);
             }
             for change in &cx.state.kafka.changes {
                 cx.change = Some(change);
-                check.on_change(change, cx);
+                invariant.on_change(change, cx);
             }
         })
     }
 
-    /// A process of a Kafka client starts. It is going to use these topics.
+    /// Records that a Kafka client process started and will use these topics.
     pub fn kafka_client_started<'a>(
         &mut self,
         node: NodeId,
@@ -296,7 +312,8 @@ impl CheckSet {
         self.model.client_started(ClientId(node.0), topics);
     }
 
-    /// Feeds the model, and runs the checks from outside for what it finds.
+    /// Feeds a client event to the black-box model, and passes the model's findings to the
+    /// invariants.
     #[inline]
     pub fn on_kafka_client_event(
         &mut self,
@@ -304,19 +321,22 @@ impl CheckSet {
         event: &KafkaClientEvent,
         state: &History,
         world: &dyn WorldQuery,
-    ) -> Vec<CheckFailure> {
+    ) -> Vec<InvariantFailure> {
         if let KafkaClientEvent::ReadBack(contents) = event {
             self.read_brokers = contents.topics.keys().copied().collect();
-            self.outdated_answers.clear();
-            self.call(self.all(), state, world, |check, cx| check.on_read_back(contents, cx));
+            self.stale_responses.clear();
+            self.call(self.all(), state, world, |invariant, cx| {
+                invariant.on_read_back(contents, cx)
+            });
         }
         let mut failures = Vec::new();
         for finding in self.model.observe(state.now, ClientId(node.0), event) {
-            for failure in self.call(self.all(), state, world, |it, cx| it.on_finding(&finding, cx))
+            for failure in self
+                .call(self.all(), state, world, |invariant, cx| invariant.on_finding(&finding, cx))
             {
                 if finding.may_be_outdated {
                     let subject = finding.subject.clone();
-                    self.outdated_answers.push(OutdatedAnswer { failure, subject });
+                    self.stale_responses.push(StaleResponse { failure, subject });
                 } else {
                     failures.push(failure);
                 }
@@ -325,12 +345,12 @@ impl CheckSet {
         failures
     }
 
-    pub fn take_outdated_answers(&mut self) -> Vec<OutdatedAnswer> {
-        std::mem::take(&mut self.outdated_answers)
+    pub fn take_stale_responses(&mut self) -> Vec<StaleResponse> {
+        std::mem::take(&mut self.stale_responses)
     }
 
-    /// For how long the controller and all brokers that have answered the last read-back have been
-    /// healthy and connected; `None` if one of them is not.
+    /// Returns how long the controller and all brokers that responded to the last read-back have
+    /// been healthy and connected, or `None` if any of them is not.
     pub fn read_brokers_stable_for(
         &mut self,
         state: &History,
@@ -347,45 +367,45 @@ impl CheckSet {
         now >= self.next_tick_at
     }
 
-    /// Calls `Check::on_tick` if a tick is due.
+    /// Calls `Invariant::on_tick` if a tick is due.
     #[inline]
     pub fn on_time_advanced(
         &mut self,
         state: &History,
         world: &dyn WorldQuery,
-    ) -> Vec<CheckFailure> {
+    ) -> Vec<InvariantFailure> {
         if !self.is_tick_due(state.now) {
             return Vec::new();
         }
         self.next_tick_at = state.now + TICK_INTERVAL;
         self.stability.update(state, world);
         self.unsettled.update(&state.kafka, world);
-        self.suspensions.update(state, world);
-        self.call(self.all(), state, world, |check, cx| {
-            check.on_tick(cx);
+        self.exempt_periods.update(state, world);
+        self.call(self.all(), state, world, |invariant, cx| {
+            invariant.on_tick(cx);
             let has_ended = cx.timers().end_tick(state.now);
             cx.mark_evaluated_if(has_ended);
         })
     }
 
-    /// Calls `Check::finish` at the end of the run.
-    pub fn finish(&mut self, state: &History, world: &dyn WorldQuery) -> Vec<CheckFailure> {
-        self.call(self.all(), state, world, |check, cx| check.finish(cx))
+    /// Calls `Invariant::finish` at the end of the run.
+    pub fn finish(&mut self, state: &History, world: &dyn WorldQuery) -> Vec<InvariantFailure> {
+        self.call(self.all(), state, world, |invariant, cx| invariant.finish(cx))
     }
 
-    fn all(&self) -> CheckIndexSet {
-        (0..self.checks.len()).collect()
+    fn all(&self) -> InvariantIndexSet {
+        (0..self.invariants.len()).collect()
     }
 
-    /// Calls these checks and collects their violations.
+    /// Calls the selected invariants and collects their violations.
     #[inline(always)]
     fn call(
         &mut self,
-        wanted: CheckIndexSet,
+        wanted: InvariantIndexSet,
         state: &History,
         world: &dyn WorldQuery,
-        call: impl Fn(&mut dyn Check, &mut CheckContext<'_>),
-    ) -> Vec<CheckFailure> {
+        call: impl Fn(&mut dyn Invariant, &mut InvariantContext<'_>),
+    ) -> Vec<InvariantFailure> {
         let wanted = if state.kafka.may_have_lost_metadata {
             wanted.without(self.need_metadata)
         } else {
@@ -393,7 +413,7 @@ impl CheckSet {
         };
         let stability = &self.stability;
         let unsettled = &self.unsettled;
-        let mut cx = CheckContext {
+        let mut cx = InvariantContext {
             state,
             model: &self.model,
             world,
@@ -405,10 +425,10 @@ impl CheckSet {
             change: None,
             used_exemptions: &mut self.used_exemptions,
         };
-        let checks = &mut self.checks[..];
+        let invariants = &mut self.invariants[..];
         wanted.for_each(|index| {
             cx.index = index;
-            call(&mut *checks[index].check, &mut cx);
+            call(&mut *invariants[index].invariant, &mut cx);
         });
         cx.failures
     }
@@ -421,12 +441,16 @@ impl CheckSet {
         self.unsettled.iter(kafka)
     }
 
-    /// The names of the invariants whose premise the run has met.
+    /// The names of the invariants whose precondition the run has met.
     pub fn evaluated(&self) -> impl Iterator<Item = &'static str> {
-        self.progress.iter().filter(|it| it.is_evaluated.get()).map(|it| it.description.name)
+        self.progress
+            .iter()
+            .filter(|progress| progress.is_evaluated.get())
+            .map(|progress| progress.description.name)
     }
 
-    /// The conditions whose time limits are undecided, each with the name of its invariant.
+    /// The conditions that have neither cleared nor exceeded their time limit, each with the name
+    /// of its invariant.
     pub fn open_conditions(&self) -> impl Iterator<Item = (&'static str, OpenCondition)> {
         self.progress.iter().flat_map(|progress| {
             progress.timers.open_conditions().map(|open| (progress.description.name, open))
@@ -439,40 +463,44 @@ impl CheckSet {
         all.flat_map(|progress| progress.skips.iter().map(|skip| (progress.description.name, skip)))
     }
 
-    /// The exemptions that have kept violations from being reported, in order.
+    /// The exemptions that suppressed violations, in order.
     pub fn used_exemptions(&self) -> &[UsedExemption] {
         &self.used_exemptions
     }
 
-    /// When checks did not apply, in order, each with the names of these checks.
-    pub fn suspensions(&self) -> Vec<(Suspension, Vec<&'static str>)> {
-        let with_checks = |suspension: Suspension| {
-            let checks = self.checks.iter().map(|one| &one.definition.description);
-            let checks = checks.filter(|check| check.suspended_by.contains(&suspension.cause));
-            let names = checks.map(|check| check.name).collect();
-            (suspension, names)
+    /// The exempt periods in order, each with the names of the invariants that it affects.
+    pub fn exempt_periods(&self) -> Vec<(ExemptPeriod, Vec<&'static str>)> {
+        let with_invariants = |exempt_period: ExemptPeriod| {
+            let invariants = self.invariants.iter().map(|running| &running.definition.description);
+            let invariants = invariants
+                .filter(|invariant| invariant.exempt_during.contains(&exempt_period.cause));
+            let names = invariants.map(|invariant| invariant.name).collect();
+            (exempt_period, names)
         };
-        self.suspensions.all().into_iter().map(with_checks).collect()
+        self.exempt_periods.all().into_iter().map(with_invariants).collect()
     }
 
-    /// Violations that Kafka's own rules allow, each with its cause.
-    pub fn permissible_losses(&mut self) -> Vec<(CheckFailure, PermissibleLoss)> {
-        let losses = self.checks.iter_mut().flat_map(|one| {
-            let check = &one.definition.description;
-            one.check.permissible_losses().into_iter().map(move |loss| {
+    /// The violations that Kafka's design permits, each with its cause.
+    pub fn permissible_losses(&mut self) -> Vec<(InvariantFailure, PermissibleLoss)> {
+        let losses = self.invariants.iter_mut().flat_map(|running| {
+            let invariant = &running.definition.description;
+            running.invariant.permissible_losses().into_iter().map(move |loss| {
                 let reason = FailureReason::named(loss.cause.keyword());
-                (CheckFailure::new(check, reason, loss.message.clone()), loss)
+                (InvariantFailure::new(invariant, reason, loss.message.clone()), loss)
             })
         });
         losses.collect()
     }
 }
 
-fn indices(checks: &[RunningCheck], wanted: impl Fn(&Subscription) -> bool) -> CheckIndexSet {
-    checks
+fn indices(
+    invariants: &[RunningInvariant],
+    wanted: impl Fn(&Subscription) -> bool,
+) -> InvariantIndexSet {
+    invariants
         .iter()
         .enumerate()
-        .filter(|(_, one)| wanted(&one.definition.subscription))
+        .filter(|(_, running)| wanted(&running.definition.subscription))
         .map(|(index, _)| index)
         .collect()
 }

@@ -1,51 +1,53 @@
-//! The invariants that are checked against the [`history`] after every step. [`ALL_CHECKS`] lists
-//! them.
+//! The invariants that are evaluated against the [`history`] after every simulation step.
+//! [`ALL_INVARIANTS`] lists them.
 //!
-//! The documentation of each check contains the rule, its reason, and the simplest way to break it.
-//! `scenarios/failing` contains a scenario for each check in which it fails.
+//! Each invariant documents its rule, its rationale, and a simple bug that would violate it.
+//! `scenarios/failing` contains a scenario that violates each invariant.
 //!
-//! - `kafka`, `raft`, `zk` and `liveness.rs` query the history. `declare_check!` gives each
+//! - `kafka`, `raft`, `zk` and `liveness.rs` query the history. `declare_invariant!` gives each
 //!   invariant its name, rule, subscription and exemptions.
-//! - `outside.rs` reports the findings of the black-box model in the crate `guarantees`, which
-//!   compares a final read-back with all requests and responses and knows nothing about faults.
-//! - An invariant only detects, and reports a `Detection` with its subjects. `exemption.rs` is the
-//!   one place that decides whether a fault explains it.
-//! - An invariant has held only if it has marked itself as evaluated: the run met its premise.
-//! - `timers.rs` and `stability.rs` have the clocks of time limits, and `suspension.rs` records
-//!   when they paused.
-//! - `known` recognises a violation that follows from a known issue of the release. It labels the
-//!   violation and never suppresses it.
-//! - `obstacles.rs` records what blocked a waiting client, for the diagnosis.
+//! - `black_box.rs` reports the findings of the black-box model in the `guarantees` crate. The
+//!   model compares a final read-back with all requests and responses, and is unaware of faults.
+//! - An invariant only detects violations, and reports each as a `Detection` with its subjects (the
+//!   nodes, partitions or records involved). Only `exemption.rs` decides whether an injected fault
+//!   explains a violation.
+//! - An invariant counts as passed only if it marked itself as evaluated, meaning that the run met
+//!   its precondition.
+//! - `timers.rs` and `stability.rs` implement the timers for time limits, and `exempt_period.rs`
+//!   records when they were paused.
+//! - `known` recognises violations that are caused by a known issue in the simulated release. It
+//!   labels such violations but never suppresses them.
+//! - `blockers.rs` records what blocked each waiting client, for use in outage diagnosis.
 
 mod anomaly;
-mod check;
-mod check_set;
+mod black_box;
+pub mod blockers;
 mod crashes;
 mod detection;
+mod exempt_period;
 mod exemption;
+mod invariant;
+mod invariant_set;
 mod kafka;
 mod known;
 mod liveness;
 pub mod metadata_loss;
-pub mod obstacles;
-mod outside;
 mod raft;
 mod registry;
 mod skip;
 mod stability;
-mod suspension;
 #[cfg(test)]
 mod tests;
 mod timers;
 mod zk;
 
 pub use anomaly::Anomaly;
-pub use check::{CheckDefinition, CheckDescription, CheckFailure, PermissibleLoss};
-pub use check_set::{CheckSet, OutdatedAnswer};
 pub use detection::{Scope, Subject};
+pub use exempt_period::{ExemptPeriod, ExemptionCause};
 pub use exemption::{Exemption, UsedExemption};
+pub use invariant::{InvariantDefinition, InvariantDescription, InvariantFailure, PermissibleLoss};
+pub use invariant_set::{InvariantSet, StaleResponse};
 pub use known::KnownCauses;
-pub use registry::{ALL_CHECKS, CHECKS_OF_REAL_RUNS};
+pub use registry::{ALL_INVARIANTS, REAL_RUN_INVARIANTS};
 pub use skip::{Skip, SkipReason};
-pub use suspension::{Suspension, SuspensionCause};
 pub use timers::OpenCondition;

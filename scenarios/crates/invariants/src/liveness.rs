@@ -1,6 +1,6 @@
-//! Liveness checks: elections, registrations, ISR changes and responses must complete within a time
-//! limit once nothing prevents them. The limits are derived from the configuration of servers and
-//! brokers.
+//! Liveness invariants: elections, registrations, ISR changes and responses must complete within a
+//! time limit once nothing prevents them. The limits are derived from the ZooKeeper and broker
+//! configuration.
 
 use history::kafka::{
     BrokerKey, ObservedPartition, ObservedReplica, PartitionKey, PendingBatch, ReplicaRole,
@@ -12,25 +12,26 @@ use machine::{Duration, Instant, SortedMap, SortedSet};
 use world::NodeId;
 
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, declare_check};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::skip::SkipReason;
 
-declare_check! {
-    /// If a quorum of servers is up, healthy and connected without interruption, there is a
-    /// leader that serves clients.
+declare_invariant! {
+    /// If a quorum of servers stays up, healthy and connected, the ensemble has a leader that
+    /// serves clients.
     ///
-    /// To break it: let every server keep voting for itself.
+    /// Example bug: every server keeps voting for itself.
     ///
-    /// The limit is based on the largest settings in the ensemble: `(syncLimit + 1) · tickTime` to
-    /// detect a silent leader, one failed attempt of `2 · initLimit · tickTime` (waiting for a
-    /// quorum, then for synchronisation), 60 s until isolated servers repeat their votes, and 10 s
-    /// to vote and to read disks. "Healthy" means that disks respond within a second and links
-    /// within half a second. Slower ones may prevent an election forever.
+    /// The time limit uses the largest settings in the ensemble. It is the sum of `(syncLimit + 1)
+    /// · tickTime` to detect an unresponsive leader, `2 · initLimit · tickTime` for one failed
+    /// attempt (waiting for a quorum, then for synchronisation), 60 s until isolated servers resend
+    /// their votes, and 10 s for voting and disk reads. "Healthy" means that disks respond within
+    /// one second and links within half a second. Slower disks or links may prevent an election
+    /// indefinitely.
     EnsembleLeader {
         name: "zookeeper-elects-leader",
-        rule: "A connected quorum of ZooKeeper servers elects a leader in time.",
+        rule: "A connected quorum of ZooKeeper servers elects a leader within a time limit.",
         subscription: Ticks,
-        suspended_by: [Disturbed],
+        exempt_during: [Faulted],
     }
 }
 
@@ -47,19 +48,19 @@ struct LeaderlessEnsemble {
     is_reported: bool,
 }
 
-/// The maximum interval between two notifications of a server that receives none
+/// The maximum interval at which a server resends its notifications while it receives none
 /// (`maxNotificationInterval`).
 const MAX_NOTIFICATION_INTERVAL: Duration = Duration::from_secs(60);
 const VOTING_TIME: Duration = Duration::from_secs(10);
 
-impl Check for EnsembleLeader {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for EnsembleLeader {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let world = cx.world;
         self.ensembles.resize(state.ensembles.len(), LeaderlessEnsemble::default());
         for (ensemble, wait) in self.ensembles.iter_mut().enumerate() {
             let quorum = healthy_quorum(ensemble, state, world);
-            // Additional servers do not restart the time limit, but lost ones do.
+            // The timer resets when a server leaves the healthy quorum, but not when one joins it.
             let continues = !wait.quorum.is_empty() && wait.quorum.is_subset(&quorum);
             let has_leader = state.leader(ensemble, world).is_some();
             cx.mark_evaluated_if(has_leader);
@@ -91,8 +92,8 @@ fn healthy_quorum(
     let voters = state.voters(ensemble);
     let members: Vec<Member<'_>> =
         state.members(ensemble).filter(|(_, member)| voters.contains(member.sid)).collect();
-    let connected = |(a, one): &Member<'_>, (b, other): &Member<'_>| {
-        one.ensemble_config.peers.contains(b)
+    let connected = |(a, server): &Member<'_>, (b, other): &Member<'_>| {
+        server.ensemble_config.peers.contains(b)
             && other.ensemble_config.peers.contains(a)
             && world.has_healthy_connection(*a, *b)
     };
@@ -100,10 +101,11 @@ fn healthy_quorum(
     // This is sufficient for small ensembles.
     let groups = members.iter().map(|first| {
         let mut group: Vec<&Member<'_>> = Vec::new();
-        for one in std::iter::once(first).chain(&members) {
-            let fits = group.iter().all(|other| other.0 != one.0 && connected(one, other));
-            if fits && world.is_healthy(one.0) {
-                group.push(one);
+        for candidate in std::iter::once(first).chain(&members) {
+            let fits =
+                group.iter().all(|other| other.0 != candidate.0 && connected(candidate, other));
+            if fits && world.is_healthy(candidate.0) {
+                group.push(candidate);
             }
         }
         group
@@ -118,35 +120,37 @@ fn healthy_quorum(
 fn max_election_time(ensemble: usize, state: &History) -> Duration {
     let configs = state.members(ensemble).map(|(_, server)| &server.ensemble_config);
     let slowest = configs
-        .map(|one| one.tick_time.saturating_mul(one.sync_limit + 1 + 2 * one.init_limit))
+        .map(|config| {
+            config.tick_time.saturating_mul(config.sync_limit + 1 + 2 * config.init_limit)
+        })
         .max();
     slowest.unwrap_or_default() + MAX_NOTIFICATION_INTERVAL + VOTING_TIME
 }
 
-declare_check! {
-    /// A partition with a live in-sync or eligible replica has a leader, as long as ZooKeeper or
-    /// the quorum of controllers serves.
+declare_invariant! {
+    /// A partition with a live in-sync or eligible replica has a leader, provided that ZooKeeper or
+    /// the controller quorum is available.
     ///
-    /// To break it: let the election of one partition block all others.
+    /// Example bug: the leader election for one partition blocks the elections for all others.
     ///
-    /// Not checked while the controller or the elected broker is running but disconnected from some
-    /// of the others.
+    /// Not evaluated while the controller or the elected broker is running but disconnected from
+    /// some of the other nodes.
     ///
-    /// The limit: the session timeout of the lost broker, two ticks of ZooKeeper, one request
-    /// timeout between brokers (the first request may use a dead connection), and 5 s.
+    /// The time limit is the sum of the failed broker's session timeout, two ZooKeeper ticks, one
+    /// inter-broker request timeout (the first request may be sent on a dead connection), and 5 s.
     PartitionLeader {
         name: "partition-gets-leader",
-        rule: "A partition with a living in-sync replica gets a leader in time.",
+        rule: "A partition with a live in-sync replica gets a leader within a time limit.",
         subscription: Ticks,
-        suspended_by: [Disturbed, LostMetadata],
+        exempt_during: [Faulted, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct PartitionLeader;
 
-impl Check for PartitionLeader {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for PartitionLeader {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         let stability = cx.stability;
@@ -168,13 +172,14 @@ impl Check for PartitionLeader {
                 |key: &&BrokerKey| partition.assigned_replicas.contains(&kafka.broker(**key).id);
             let mut candidates =
                 partition.isr.iter().chain(partition.elr.iter().filter(is_replica));
-            // The time before an unclean election does not count.
+            // Time does not count while only an unclean election is possible.
             if candidates.clone().all(|key| stability.broker_stable_for(*key, state).is_none()) {
                 cx.pause((index, 0), &partition.name);
                 continue;
             }
             let elected = partition.state.as_ref().map_or(BrokerId::NONE, |state| state.leader);
-            // Nor does the time in which the controller cannot tell the elected broker.
+            // Time during which the controller cannot notify the elected broker does not count
+            // either.
             let is_cut_off = |key| is_up(key) && stability.broker_stable_for(key, state).is_none();
             let mut involved = kafka.controller().into_iter().chain([elected]);
             if involved.any(|id| kafka.broker_by_id(id).is_some_and(is_cut_off)) {
@@ -200,8 +205,8 @@ impl Check for PartitionLeader {
     }
 }
 
-/// Pairs of a client and a partition (and its leader, if relevant) that are healthy, and since
-/// when.
+/// The client and partition pairs (with the leader, if relevant) that are healthy, each with the
+/// time at which it became healthy.
 #[derive(Default)]
 struct HealthyPairs(SortedMap<ClientPartitionLeader, Instant>);
 
@@ -209,13 +214,15 @@ struct HealthyPairs(SortedMap<ClientPartitionLeader, Instant>);
 type ClientPartitionLeader = (usize, usize, usize);
 
 impl HealthyPairs {
-    /// The time restarts for pairs that are missing in an update.
+    /// Replaces the set of healthy pairs. The timer resets for any pair that is missing from an
+    /// update.
     fn update(&mut self, now: Instant, pairs: impl Iterator<Item = ClientPartitionLeader>) {
         let before = std::mem::take(&mut self.0);
         self.0 = pairs.map(|pair| (pair, before.get(&pair).copied().unwrap_or(now))).collect();
     }
 
-    /// How long a request has been pending while everything was healthy.
+    /// Returns `true` if a request has been pending for at least `limit` while the pair was
+    /// healthy.
     fn has_waited(
         &self,
         pair: ClientPartitionLeader,
@@ -228,7 +235,9 @@ impl HealthyPairs {
 }
 
 /// The pending batches of healthy producers, with the index of the client.
-fn pending_batches(cx: &CheckContext<'_>) -> impl Iterator<Item = (usize, NodeId, PendingBatch)> {
+fn pending_batches(
+    cx: &InvariantContext<'_>,
+) -> impl Iterator<Item = (usize, NodeId, PendingBatch)> {
     let kafka = &cx.state.kafka;
     let world = cx.world;
     let healthy =
@@ -239,29 +248,34 @@ fn pending_batches(cx: &CheckContext<'_>) -> impl Iterator<Item = (usize, NodeId
 }
 
 /// The partitions of [`pending_batches`], once for each producer.
-fn awaited_partitions(cx: &CheckContext<'_>) -> SortedSet<(usize, NodeId, PartitionKey)> {
+fn awaited_partitions(cx: &InvariantContext<'_>) -> SortedSet<(usize, NodeId, PartitionKey)> {
     pending_batches(cx).map(|(index, client, batch)| (index, client, batch.partition)).collect()
 }
 
-fn is_catching_up(broker: NodeId, partition: &ObservedPartition, cx: &CheckContext<'_>) -> bool {
+fn is_catching_up(
+    broker: NodeId,
+    partition: &ObservedPartition,
+    cx: &InvariantContext<'_>,
+) -> bool {
     cx.state.transfers.is_catching_up(broker, Some(&partition.name), cx.state.now)
 }
 
-declare_check! {
-    /// A broker is registered, and leads or follows all partitions assigned to it, in their
-    /// latest epochs.
+declare_invariant! {
+    /// A running broker is registered, and is a leader or follower, in the latest leader epoch, of
+    /// every partition assigned to it.
     ///
-    /// A broker that runs without being registered, or in an old epoch, seems healthy but does not
-    /// replicate (KAFKA-7165, KAFKA-9839). To break it: let it drop requests that arrive before it
-    /// knows its own registration.
+    /// A broker that is unregistered or stuck in an old epoch appears healthy but does not
+    /// replicate (KAFKA-7165, KAFKA-9839). Example bug: a broker drops requests that arrive before
+    /// it learns of its own registration.
     ///
-    /// The limit: the failover of its previous incarnation, one request timeout between brokers,
-    /// and 10 s to load logs.
+    /// The time limit is the sum of the failover time (the session timeout, two ZooKeeper ticks and
+    /// 5 s) for the broker's previous incarnation, one inter-broker request timeout, and 10 s to
+    /// load logs.
     BrokerRejoin {
         name: "broker-rejoins",
-        rule: "A restarted broker registers and takes part again in time.",
+        rule: "A restarted broker registers and resumes replication within a time limit.",
         subscription: Ticks,
-        suspended_by: [Disturbed, OldRelease, LostMetadata],
+        exempt_during: [Faulted, OldRelease, LostMetadata],
     }
 }
 
@@ -270,8 +284,8 @@ pub struct BrokerRejoin;
 
 const LOG_LOADING_TIME: Duration = Duration::from_secs(10);
 
-impl Check for BrokerRejoin {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for BrokerRejoin {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         let stability = cx.stability;
@@ -288,10 +302,11 @@ impl Check for BrokerRejoin {
                 continue;
             }
             let name = &broker.name;
-            let stable = stability.stable_for(broker.node, state).is_some_and(|one| one >= limit);
+            let stable =
+                stability.stable_for(broker.node, state).is_some_and(|duration| duration >= limit);
             let unregistered = !kafka.is_registered(broker.node);
             let condition = (index, usize::MAX);
-            // With ZooKeeper, it registers without the controller.
+            // In ZooKeeper mode, a broker registers without involving the controller.
             let could_register = if kafka.migration.is_some() {
                 stable
             } else {
@@ -302,7 +317,7 @@ impl Check for BrokerRejoin {
                     Anomaly::NotRegistered(broker.node),
                     message!(
                         "not-registered",
-                        "{name} is healthy but has not been registered for {limit}"
+                        "{name} is healthy but is still not registered after {limit}"
                     ),
                 );
             }
@@ -310,10 +325,10 @@ impl Check for BrokerRejoin {
             for &(place, partition) in assigned.get(&broker.id).into_iter().flatten() {
                 let replica = partition.replicas.get(index);
                 let newest = partition.state.as_ref().map(|state| state.leader_epoch);
-                let takes_part = |replica: &ObservedReplica| {
+                let has_current_role = |replica: &ObservedReplica| {
                     replica.role != ReplicaRole::None && Some(replica.epoch) >= newest
                 };
-                if replica.is_some_and(takes_part) {
+                if replica.is_some_and(has_current_role) {
                     continue;
                 }
                 let applies =
@@ -321,7 +336,7 @@ impl Check for BrokerRejoin {
                 if cx.has_exceeded((index, place), &partition.name, limit, applies) {
                     let partition = &partition.name;
                     let old = replica.filter(|replica| replica.role != ReplicaRole::None);
-                    let anomaly = Anomaly::TakesNoPart(broker.node, partition.clone());
+                    let anomaly = Anomaly::NoCurrentRole(broker.node, partition.clone());
                     cx.fail_with(
                         anomaly,
                         match old.map(|replica| replica.epoch) {
@@ -347,36 +362,37 @@ impl Check for BrokerRejoin {
     }
 }
 
-declare_check! {
-    /// A follower copies the records that it lacks, and is added to the ISR when it has all that
-    /// are committed; a dead one is removed.
+declare_invariant! {
+    /// A follower replicates the records that it lacks, and is added to the ISR once it has all
+    /// committed records. A dead follower is removed from the ISR.
     ///
-    /// A partition whose ISR does not expand again is one failure away from an outage (KAFKA-1382,
-    /// KAFKA-2729). With a dead member in the ISR no acks=all request succeeds. To break it: keep
-    /// using an outdated version of the partition state in ZooKeeper.
+    /// A partition whose ISR never expands again is one failure away from an outage (KAFKA-1382,
+    /// KAFKA-2729). While a dead replica is in the ISR, no acks=all request succeeds. Example bug:
+    /// the leader keeps using a stale version of the partition state in ZooKeeper.
     ///
-    /// The limits: one request timeout between brokers, two fetches and 10 s to be added; the
-    /// session timeout, two ticks, one request timeout between brokers and 5 s to be removed.
+    /// The time limit for joining is the sum of one inter-broker request timeout, two fetches and
+    /// 10 s. The time limit for removal is the sum of the session timeout, two ZooKeeper ticks, one
+    /// inter-broker request timeout and 5 s.
     IsrMembership {
         name: "isr-follows-replicas",
-        rule: "Followers join the ISR when they have caught up, and leave it when dead.",
+        rule: "Followers join the ISR when they catch up and leave it when they die.",
         subscription: Ticks,
-        suspended_by: [Disturbed, CatchingUp, OldRelease, LostMetadata],
+        exempt_during: [Faulted, CatchingUp, OldRelease, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct IsrMembership {
-    /// The log ends of followers that lack committed records, by partition and broker.
+    /// The log end offsets of followers that lack committed records, keyed by partition and broker.
     lagging: SortedMap<(usize, usize), Offset>,
-    /// The controller epoch, and since when it has been seen.
+    /// The current controller epoch and when it was first observed.
     tenure: Option<(ControllerEpoch, Instant)>,
 }
 
 const CATCH_UP_SLACK: Duration = Duration::from_secs(10);
 
-impl Check for IsrMembership {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for IsrMembership {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         let stability = cx.stability;
@@ -388,7 +404,8 @@ impl Check for IsrMembership {
         let controlled = stability.has_stable_controller(leave_limit, state);
         self.tenure.take_if(|(epoch, _)| *epoch != kafka.controller_epoch());
         let (_, since) = *self.tenure.get_or_insert((kafka.controller_epoch(), state.now));
-        // A leader has one AlterPartition in flight. With the former controller it may time out.
+        // A leader has at most one AlterPartition request in flight, and a request to the previous
+        // controller may have to time out first.
         let may_wait_for_former = state.now < since + limits.socket_timeout;
         let can_write_isr = !limits.does_controller_write_isr
             || stability.has_stable_controller(join_limit, state) && !may_wait_for_former;
@@ -421,12 +438,12 @@ impl Check for IsrMembership {
                     if self.lagging.get(&(place, index)) == Some(&end)
                         && cx.has_exceeded(condition, name, join_limit, applies)
                     {
-                        let anomaly = Anomaly::CopiesNothing(broker.node, name.clone());
+                        let anomaly = Anomaly::ReplicationStalled(broker.node, name.clone());
                         cx.fail_with(
                             anomaly,
                             message!(
                                 "follower-stuck",
-                                "{who} replicates nothing of {name} after offset {end}"
+                                "{who} stops replicating {name} at offset {end}"
                             ),
                         );
                     }
@@ -465,38 +482,41 @@ impl Check for IsrMembership {
     }
 }
 
-declare_check! {
-    /// A produce request is answered promptly if the leader and its ISR are healthy and the ISR
-    /// is large enough.
+declare_invariant! {
+    /// A produce request receives a prompt response if the leader and its ISR are healthy and the
+    /// ISR is large enough.
     ///
-    /// Up to 2.6 an ISR change that waits for ZooKeeper blocks produce requests, so ZooKeeper must
-    /// be serving. To break it: lose a request in purgatory.
+    /// Up to Kafka 2.6, an ISR change that is waiting for ZooKeeper blocks produce requests, so
+    /// ZooKeeper must also be available. Example bug: a request is lost in the purgatory.
     ///
-    /// The limit: the maximum wait of a follower's fetch, and 5 s. It starts when the request was
-    /// sent, when the leader answered the one before it, or when all conditions were met, whichever
-    /// is last.
+    /// The time limit is the maximum wait of a follower fetch plus 5 s. It starts when the request
+    /// was sent, when the leader responded to the previous request, or when all preconditions were
+    /// met, whichever is latest.
     ///
-    /// A producer's requests to a leader are not judged while one of them needs an in-sync replica
-    /// that copies the backlog of another partition from that leader, as in a reassignment. It
-    /// fetches both together, and a response of 10 MiB may take longer than the limit. Nor are
-    /// they while one needs an in-sync replica that is not healthy: a broker answers the requests
-    /// of a connection in their order. A transaction also needs its coordinator, which the leader
-    /// asks before the first append (KIP-890). A question to a lost coordinator can only time out,
-    /// also if there is a new one by then.
+    /// A broker responds to the requests on a connection in order, so a producer's requests to a
+    /// leader are not evaluated while any of them depends on an unhealthy in-sync replica. They are
+    /// also not evaluated while any of them depends on an in-sync replica that is replicating
+    /// another partition's backlog from the same leader, as in a reassignment. That replica fetches
+    /// both partitions together, and a 10 MiB response may take longer than the limit.
+    ///
+    /// A transactional request also depends on the transaction coordinator, which the leader
+    /// contacts before the first append (KIP-890). A request to a failed coordinator has to time
+    /// out, even if a new coordinator has been elected in the meantime.
     ProduceResponse {
         name: "leader-answers-producer",
-        rule: "A leader with enough in-sync replicas answers producers at once.",
+        rule: "A leader with enough in-sync replicas responds to producers promptly.",
         subscription: Ticks,
-        suspended_by: [Disturbed, CatchingUp, LostMetadata],
+        exempt_during: [Faulted, CatchingUp, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct ProduceResponse {
-    /// By client and leader: when that leader last could not reach the client's coordinator.
+    /// When each leader was last unable to reach a client's transaction coordinator, keyed by
+    /// client and leader.
     coordinator_missed_at: SortedMap<(usize, BrokerKey), Instant>,
-    /// By client and broker: when the oldest unanswered request was sent, and since when it is the
-    /// oldest.
+    /// The send time of the oldest pending request and the time at which it became the oldest,
+    /// keyed by client and broker.
     oldest_requests: SortedMap<(usize, BrokerId), (Instant, Instant)>,
     healthy_pairs: HealthyPairs,
 }
@@ -504,7 +524,7 @@ pub struct ProduceResponse {
 const RESPONSE_SLACK: Duration = Duration::from_secs(5);
 
 impl ProduceResponse {
-    fn update_oldest_requests(&mut self, cx: &CheckContext<'_>) {
+    fn update_oldest_requests(&mut self, cx: &InvariantContext<'_>) {
         let before = std::mem::take(&mut self.oldest_requests);
         for (client, _, batch) in pending_batches(cx) {
             let Some((sent, to)) = batch.last_sent else { continue };
@@ -518,8 +538,8 @@ impl ProduceResponse {
     }
 }
 
-impl Check for ProduceResponse {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for ProduceResponse {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         let stability = cx.stability;
@@ -539,7 +559,7 @@ impl Check for ProduceResponse {
                 queued.extend(partition.confirmed_leader.map(|leader| (index, leader)));
             }
             let Some(leader) = partition.confirmed_leader else { continue };
-            if is_coordinator_out_of_reach(index, leader, cx) {
+            if is_coordinator_unreachable(index, leader, cx) {
                 self.coordinator_missed_at.insert((index, leader), state.now);
             }
             if let Some(missed_at) = self.coordinator_missed_at.get(&(index, leader))
@@ -591,7 +611,7 @@ impl Check for ProduceResponse {
                 };
                 let Some(leader) = kafka.broker_by_id(to) else { return false };
                 let pair = (index, batch.partition.index(), leader.index());
-                // What a broker had received before a power loss can only time out.
+                // A request that a broker received before a power loss can only time out.
                 sent >= kafka.broker(leader).registered_at
                     && self.healthy_pairs.has_waited(pair, sent.max(since), limit, state.now)
             });
@@ -613,9 +633,10 @@ impl Check for ProduceResponse {
     }
 }
 
-/// Whether a client has transactions, and a leader cannot get an answer from their coordinator. To
-/// add a partition, that needs enough in-sync replicas of its own log.
-fn is_coordinator_out_of_reach(client: usize, leader: BrokerKey, cx: &CheckContext<'_>) -> bool {
+/// Returns `true` if the client is transactional and the leader cannot get a response from its
+/// transaction coordinator. To add a partition to a transaction, the coordinator needs enough
+/// in-sync replicas for its own log.
+fn is_coordinator_unreachable(client: usize, leader: BrokerKey, cx: &InvariantContext<'_>) -> bool {
     let kafka = &cx.state.kafka;
     let Some(partition) = kafka.transaction_partition(&kafka.clients[client]) else { return false };
     let Some(coordinator) = partition.confirmed_leader else { return true };
@@ -629,12 +650,12 @@ fn is_coordinator_out_of_reach(client: usize, leader: BrokerKey, cx: &CheckConte
     let mut followers = partition.isr.iter().filter(|member| **member != coordinator);
     partition.isr.len() < kafka.effective_min_isr(partition)
         || is_unreachable(from, to)
-        || followers.any(|it| is_unreachable(to, kafka.broker(*it).node))
+        || followers.any(|follower| is_unreachable(to, kafka.broker(*follower).node))
 }
 
-/// Clients, each with a leader at which one of its batches needs a follower that has a backlog. The
-/// client's later requests to that leader wait behind it.
-fn producers_behind_backlogs(cx: &CheckContext<'_>) -> SortedSet<(usize, BrokerKey)> {
+/// Returns the (client, leader) pairs for which a pending batch depends on a follower with a
+/// backlog. The client's later requests to that leader are queued behind that batch.
+fn producers_behind_backlogs(cx: &InvariantContext<'_>) -> SortedSet<(usize, BrokerKey)> {
     let backlogs = followers_with_backlog(cx);
     let mut found = SortedSet::new();
     if backlogs.is_empty() {
@@ -651,9 +672,9 @@ fn producers_behind_backlogs(cx: &CheckContext<'_>) -> SortedSet<(usize, BrokerK
     found
 }
 
-/// Leaders, each with a follower that is out of sync in one of its partitions and has records to
-/// copy.
-fn followers_with_backlog(cx: &CheckContext<'_>) -> SortedSet<(BrokerKey, usize)> {
+/// Returns the (leader, follower) pairs in which the follower is out of sync for one of the
+/// leader's partitions and has records to replicate.
+fn followers_with_backlog(cx: &InvariantContext<'_>) -> SortedSet<(BrokerKey, usize)> {
     let kafka = &cx.state.kafka;
     let mut found = SortedSet::new();
     for (_, partition) in cx.unsettled.iter(kafka) {
@@ -671,20 +692,21 @@ fn followers_with_backlog(cx: &CheckContext<'_>) -> SortedSet<(BrokerKey, usize)
     found
 }
 
-declare_check! {
-    /// Preferred replicas that are in sync become leaders again if more than a tenth of a
-    /// broker's partitions have another leader.
+declare_invariant! {
+    /// In-sync preferred replicas become leaders again if more than a tenth of the partitions that
+    /// prefer a broker are led by another broker.
     ///
-    /// Otherwise the last broker of a rolling restart leads no partitions, and the first one too
-    /// many. To break it: disable the rebalance although the configuration enables it.
+    /// Otherwise, after a rolling restart the broker that was restarted last leads no partitions,
+    /// and the broker that was restarted first leads too many. Example bug: automatic leader
+    /// rebalancing does not run although it is enabled in the configuration.
     ///
-    /// The limit: one interval of the controller's imbalance check without a reassignment, and 15
-    /// s.
+    /// The time limit is one leader imbalance check interval, with no reassignment in progress,
+    /// plus 15 s.
     PreferredLeader {
         name: "preferred-leader-returns",
-        rule: "Preferred replicas become leaders again in time.",
+        rule: "Preferred replicas regain leadership within a time limit.",
         subscription: Ticks,
-        suspended_by: [Disturbed, LostMetadata],
+        exempt_during: [Faulted, LostMetadata],
     }
 }
 
@@ -695,35 +717,41 @@ pub struct PreferredLeader {
 
 const REBALANCE_SLACK: Duration = Duration::from_secs(15);
 
-impl Check for PreferredLeader {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for PreferredLeader {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         let stability = cx.stability;
         let Some(interval) = kafka.limits.rebalance_interval else { return };
         let limit = interval + REBALANCE_SLACK;
         let controlled = stability.has_stable_controller(limit, state);
-        // A new controller has its own schedule, and none rebalances during a reassignment.
+        // A new controller starts its own schedule, and no controller rebalances leaders during a
+        // reassignment.
         let is_reassigning = kafka.topics.values().any(|topic| !topic.reassignments.is_empty());
         if self.controller_epoch != kafka.controller_epoch() || is_reassigning {
             self.controller_epoch = kafka.controller_epoch();
             cx.timers().restart();
         }
         for (index, broker) in kafka.brokers.iter().enumerate() {
-            let prefers =
-                |one: &&ObservedPartition| one.assigned_replicas.first() == Some(&broker.id);
-            let preferred = cx.unsettled.iter(kafka).map(|(_, one)| one).filter(prefers);
-            let states = preferred.filter_map(|it| Some((&it.name, it.state.as_deref()?)));
+            let prefers = |partition: &&ObservedPartition| {
+                partition.assigned_replicas.first() == Some(&broker.id)
+            };
+            let preferred =
+                cx.unsettled.iter(kafka).map(|(_, partition)| partition).filter(prefers);
+            let states = preferred
+                .filter_map(|partition| Some((&partition.name, partition.state.as_deref()?)));
             let elsewhere: Vec<_> = states.filter(|(_, state)| state.leader != broker.id).collect();
             let Some((first, _)) =
                 elsewhere.iter().find(|(_, state)| state.isr.contains(&broker.id))
             else {
                 continue;
             };
-            let all = kafka.active_partitions().map(|(_, one)| one).filter(prefers).count();
+            let all =
+                kafka.active_partitions().map(|(_, partition)| partition).filter(prefers).count();
             let unbalanced =
                 elsewhere.len() * 100 > all * kafka.limits.imbalance_percentage as usize;
-            let stable = stability.stable_for(broker.node, state).is_some_and(|one| one > limit);
+            let stable =
+                stability.stable_for(broker.node, state).is_some_and(|duration| duration > limit);
             let applies = controlled && stable;
             if unbalanced
                 && !cx.skips(&broker.name, &[(is_reassigning, SkipReason::Reassignment)])
@@ -733,8 +761,8 @@ impl Check for PreferredLeader {
                 let leads = all - elsewhere.len();
                 let message = message!(
                     "leaders-not-balanced",
-                    "{name} is the preferred leader of {all} partitions but leads only \
-                         {leads} of them after {limit}"
+                    "after {limit}, {name} leads only {leads} of the partitions for which it is \
+                     the preferred leader ({all} in total)"
                 );
                 cx.fail_with(Anomaly::NotHandedOver((*first).clone()), message);
             }
@@ -742,27 +770,29 @@ impl Check for PreferredLeader {
     }
 }
 
-declare_check! {
-    /// A ZooKeeper leader that cannot reach a quorum gives up its role, and so does a follower
-    /// that cannot hear its leader (`syncLimit`).
+declare_invariant! {
+    /// A ZooKeeper leader that cannot reach a quorum steps down, and a follower that receives
+    /// nothing from its leader stops following (`syncLimit`).
     ///
-    /// Their clients would read old data for ever. To break it: never count the followers.
+    /// Otherwise their clients would read stale data indefinitely. Example bug: the leader never
+    /// counts its followers.
     ///
-    /// The limit: `initLimit` and `syncLimit`, because a follower that is being synchronised counts
-    /// for both, two ticks, and half of it again for clocks that run slowly.
+    /// The time limit is the sum of `initLimit`, `syncLimit` and two ticks, plus 50% to allow for
+    /// slow clocks. Both limits are included because both apply to a follower that is being
+    /// synchronised.
     IsolatedServer {
         name: "isolated-zookeeper-steps-down",
-        rule: "A ZooKeeper server without a quorum gives up its role in time.",
+        rule: "A ZooKeeper server that loses its quorum steps down within a time limit.",
         subscription: Ticks,
-        suspended_by: [Disturbed],
+        exempt_during: [Faulted],
     }
 }
 
 #[derive(Default)]
 pub struct IsolatedServer;
 
-impl Check for IsolatedServer {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for IsolatedServer {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let world = cx.world;
         for (node, server) in &state.servers {
@@ -772,7 +802,7 @@ impl Check for IsolatedServer {
                     let connected = state.members(server.ensemble).filter(|(other, _)| {
                         other == node || (hears(*other) && world.can_reach(*node, *other))
                     });
-                    let connected = connected.map(|(_, one)| one.sid);
+                    let connected = connected.map(|(_, member)| member.sid);
                     (
                         state.voters(server.ensemble).is_quorum(connected),
                         phrase!("still-leading", "is still leading without a quorum"),

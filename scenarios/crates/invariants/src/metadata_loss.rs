@@ -1,10 +1,10 @@
-//! Which checks the loss of a quorum's disks must break.
+//! Determines which invariants are expected to fail when a quorum loses its disks.
 
 use history::History;
 use history::metadata_wipes::MetadataStore;
 use machine::Instant;
 
-use crate::check::{CheckDefinition, CheckDescription, Subscription};
+use crate::invariant::{InvariantDefinition, InvariantDescription, Subscription};
 use crate::kafka::quorum_controller::{BootstrapRecords, BrokerEpochs, BrokerSessions};
 use crate::raft::replicated_log::{QuorumLeaderCompleteness, StateMachineSafety};
 use crate::zk::client_replies::{LinearizableWrites, SequentialZnodes};
@@ -12,7 +12,8 @@ use crate::zk::committed_writes::Durability;
 use crate::zk::one_leader_per_epoch::{EpochOrder, OneLeaderEver};
 use crate::zk::total_order::{PrefixConsistency, TotalOrder};
 
-/// The wiped servers use epochs and zxids again, while a survivor may still have the former ones.
+/// The invariants that fail because wiped servers reuse epochs and zxids while a surviving server
+/// may still have the originals.
 const BROKEN_BY_TWO_HISTORIES: [&str; 5] = [
     Durability::DEFINITION.description.name,
     OneLeaderEver::DEFINITION.description.name,
@@ -21,8 +22,8 @@ const BROKEN_BY_TWO_HISTORIES: [&str; 5] = [
     TotalOrder::DEFINITION.description.name,
 ];
 
-/// These checks remember epochs and zxids. They begin anew with a new history, and so judge it as
-/// strictly as the former one.
+/// The invariants that track epochs and zxids. They are reset when the history is replaced, so that
+/// the new history is verified as strictly as the old one.
 const RESTARTED: [&str; 5] = [
     LinearizableWrites::DEFINITION.description.name,
     SequentialZnodes::DEFINITION.description.name,
@@ -31,36 +32,38 @@ const RESTARTED: [&str; 5] = [
     PrefixConsistency::DEFINITION.description.name,
 ];
 
-/// The check that fails when this store loses committed metadata.
-pub fn check_of(store: MetadataStore) -> &'static CheckDescription {
+/// Returns the invariant that fails when this store loses committed metadata.
+pub fn invariant_for(store: MetadataStore) -> &'static InvariantDescription {
     match store {
         MetadataStore::Ensemble(_) => &Durability::DEFINITION.description,
         MetadataStore::KRaft => &QuorumLeaderCompleteness::DEFINITION.description,
     }
 }
 
-/// Whether wiped or corrupt disks explain that this check fails at this time.
-pub fn explains(check: &CheckDescription, at: Instant, history: &History) -> bool {
+/// Returns `true` if wiped or corrupt disks explain a violation of this invariant at time `at`.
+pub fn explains(invariant: &InvariantDescription, at: Instant, history: &History) -> bool {
     let wipes = &history.metadata_wipes;
-    if check.name == check_of(MetadataStore::KRaft).name {
+    if invariant.name == invariant_for(MetadataStore::KRaft).name {
         return wipes.covers(MetadataStore::KRaft, at) || history.raft.has_corrupt_majority();
     }
     let mut ensembles = (0..history.ensembles.len()).map(MetadataStore::Ensemble);
-    BROKEN_BY_TWO_HISTORIES.contains(&check.name) && ensembles.any(|store| wipes.covers(store, at))
+    BROKEN_BY_TWO_HISTORIES.contains(&invariant.name)
+        && ensembles.any(|store| wipes.covers(store, at))
 }
 
-pub(crate) fn restarts(check: &CheckDefinition) -> bool {
-    RESTARTED.contains(&check.description.name)
+pub(crate) fn restarts(invariant: &InvariantDefinition) -> bool {
+    RESTARTED.contains(&invariant.description.name)
 }
 
-/// Whether a check has to begin anew with the second quorum of a migration.
-pub(crate) fn remembers_quorum(check: &CheckDefinition) -> bool {
+/// Returns `true` if the invariant must be reset when a migration is retried with a new controller
+/// quorum.
+pub(crate) fn remembers_quorum(invariant: &InvariantDefinition) -> bool {
     let others = [
         BootstrapRecords::DEFINITION,
         BrokerEpochs::DEFINITION,
         BrokerSessions::DEFINITION,
         StateMachineSafety::DEFINITION,
     ];
-    matches!(check.subscription, Subscription::Raft)
-        || others.iter().any(|it| it.description.name == check.description.name)
+    matches!(invariant.subscription, Subscription::Raft)
+        || others.iter().any(|other| other.description.name == invariant.description.name)
 }

@@ -1,11 +1,12 @@
-//! The list of all checks. Each is declared beside its code, with `declare_check!`.
+//! The list of all invariants. Each is declared next to its implementation with
+//! `declare_invariant!`.
 
-use crate::check::CheckDefinition;
-use crate::{crashes, kafka, liveness, outside, raft, zk};
+use crate::invariant::InvariantDefinition;
+use crate::{black_box, crashes, kafka, liveness, raft, zk};
 
-/// All checks. They are always enabled. Guarantees to clients come first, so that they are reported
-/// first if one event violates several rules.
-pub const ALL_CHECKS: &[CheckDefinition] = &[
+/// All invariants, which are always enabled. Client-facing guarantees come first, so that they are
+/// reported first if one event violates several invariants.
+pub const ALL_INVARIANTS: &[InvariantDefinition] = &[
     zk::client_replies::LinearizableWrites::DEFINITION,
     zk::client_replies::SessionOrder::DEFINITION,
     zk::client_replies::ConsistentReads::DEFINITION,
@@ -20,13 +21,13 @@ pub const ALL_CHECKS: &[CheckDefinition] = &[
     zk::client_replies::ReadOnlyZnodes::DEFINITION,
     zk::client_replies::TransactionTimes::DEFINITION,
     zk::session_expiry::SessionOwnership::DEFINITION,
-    outside::ReplicationFactor::DEFINITION,
-    outside::TopicsAsRequested::DEFINITION,
-    outside::LogHasWhatWasWritten::DEFINITION,
-    outside::CompactionKeepsLatest::DEFINITION,
-    outside::ExactlyOnce::DEFINITION,
-    outside::GroupOffsetsAsCommitted::DEFINITION,
-    outside::HealthyMemberStays::DEFINITION,
+    black_box::ReplicationFactor::DEFINITION,
+    black_box::TopicsAsRequested::DEFINITION,
+    black_box::LogHasWhatWasWritten::DEFINITION,
+    black_box::CompactionKeepsLatest::DEFINITION,
+    black_box::ExactlyOnce::DEFINITION,
+    black_box::GroupOffsetsAsCommitted::DEFINITION,
+    black_box::HealthyMemberStays::DEFINITION,
     kafka::clients::AckedOffset::DEFINITION,
     kafka::clients::OnceInOrder::DEFINITION,
     kafka::clients::ProducerOrder::DEFINITION,
@@ -147,14 +148,14 @@ pub const ALL_CHECKS: &[CheckDefinition] = &[
     liveness::IsolatedServer::DEFINITION,
 ];
 
-/// The checks that need only what can be seen of real Kafka: committed metadata, what clients were
-/// told, and a read-back.
-pub const CHECKS_OF_REAL_RUNS: &[CheckDefinition] = &[
-    outside::ReplicationFactor::DEFINITION,
-    outside::TopicsAsRequested::DEFINITION,
-    outside::LogHasWhatWasWritten::DEFINITION,
-    outside::CompactionKeepsLatest::DEFINITION,
-    outside::ExactlyOnce::DEFINITION,
+/// The invariants that can be evaluated on a real Kafka cluster. They need only committed metadata,
+/// responses to clients, and a read-back.
+pub const REAL_RUN_INVARIANTS: &[InvariantDefinition] = &[
+    black_box::ReplicationFactor::DEFINITION,
+    black_box::TopicsAsRequested::DEFINITION,
+    black_box::LogHasWhatWasWritten::DEFINITION,
+    black_box::CompactionKeepsLatest::DEFINITION,
+    black_box::ExactlyOnce::DEFINITION,
     kafka::clients::OnceInOrder::DEFINITION,
     kafka::clients::ProducerOrder::DEFINITION,
     kafka::clients::RepeatableReads::DEFINITION,

@@ -1,8 +1,9 @@
-//! The states in which an invariant cannot tell a violation from what Kafka may do. It is then not
-//! evaluated for that subject, and reports list the subject, the interval and the reason.
+//! Cluster states in which an invariant cannot distinguish a violation from legitimate Kafka
+//! behaviour. The invariant is then not evaluated for the affected subject (a partition, client,
+//! group or transactional id), and reports list the subject, the interval and the reason.
 //!
-//! Unlike an [`Exemption`](crate::Exemption), a reason is a state of the cluster and not a fault. It
-//! is recorded only when it keeps a suspected violation from being reported.
+//! Unlike an [`Exemption`](crate::Exemption), a skip reason is a cluster state rather than a fault.
+//! It is recorded only when it suppresses a suspected violation.
 
 use machine::Instant;
 
@@ -52,57 +53,75 @@ impl SkipReason {
         Self::SyncInProgress,
     ];
 
-    /// Its name, and why it applies as a clause about its subject.
+    /// Returns the name of the skip reason and a user-facing clause that explains it.
     pub fn describe(self) -> (&'static str, &'static str) {
         match self {
-            Self::DeletedTopic => ("topic-deleted", "its topic was deleted meanwhile"),
-            Self::BeingRemoved => ("being-removed", "its topic or a replica was being removed"),
+            Self::DeletedTopic => {
+                ("topic-deleted", "the topic was deleted before the invariant could be evaluated")
+            }
+            Self::BeingRemoved => {
+                ("being-removed", "the topic or one of its replicas was being removed")
+            }
             Self::LostData => ("lost-data", "a replica had lost data from its disk"),
-            Self::NewConfig => ("new-config", "the broker may not have known the new config yet"),
+            Self::NewConfig => {
+                ("new-config", "the broker may not have received the new config yet")
+            }
             Self::RemovedRecords => {
                 ("removed-records", "retention or compaction had removed the records")
             }
             Self::ExpiredProducer => ("expired-producer", "the producer id may have expired"),
             Self::ReplacedCoordinator => {
-                ("replaced-coordinator", "a replaced or loading coordinator still answered")
+                ("replaced-coordinator", "a replaced or loading coordinator was still responding")
             }
-            Self::UnreplicatedWrite => {
-                ("unreplicated-write", "a new leader may lack a write that was not replicated")
-            }
-            Self::QueuedRequest => {
-                ("queued-request", "its request was behind one that waited for replicas")
-            }
-            Self::UnavailableCoordinator => {
-                ("unavailable-coordinator", "the leader could not ask the transaction coordinator")
-            }
+            Self::UnreplicatedWrite => (
+                "unreplicated-write",
+                "the new leader may be missing a write that had not been replicated",
+            ),
+            Self::QueuedRequest => (
+                "queued-request",
+                "the request was queued behind another request that was waiting for replication",
+            ),
+            Self::UnavailableCoordinator => (
+                "unavailable-coordinator",
+                "the leader could not reach the transaction coordinator",
+            ),
             Self::PendingIsrChange => {
-                ("pending-isr-change", "the leader was waiting for a change of its ISR")
+                ("pending-isr-change", "the leader was waiting for an ISR change to complete")
             }
-            Self::Reassignment => ("reassignment", "no leaders are moved during a reassignment"),
+            Self::Reassignment => {
+                ("reassignment", "leaders are not rebalanced during a reassignment")
+            }
             Self::StaticMember => {
                 ("static-member", "a static member may have rejoined (KAFKA-13435)")
             }
-            Self::ConcurrentCommand => {
-                ("concurrent-command", "another command for its topic may have been in progress")
-            }
+            Self::ConcurrentCommand => (
+                "concurrent-command",
+                "another admin command for the topic may have been in progress",
+            ),
             Self::ReplacedController => {
-                ("replaced-controller", "a replaced controller may still have answered")
+                ("replaced-controller", "a replaced controller may still have been responding")
             }
-            Self::MissedRequest => {
-                ("missed-request", "the controller tells a broker only once (KIP-550)")
-            }
+            Self::MissedRequest => (
+                "missed-request",
+                "the broker may have missed a request that the controller sends only once \
+                 (KIP-550)",
+            ),
             Self::CorruptEpoch => {
-                ("corrupt-epoch", "a damaged disk may have changed its leader epochs")
+                ("corrupt-epoch", "disk corruption may have changed the leader epochs in the log")
             }
-            Self::CopiedIsr => ("copied-isr", "the migration had copied its ISR unchanged"),
-            Self::SyncInProgress => {
-                ("sync-in-progress", "a new leader, process or config need not wait for a sync")
+            Self::CopiedIsr => {
+                ("copied-isr", "the migration had copied the ISR from ZooKeeper unchanged")
             }
+            Self::SyncInProgress => (
+                "sync-in-progress",
+                "a replica does not have to wait for fsync after a leader change, restart or \
+                 config change",
+            ),
         }
     }
 }
 
-/// The times at which one invariant skipped one subject for one reason.
+/// The interval during which one invariant skipped one subject for one reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Skip {
     pub reason: SkipReason,

@@ -1,17 +1,18 @@
-//! The clocks of time limits: how long a node and the nodes that a subject needs have been
-//! available, and which partitions need to be checked.
+//! Availability tracking for time limits: how long each node and each partition's replicas have
+//! been available, and which partitions need to be evaluated.
 
 use history::kafka::{BrokerKey, KafkaState, ObservedPartition, ObservedReplica};
 use history::{History, WorldQuery};
 use machine::{Duration, Instant, SortedMap};
 use world::NodeId;
 
-/// For how long each node has been available: healthy, and connected to the quorum and to the
-/// controller.
+/// Tracks how long each node has been available, meaning healthy and connected to the quorum and
+/// the controller.
 ///
-/// A fault affects only the time of its own node or link, and of the partitions with a replica
-/// there. A brief fault pauses that time. It restarts only if Kafka's own timeouts do: after a
-/// restart of the process, a fault that can cost a session, or a new quorum leader or controller.
+/// A fault affects only the timers of its own node or link and of the partitions with a replica
+/// there. A brief fault pauses a timer. The timer resets only when Kafka's own timeouts do: after a
+/// process restart, a fault long enough to expire a session, or a change of quorum leader or
+/// controller.
 #[derive(Debug, Default)]
 pub struct StabilityTracker {
     nodes: SortedMap<NodeId, AvailabilityClock>,
@@ -19,7 +20,7 @@ pub struct StabilityTracker {
     links: SortedMap<(NodeId, NodeId), AvailabilityClock>,
     quorum_leader: Option<NodeId>,
     controller: Option<NodeId>,
-    /// When one of those two last changed.
+    /// When the quorum leader or the controller last changed.
     led_since: Instant,
     quorum_led_since: Instant,
 }
@@ -27,7 +28,7 @@ pub struct StabilityTracker {
 #[derive(Clone, Copy, Debug, Default)]
 struct AvailabilityClock {
     incarnation: u64,
-    /// The start of its available time, moved forward by every pause.
+    /// The start of the available period, moved forward by the length of each pause.
     since: Instant,
     /// The start of the current fault.
     faulted_at: Option<Instant>,
@@ -48,7 +49,8 @@ impl AvailabilityClock {
             self.since = now;
         }
         if is_available {
-            // TCP backs off, so a connection can stay silent for as long again.
+            // Because of TCP backoff, a connection can stay silent for up to twice the length of
+            // the fault.
             self.since = (self.since + length.saturating_mul(2)).min(now);
             self.faulted_at = None;
         }
@@ -58,7 +60,8 @@ impl AvailabilityClock {
         self.faulted_at.is_none().then(|| now.duration_since(self.since))
     }
 
-    /// The time since a fault last began that others may have to recover from.
+    /// Returns the time since the start of the last fault that other nodes may need to recover
+    /// from.
     fn since_failure(&self, now: Instant) -> Duration {
         now.duration_since(self.faulted_at.unwrap_or(self.failed_at))
     }
@@ -81,21 +84,28 @@ impl StabilityTracker {
         {
             self.led_since = now;
         }
-        let is_neglected = kafka.migration.as_ref().is_some_and(|it| it.neglects_zk_brokers(now));
+        let is_neglected =
+            kafka.migration.as_ref().is_some_and(|migration| migration.neglects_zk_brokers(now));
         let available = match leader {
             Some(leader) if !is_neglected => available_nodes(leader, state, world),
             _ => Vec::new(),
         };
         let brief = kafka.limits.brief_fault_time();
-        let servers = state.members(kafka.ensemble).map(|(node, it)| (node, it.incarnation));
-        let controllers = kafka.controllers.iter().filter(|it| kafka.broker_on(it.node).is_none());
-        let controllers = controllers.map(|it| (it.node, it.incarnation));
-        let brokers = kafka.brokers.iter().map(|it| (it.node, it.incarnation));
+        let servers =
+            state.members(kafka.ensemble).map(|(node, server)| (node, server.incarnation));
+        let controllers = kafka
+            .controllers
+            .iter()
+            .filter(|controller| kafka.broker_on(controller.node).is_none());
+        let controllers = controllers.map(|controller| (controller.node, controller.incarnation));
+        let brokers = kafka.brokers.iter().map(|broker| (broker.node, broker.incarnation));
         for (node, incarnation) in servers.chain(controllers).chain(brokers) {
             let clock = self.nodes.entry(node).or_default();
             clock.update(available.contains(&node), incarnation, brief, now);
         }
-        let brokers = || kafka.brokers.iter().map(|it| it.node).filter(|it| available.contains(it));
+        let brokers = || {
+            kafka.brokers.iter().map(|broker| broker.node).filter(|node| available.contains(node))
+        };
         for first in brokers() {
             for second in brokers().filter(|second| first < *second) {
                 if !world.has_healthy_connection(first, second) {
@@ -108,7 +118,8 @@ impl StabilityTracker {
         }
     }
 
-    /// For how long a node has been available under one controller; `None` if it is not now.
+    /// Returns how long a node has been available under the current controller, or `None` if it is
+    /// currently unavailable.
     pub fn stable_for(&self, node: NodeId, state: &History) -> Option<Duration> {
         let own = self.nodes.get(&node)?.available_for(state.now)?;
         let controller = self.controller.and_then(|controller| self.nodes.get(&controller));
@@ -116,7 +127,8 @@ impl StabilityTracker {
         Some(own.min(controller).min(state.now.duration_since(self.led_since)))
     }
 
-    /// Like [`Self::stable_for`], for what a broker does with the quorum alone.
+    /// Like [`Self::stable_for`], but for broker operations that involve only the quorum and not
+    /// the controller.
     pub fn connected_for(&self, node: NodeId, state: &History) -> Option<Duration> {
         let own = self.nodes.get(&node)?.available_for(state.now)?;
         Some(own.min(state.now.duration_since(self.quorum_led_since)))
@@ -142,7 +154,7 @@ impl StabilityTracker {
         }
         for (ends, clock) in &self.links {
             let is_used =
-                |end| replicas().any(|it| it == end) && self.stable_for(end, state).is_some();
+                |end| replicas().any(|node| node == end) && self.stable_for(end, state).is_some();
             if is_used(ends.0) && is_used(ends.1) {
                 stable = stable.min(clock.available_for(now)?);
             }
@@ -150,7 +162,7 @@ impl StabilityTracker {
         Some(stable)
     }
 
-    /// The shorter one of [`Self::broker_stable_for`] and [`Self::partition_stable_for`].
+    /// The minimum of [`Self::broker_stable_for`] and [`Self::partition_stable_for`].
     pub fn replica_stable_for(
         &self,
         broker: BrokerKey,
@@ -163,7 +175,7 @@ impl StabilityTracker {
         )
     }
 
-    /// The confirmed leader of a partition, if it has been stable for longer than this.
+    /// Returns the partition's confirmed leader, if it has been stable for longer than `limit`.
     pub fn stable_leader<'a>(
         &self,
         partition: &'a ObservedPartition,
@@ -175,7 +187,7 @@ impl StabilityTracker {
         Some((leader, partition.replica(leader)?))
     }
 
-    /// Whether the controller has been stable for longer than this.
+    /// Returns `true` if the controller has been stable for longer than `limit`.
     pub fn has_stable_controller(&self, limit: Duration, state: &History) -> bool {
         let stable = state.kafka.controller_node().and_then(|node| self.stable_for(node, state));
         stable.is_some_and(|stable| stable > limit)
@@ -187,15 +199,16 @@ impl StabilityTracker {
 fn available_nodes(leader: NodeId, state: &History, world: &dyn WorldQuery) -> Vec<NodeId> {
     let kafka = &state.kafka;
     let connected = |a: NodeId, b: NodeId| a == b || world.has_healthy_connection(a, b);
-    // After its clock was set back, a Raft client may do nothing for a long time.
-    let is_stalled = |node| state.raft.replica(node).is_some_and(|it| it.is_timer_stalled);
+    // A Raft client may stall for a long time after its clock is set back.
+    let is_stalled =
+        |node| state.raft.replica(node).is_some_and(|replica| replica.is_timer_stalled);
     let is_usable = |node: NodeId| world.is_healthy(node) && connected(node, leader);
     if !world.is_healthy(leader) || is_stalled(leader) {
         return Vec::new();
     }
     let servers = state.members(kafka.ensemble).map(|(node, _)| node);
     // A combined node must also meet the conditions for brokers.
-    let controllers = kafka.controllers.iter().map(|it| it.node);
+    let controllers = kafka.controllers.iter().map(|controller| controller.node);
     let dedicated = controllers.filter(|node| kafka.broker_on(*node).is_none());
     let mut available: Vec<_> = servers.chain(dedicated).filter(|node| is_usable(*node)).collect();
     let quorum = available.len();
@@ -216,10 +229,11 @@ fn available_nodes(leader: NodeId, state: &History, world: &dyn WorldQuery) -> V
     available
 }
 
-/// Existing partitions, without those that are fully replicated and led by their preferred replica
-/// while all brokers are up.
+/// The partitions that need evaluation: all existing partitions, except those that are fully
+/// replicated and led by their preferred replica while all brokers are up.
 ///
-/// Only updated when the result may have changed. Debug builds verify this on every access.
+/// The set is recomputed only when it may have changed. This crate's unit tests verify that on
+/// every update.
 #[derive(Debug, Default)]
 pub struct UnsettledPartitions {
     indices: Vec<usize>,
@@ -232,7 +246,7 @@ impl UnsettledPartitions {
         let all_up = kafka.brokers.iter().all(|broker| world.is_up(broker.node));
         let compute = || {
             let active = kafka.active_partitions();
-            let unsettled = active.filter(|(_, one)| !all_up || !kafka.is_settled(one));
+            let unsettled = active.filter(|(_, partition)| !all_up || !kafka.is_settled(partition));
             unsettled.map(|(index, _)| index).collect()
         };
         let version = Some((kafka.topology_version(), all_up));

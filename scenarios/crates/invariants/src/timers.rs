@@ -1,4 +1,5 @@
-//! The time limits of one invariant: for how long each condition that must end has been true.
+//! The timers of one invariant, which track how long each condition that must clear within a time
+//! limit has been true.
 
 use std::fmt::Display;
 
@@ -7,7 +8,7 @@ use machine::{Duration, Instant, SortedMap};
 /// Identifies a condition within its invariant, for example by a partition and a broker.
 pub(crate) type ConditionKey = (usize, usize);
 
-/// Conditions are sampled at ticks. One that is not mentioned during a tick has ended.
+/// Conditions are sampled at each tick. A condition that is not reported during a tick has cleared.
 #[derive(Debug, Default)]
 pub(crate) struct ConditionTimers(SortedMap<ConditionKey, Timer>);
 
@@ -16,33 +17,34 @@ struct Timer {
     subject: String,
     first_seen: Instant,
     last_seen: Instant,
-    /// The start of the time that counts, moved forward by every pause.
+    /// The start of the measured interval, moved forward by the length of each pause.
     since: Instant,
     paused_at: Option<Instant>,
-    /// Whether the current pause is so long that Kafka's own timeouts restart.
+    /// Whether the current pause is long enough to reset Kafka's own timeouts.
     restarts: bool,
-    /// Whether the limit has ever been counted. Otherwise the end of the condition shows nothing.
+    /// Whether the timer has ever run. If not, the fact that the condition cleared proves nothing.
     has_run: bool,
-    /// Whether a fault kept it from being reported at the last tick.
+    /// Whether a fault prevented the condition from being reported at the last tick.
     is_blocked: bool,
     is_reported: bool,
     limit: Duration,
-    /// The time that had counted before its restarts.
+    /// The total elapsed time that timer resets have discarded.
     discarded: Duration,
 }
 
-/// A condition is undecidable once faults have discarded this many times its limit.
+/// A condition is undecidable once the time discarded because of faults exceeds this multiple of
+/// its limit.
 const DISCARDED_LIMITS_MAX: u64 = 2;
 
-/// A condition that had neither ended nor violated its time limit when the run ended.
+/// A condition that had neither cleared nor exceeded its time limit when the run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpenCondition {
     /// The node, partition, group or transactional id.
     pub subject: String,
     pub since: Instant,
-    /// Whether a fault has stopped its time limit. Otherwise the run was too short.
+    /// Whether a fault paused the timer. If not, the run was too short.
     pub is_blocked: bool,
-    /// Whether repeated faults have restarted its limit so often that they may hide a violation.
+    /// Whether faults reset the timer so often that they may be hiding a violation.
     pub is_undecidable: bool,
 }
 
@@ -92,8 +94,8 @@ impl ConditionTimers {
         exceeded
     }
 
-    /// Must be called instead of [`Self::has_exceeded`] while a node that the condition needs has a
-    /// fault. Its time restarts if that lasts for longer than `brief`.
+    /// Must be called instead of [`Self::has_exceeded`] while a node that the condition depends on
+    /// is faulted. The timer resets if the fault lasts longer than `brief`.
     pub fn pause(
         &mut self,
         key: ConditionKey,
@@ -106,7 +108,7 @@ impl ConditionTimers {
         timer.is_blocked = true;
     }
 
-    /// A process that a condition needs has restarted, and so does the time of that condition.
+    /// Resets a condition's timer because a process that it depends on has restarted.
     pub fn process_restarted(&mut self, key: ConditionKey, now: Instant) {
         if let Some(timer) = self.0.get_mut(&key) {
             timer.paused_at.get_or_insert(now);
@@ -114,23 +116,26 @@ impl ConditionTimers {
         }
     }
 
-    /// The violation of a condition was exempted, so it is reported again at the next tick.
+    /// Rearms a condition whose violation was exempted, so that it is reported again at the next
+    /// tick.
     pub fn rearm(&mut self, key: ConditionKey) {
         self.0.get_mut(&key).into_iter().for_each(|timer| timer.is_reported = false);
     }
 
-    /// For how long a condition has been true, without its pauses.
+    /// Returns how long a condition has been true, excluding pauses.
     pub fn held_for(&self, key: ConditionKey, now: Instant) -> Duration {
-        self.0.get(&key).map_or(Duration::ZERO, |it| now.duration_since(it.counted_since(now)))
+        self.0
+            .get(&key)
+            .map_or(Duration::ZERO, |timer| now.duration_since(timer.counted_since(now)))
     }
 
-    /// Gives all conditions their whole time again.
+    /// Resets all timers.
     pub fn restart(&mut self) {
         self.0.clear();
     }
 
-    /// Removes the conditions that were not true at this tick. Returns whether one of them has
-    /// ended within a limit that was running.
+    /// Removes the conditions that were not true at this tick. Returns `true` if any of them
+    /// cleared after its timer had started.
     #[inline]
     pub fn end_tick(&mut self, now: Instant) -> bool {
         let mut has_ended = false;
@@ -157,7 +162,8 @@ impl Timer {
     fn counted_since(&self, now: Instant) -> Instant {
         match self.paused_at {
             Some(_) if self.restarts => now,
-            // TCP backs off, so a connection can stay silent for as long again.
+            // Because of TCP backoff, a connection can stay silent for up to twice the length of
+            // the fault.
             Some(at) => (self.since + now.duration_since(at).saturating_mul(2)).min(now),
             None => self.since,
         }

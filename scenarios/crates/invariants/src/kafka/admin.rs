@@ -1,5 +1,5 @@
-//! What Kafka promises to operators: commands take effect, reassignments and deletions complete,
-//! configs reach the brokers, and a controlled shutdown hands over its partitions.
+//! Kafka's guarantees to operators: admin commands take effect, reassignments and deletions
+//! complete, configs reach the brokers, and a controlled shutdown transfers leadership.
 
 use std::sync::Arc;
 
@@ -16,42 +16,46 @@ use locales::{Message, message};
 use machine::{Duration, SortedMap};
 
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, declare_check};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::skip::SkipReason;
 
-/// The limit of the checks in this file: a failover and one request timeout between brokers.
+/// The time limit for the invariants in this file: the failover time plus one inter-broker request
+/// timeout.
 fn time_limit(kafka: &KafkaState) -> Duration {
     kafka.limits.max_failover_time() + kafka.limits.socket_timeout
 }
 
-/// Whether a broker is registered, and it and the controller have been stable for this time.
-fn is_controlled(broker: BrokerKey, time: Duration, cx: &CheckContext<'_>) -> bool {
+/// Returns `true` if a broker is registered and both it and the controller have been stable for
+/// longer than `time`.
+fn is_controlled(broker: BrokerKey, time: Duration, cx: &InvariantContext<'_>) -> bool {
     cx.state.kafka.is_registered(cx.state.kafka.broker(broker).node)
         && cx.stability.broker_stable_for(broker, cx.state).is_some_and(|stable| stable > time)
         && cx.stability.has_stable_controller(time, cx.state)
 }
 
-/// Whether a replaced controller may still answer requests from its outdated state.
+/// Returns `true` if a replaced controller may still respond to requests from its stale state.
 fn has_stale_controller(kafka: &KafkaState) -> bool {
-    let of_brokers = kafka.brokers.iter().filter_map(|it| it.controller_epoch);
-    let of_controllers = kafka.controllers.iter().filter_map(|it| it.active_epoch);
-    of_brokers.chain(of_controllers).any(|epoch| epoch < kafka.controller_epoch())
+    let broker_epochs = kafka.brokers.iter().filter_map(|broker| broker.controller_epoch);
+    let controller_epochs =
+        kafka.controllers.iter().filter_map(|controller| controller.active_epoch);
+    broker_epochs.chain(controller_epochs).any(|epoch| epoch < kafka.controller_epoch())
 }
 
-declare_check! {
-    /// When an admin tool reports success, the committed metadata has what it asked for (KIP-4,
-    /// KIP-195, KIP-339, KIP-455).
+declare_invariant! {
+    /// When an admin tool reports success, the committed metadata contains the requested change
+    /// (KIP-4, KIP-195, KIP-339, KIP-455).
     ///
-    /// To break it: acknowledge the cancellation of a reassignment, and go on with it.
+    /// Example bug: the controller acknowledges the cancellation of a reassignment but continues
+    /// the reassignment.
     ///
-    /// Concurrent commands for one topic are not checked, because one may undo the other. A command
-    /// that has failed may still be executed at any time.
+    /// Concurrent commands for the same topic are not evaluated, because one may undo the other. A
+    /// command that failed may still be executed at any later time.
     CommandEffects {
         name: "admin-command-takes-effect",
-        rule: "An admin command that succeeds has its effect on the metadata.",
+        rule: "A successful admin command is reflected in the metadata.",
         subscription: Kafka(CommandStarted(..) | CommandSucceeded(_)),
         exemptions: [ForeignBrokers],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
@@ -63,14 +67,14 @@ pub struct CommandEffects {
 struct StartedCommand {
     client: ClientKey,
     command: Arc<Command>,
-    /// Its topic when it started.
+    /// The state of the topic when the command started.
     before: ObservedTopic,
-    /// Why it may succeed without an effect.
+    /// The reason why the command may succeed without taking effect, if any.
     skip: Option<SkipReason>,
 }
 
-impl Check for CommandEffects {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for CommandEffects {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
             StateChange::CommandStarted(client, command) => {
@@ -92,16 +96,18 @@ impl Check for CommandEffects {
                 self.unacknowledged.push(StartedCommand { client, command, before, skip });
             }
             StateChange::CommandSucceeded(client) => {
-                let index = self.unacknowledged.iter().rposition(|it| it.client == *client);
-                let Some(started) = index.map(|it| self.unacknowledged.remove(it)) else { return };
+                let index =
+                    self.unacknowledged.iter().rposition(|started| started.client == *client);
+                let Some(started) = index.map(|index| self.unacknowledged.remove(index)) else {
+                    return;
+                };
                 cx.mark_evaluated_if(started.skip.is_none());
                 let Some((what, anomaly)) = started.missing_effect(kafka) else { return };
                 let who = &kafka.client(*client).name;
                 if cx.skips(who, started.skip.map(|reason| (true, reason)).as_slice()) {
                     return;
                 }
-                let message =
-                    message!("command-without-effect", "{who} has succeeded, but {@what}");
+                let message = message!("command-without-effect", "{who} succeeded, but {@what}");
                 match anomaly {
                     Some(anomaly) => cx.fail_with(anomaly, message),
                     None => cx.fail(message),
@@ -127,7 +133,7 @@ impl StartedCommand {
     fn missing_effect(&self, kafka: &KafkaState) -> Option<(Message, Option<Anomaly>)> {
         let topic = changed_topic(&self.command)?;
         let before = &self.before;
-        let Some(now) = kafka.topics.get(topic).filter(|it| it.exists) else {
+        let Some(now) = kafka.topics.get(topic).filter(|observed| observed.exists) else {
             let creates = matches!(*self.command, Command::CreateTopic { .. });
             return creates.then(|| (message!("topic-missing", "{topic} does not exist"), None));
         };
@@ -176,8 +182,8 @@ impl StartedCommand {
     }
 }
 
-/// Whether a partition has its original replicas again, in any order, or was moved before the
-/// cancellation arrived.
+/// Returns `true` if a partition is back on its original replicas, in any order, or if the
+/// reassignment completed before the cancellation arrived.
 fn is_cancelled(number: i32, before: &ObservedTopic, now: &ObservedTopic) -> bool {
     let Some(cancelled) = before.reassignments.get(&number) else { return true };
     let replicas = now.target_replicas(number);
@@ -187,27 +193,28 @@ fn is_cancelled(number: i32, before: &ObservedTopic, now: &ObservedTopic) -> boo
         && (is_reverted || replicas == before.target_replicas(number))
 }
 
-declare_check! {
-    /// A reassignment completes once its target replicas are in sync (KIP-455), and the deletion
-    /// of a topic once its brokers are up and it is not being reassigned (`TopicDeletionManager`).
+declare_invariant! {
+    /// A reassignment completes once its target replicas are in sync (KIP-455). A topic deletion
+    /// completes once the topic's brokers are up and the topic is not being reassigned
+    /// (`TopicDeletionManager`).
     ///
-    /// To break it: let a new controller forget what its predecessor has begun.
+    /// Example bug: a new controller does not resume the operations that its predecessor started.
     OperationCompletion {
         name: "admin-operation-completes",
-        rule: "Reassignments and deletions of topics complete in time.",
+        rule: "Reassignments and topic deletions complete within a time limit.",
         subscription: Ticks,
-        suspended_by: [Disturbed, LostMetadata],
+        exempt_during: [Faulted, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct OperationCompletion {
-    /// Each controller gets the whole time.
+    /// The timers reset when the controller epoch changes.
     controller_epoch: ControllerEpoch,
 }
 
-impl Check for OperationCompletion {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for OperationCompletion {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         if self.controller_epoch != kafka.controller_epoch() {
@@ -257,17 +264,17 @@ impl Check for OperationCompletion {
     }
 }
 
-declare_check! {
-    /// A broker deletes a replica that was moved away from it (KIP-455), and stops telling
-    /// clients of a topic that was deleted.
+declare_invariant! {
+    /// A broker deletes a replica that was reassigned to another broker (KIP-455), and stops
+    /// listing a deleted topic in its metadata responses.
     ///
-    /// To break it: stop the old replicas of a reassignment without deleting them.
+    /// Example bug: the old replicas of a reassigned partition are stopped but not deleted.
     ///
-    /// With ZooKeeper, the controller says this only once (KIP-550). So a broker is skipped unless
-    /// it keeps its registration and its controller.
+    /// In ZooKeeper mode, the controller sends the StopReplica and UpdateMetadata requests only
+    /// once (KIP-550), so a broker is skipped if it re-registers or if the controller changes.
     BrokerCleanup {
         name: "moved-replica-removed",
-        rule: "Brokers drop moved replicas and the metadata of deleted topics in time.",
+        rule: "Brokers remove reassigned replicas and deleted topics within a time limit.",
         subscription: Kafka(
             ControlApplied(_)
                 | MetadataUpdated(..)
@@ -276,13 +283,13 @@ declare_check! {
                 | TopicUnlisted(..)
                 | ReplicaDeleted(_)
         ),
-        suspended_by: [Disturbed],
+        exempt_during: [Faulted],
     }
 }
 
 #[derive(Default)]
 pub struct BrokerCleanup {
-    /// The epochs in the last control request of each broker.
+    /// The epochs in the last control request that each broker applied.
     channels: SortedMap<BrokerKey, ControlEpochs>,
     /// The topics in the metadata caches, each with the incarnation of its broker.
     listed: SortedMap<(BrokerKey, Arc<str>), u64>,
@@ -296,13 +303,13 @@ fn control_epochs(broker: BrokerKey, kafka: &KafkaState) -> ControlEpochs {
     (kafka.controller_epoch(), kafka.broker(broker).broker_epoch)
 }
 
-/// What a broker still has to remove.
+/// A replica or topic metadata that a broker has yet to remove.
 struct Leftover {
-    /// Identifies its time limit.
+    /// The key of this leftover's timer.
     id: usize,
     broker: BrokerKey,
     topic: Arc<str>,
-    /// The replica of this partition, or else the metadata of the topic.
+    /// The partition of the leftover replica, or `None` if the leftover is the topic's metadata.
     partition: Option<i32>,
     incarnation: u64,
     epochs: Option<ControlEpochs>,
@@ -315,7 +322,7 @@ impl BrokerCleanup {
         broker: BrokerKey,
         topic: &Arc<str>,
         partition: Option<i32>,
-        cx: &CheckContext<'_>,
+        cx: &InvariantContext<'_>,
     ) {
         self.next_id += 1;
         self.leftovers.push(Leftover {
@@ -329,33 +336,34 @@ impl BrokerCleanup {
         });
     }
 
-    /// Returns whether the broker had to remove it.
+    /// Removes a leftover. Returns `true` if it existed.
     fn remove(&mut self, broker: BrokerKey, topic: &str, partition: Option<i32>) -> bool {
         let before = self.leftovers.len();
-        self.leftovers
-            .retain(|it| (it.broker, &*it.topic, it.partition) != (broker, topic, partition));
+        self.leftovers.retain(|leftover| {
+            (leftover.broker, &*leftover.topic, leftover.partition) != (broker, topic, partition)
+        });
         self.leftovers.len() < before
     }
 }
 
-impl Check for BrokerCleanup {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for BrokerCleanup {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
             StateChange::ControlApplied(request) => {
                 self.channels.insert(request.by, (request.epoch, Some(request.broker_epoch)));
             }
             StateChange::MetadataUpdated(by, partitions) => {
-                for of_topic in partitions.chunk_by(|one, other| one.0.topic == other.0.topic) {
+                for of_topic in partitions.chunk_by(|first, other| first.0.topic == other.0.topic) {
                     let topic = &of_topic[0].0.topic;
-                    // The first copy of a repeated request may arrive after the deletion.
+                    // The first attempt of a retried request may arrive after the deletion.
                     if !kafka.topics_to_be_deleted.contains(topic) {
                         self.listed.insert((*by, topic.clone()), kafka.broker(*by).incarnation);
                     }
                 }
             }
             StateChange::TopicRemoved(topic) => {
-                self.leftovers.retain(|it| it.topic != *topic);
+                self.leftovers.retain(|leftover| leftover.topic != *topic);
                 let listed: Vec<_> = self.listed.extract_if(|key, _| key.1 == *topic).collect();
                 for ((broker, _), incarnation) in listed {
                     if kafka.broker(broker).incarnation == incarnation {
@@ -368,7 +376,7 @@ impl Check for BrokerCleanup {
                     let removed = old.iter().filter(|id| !new.contains(id));
                     for broker in removed.filter_map(|id| kafka.broker_by_id(*id)) {
                         let replica = kafka.replica_on(kafka.broker(broker).node, topic, *number);
-                        if replica.is_some_and(|it| it.role != ReplicaRole::None) {
+                        if replica.is_some_and(|replica| replica.role != ReplicaRole::None) {
                             self.add(broker, topic, Some(*number), cx);
                         }
                     }
@@ -386,35 +394,40 @@ impl Check for BrokerCleanup {
         }
     }
 
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
-        self.leftovers.retain_mut(|it| {
-            let broker = kafka.broker(it.broker);
-            let topic = &it.topic;
+        self.leftovers.retain_mut(|leftover| {
+            let broker = kafka.broker(leftover.broker);
+            let topic = &leftover.topic;
             let limit = time_limit(kafka);
-            let is_told = kafka.metadata_owner() == MetadataOwner::KRaft
-                || it.epochs == Some(control_epochs(it.broker, kafka));
-            let is_back = match it.partition {
+            let is_notified = kafka.metadata_owner() == MetadataOwner::KRaft
+                || leftover.epochs == Some(control_epochs(leftover.broker, kafka));
+            let is_back = match leftover.partition {
                 Some(number) => kafka.replicas(topic, number).contains(&broker.id),
                 None => kafka.topic_exists(topic),
             };
-            let has_restarted = broker.incarnation != it.incarnation;
+            let has_restarted = broker.incarnation != leftover.incarnation;
             // A new process has a new metadata cache.
-            if is_back || has_restarted && it.partition.is_none() {
+            if is_back || has_restarted && leftover.partition.is_none() {
                 return false;
             }
-            it.may_have_missed_request |= !is_told || has_restarted;
+            leftover.may_have_missed_request |= !is_notified || has_restarted;
             let who = &broker.name;
-            if !cx.has_exceeded((it.id, 0), who, limit, is_controlled(it.broker, limit, cx)) {
+            if !cx.has_exceeded(
+                (leftover.id, 0),
+                who,
+                limit,
+                is_controlled(leftover.broker, limit, cx),
+            ) {
                 return true;
             }
-            if cx.skips(who, &[(it.may_have_missed_request, SkipReason::MissedRequest)]) {
+            if cx.skips(who, &[(leftover.may_have_missed_request, SkipReason::MissedRequest)]) {
                 return false;
             }
-            match it.partition {
+            match leftover.partition {
                 Some(number) => cx.fail(message!(
                     "moved-replica-kept",
-                    "{who} still has {topic}-{number}, which was moved away"
+                    "{who} still has {topic}-{number}, which was reassigned to other brokers"
                 )),
                 None => cx.fail_with(
                     Anomaly::DeletedTopicStays(broker.node, topic.clone()),
@@ -429,30 +442,31 @@ impl Check for BrokerCleanup {
     }
 }
 
-declare_check! {
-    /// The configs of a topic take effect on all its replicas, without a restart and after one
-    /// (`DynamicConfigManager`, `DynamicConfigPublisher`).
+declare_invariant! {
+    /// Topic configs take effect on all replicas without a restart, and remain in effect after a
+    /// restart (`DynamicConfigManager`, `DynamicConfigPublisher`).
     ///
-    /// To break it: do not watch `/config/changes` again in a new session.
+    /// Example bug: a broker does not re-register its watch on `/config/changes` in a new session.
     ///
-    /// With ZooKeeper this needs a notification, which a failing broker may not get to write.
+    /// In ZooKeeper mode, replicas learn of a config change through a change notification. The
+    /// broker that handles the change may fail before it writes that notification.
     ConfigPropagation {
         name: "topic-config-takes-effect",
-        rule: "The config of a topic takes effect on all its replicas in time.",
+        rule: "A topic config takes effect on all replicas within a time limit.",
         subscription: Kafka(LogConfigured(..) | ConfigAnnounced),
-        suspended_by: [Disturbed],
+        exempt_during: [Faulted],
     }
 }
 
 #[derive(Default)]
 pub struct ConfigPropagation {
     in_effect: SortedMap<(PartitionKey, BrokerKey), Arc<TopicConfig>>,
-    /// The logs that lack a value of their topic; `None` after a change.
+    /// The logs that have not applied their topic's config. Reset to `None` after a change.
     outdated: Option<Vec<(PartitionKey, BrokerKey)>>,
 }
 
-impl Check for ConfigPropagation {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ConfigPropagation {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         match change {
             StateChange::LogConfigured(at, config) => {
                 self.in_effect.insert((at.partition, at.broker), config.clone());
@@ -463,7 +477,7 @@ impl Check for ConfigPropagation {
         self.outdated = None;
     }
 
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let announced = |partition: PartitionKey| {
             let name = &kafka.partition(partition).name.topic;
@@ -484,7 +498,9 @@ impl Check for ConfigPropagation {
             let applies = is_controlled(broker, limit, cx);
             let condition = (key.index(), broker.index());
             if partition.assigned_replicas.contains(&kafka.broker(broker).id)
-                && partition.replica(broker).is_some_and(|it| it.role != ReplicaRole::None)
+                && partition
+                    .replica(broker)
+                    .is_some_and(|replica| replica.role != ReplicaRole::None)
                 && cx.has_exceeded(condition, &partition.name, limit, applies)
             {
                 let who = &kafka.broker(broker).name;
@@ -498,14 +514,16 @@ impl Check for ConfigPropagation {
     }
 }
 
-declare_check! {
-    /// When the controller has answered a controlled shutdown, the broker leads no partition that
-    /// an in-sync replica could have taken over ("Graceful shutdown" in Kafka's documentation).
+declare_invariant! {
+    /// Once the controller has responded to a controlled shutdown request, the broker leads no
+    /// partition that another in-sync replica could have taken over ("Graceful shutdown" in the
+    /// Kafka documentation).
     ///
-    /// Otherwise a rolling restart interrupts clients. To break it: skip one of its partitions.
+    /// Otherwise a rolling restart causes client outages. Example bug: the controller skips one of
+    /// the broker's partitions.
     LeadershipHandover {
         name: "controlled-shutdown-hands-over",
-        rule: "A controlled shutdown hands partitions over to in-sync replicas.",
+        rule: "A controlled shutdown transfers leadership to in-sync replicas.",
         subscription: Kafka(ShutdownBegan(_) | ShutdownAnswered(_)),
     }
 }
@@ -515,7 +533,7 @@ pub struct LeadershipHandover {
     possible: Vec<Handover>,
 }
 
-/// An election that was possible when a shutdown began.
+/// A leader election that was possible when a shutdown started.
 struct Handover {
     /// An index into the partitions.
     partition: usize,
@@ -525,15 +543,15 @@ struct Handover {
     epochs: ControlEpochs,
 }
 
-/// After this time, a stable controller knows of the registration of a stable broker.
+/// The time within which a stable controller learns of a stable broker's registration.
 const REGISTRATION_TIME: Duration = Duration::from_secs(5);
 
-impl Check for LeadershipHandover {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for LeadershipHandover {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         match *change {
             StateChange::ShutdownBegan(from) => {
-                self.possible.retain(|it| it.from != from && it.to != from);
+                self.possible.retain(|handover| handover.from != from && handover.to != from);
                 let is_ready = |key: BrokerKey| {
                     !kafka.broker(key).is_stopping
                         && kafka.broker(key).registered_at + REGISTRATION_TIME < cx.state.now
@@ -551,12 +569,15 @@ impl Check for LeadershipHandover {
                 }
             }
             StateChange::ShutdownAnswered(from) => {
-                for handover in self.possible.iter().filter(|it| it.from == from) {
+                for handover in self.possible.iter().filter(|handover| handover.from == from) {
                     cx.mark_evaluated();
                     let partition = &kafka.partitions[handover.partition];
                     let successor = kafka.broker(handover.to);
                     let name = &partition.name;
-                    if partition.state.as_ref().is_some_and(|it| Arc::ptr_eq(it, &handover.state))
+                    if partition
+                        .state
+                        .as_ref()
+                        .is_some_and(|state| Arc::ptr_eq(state, &handover.state))
                         && control_epochs(handover.to, kafka) == handover.epochs
                         && kafka.is_registered(successor.node)
                         && !kafka.topics_to_be_deleted.contains(&name.topic)

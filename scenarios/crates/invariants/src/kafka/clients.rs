@@ -13,29 +13,29 @@ use scenario::expect::LossCause;
 
 use super::committed_records::PermissibleLosses;
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
 use crate::detection::{Detection, Subject};
+use crate::invariant::{Invariant, InvariantContext, PermissibleLoss, declare_invariant};
 use crate::skip::SkipReason;
 
-declare_check! {
-    /// Applications store offsets in databases and other topics. To break it: return the offset
-    /// after the batch.
+declare_invariant! {
+    /// Applications store these offsets in databases and other topics. Example bug: the leader
+    /// returns the offset after the batch.
     AckedOffset {
         name: "acknowledged-offset",
-        rule: "Acknowledged records are at the offset that the producer was given.",
+        rule: "Acknowledged records are stored at the offset returned to the producer.",
         subscription: Kafka(AckSent { .. } | AckReceived(_)),
     }
 }
 
 #[derive(Default)]
 pub struct AckedOffset {
-    /// The producers that have had an acknowledgement from a recreated topic, with its deletions.
-    /// Before that, a response may be from the deleted topic.
+    /// The producers that have received an acknowledgement from a recreated topic, with the topic's
+    /// deletion count. Until then, a response may come from the deleted topic.
     on_new_topic: SortedSet<(ClientKey, PartitionKey, u32)>,
 }
 
-impl Check for AckedOffset {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for AckedOffset {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
             StateChange::AckReceived(ReceivedAck { batch, crc, .. }) => {
@@ -56,8 +56,8 @@ impl Check for AckedOffset {
                 let (who, number, at) = describe(batch, kafka);
                 let message = message!(
                     "ack-without-leader",
-                    "{who} gets offset {at} for its batch {number}, but no leader has \
-                         acknowledged that offset"
+                    "{who} reports that its batch {number} was stored at {at}, but no leader has \
+                     acknowledged that offset"
                 );
                 let client = kafka.client(batch.client).node;
                 cx.fail_with(Anomaly::AckedWithoutAppend(client, partition.name.clone()), message);
@@ -66,7 +66,7 @@ impl Check for AckedOffset {
                 let who = kafka.describe_replica(*at);
                 cx.fail(message!(
                     "ack-without-records",
-                    "{who} acknowledges {base}..{last}, which it does not have"
+                    "{who} acknowledges offsets {base} to {last}, which it does not have"
                 ));
             }
             _ => {}
@@ -74,14 +74,15 @@ impl Check for AckedOffset {
     }
 }
 
-declare_check! {
-    /// The records of a producer are in the order in which they were sent, if it sends one
-    /// request at a time (`max.in.flight.requests.per.connection=1`).
+declare_invariant! {
+    /// A producer's records are appended in the order in which they were sent, provided that it
+    /// sends one request at a time (`max.in.flight.requests.per.connection=1`).
     ///
-    /// To break it: put a failed batch behind those that wait, and send it again later.
+    /// Example bug: the producer requeues a failed batch behind the waiting batches and retries it
+    /// later.
     ProducerOrder {
         name: "producer-order",
-        rule: "Records of a producer with one request in flight are in its order.",
+        rule: "With one request in flight, a producer's records are stored in send order.",
         subscription: Kafka(AckReceived(_)),
     }
 }
@@ -89,8 +90,8 @@ declare_check! {
 #[derive(Default)]
 pub struct ProducerOrder;
 
-impl Check for ProducerOrder {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ProducerOrder {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::AckReceived(ReceivedAck { batch, overtaken_by, .. }) = change else {
             return;
         };
@@ -102,20 +103,20 @@ impl Check for ProducerOrder {
             let (who, number, at) = describe(batch, &cx.state.kafka);
             cx.fail(message!(
                 "batch-reordered",
-                "batch {number} of {who} is at {at}, after its batch {later}"
+                "batch {number} from {who} is stored at {at}, after the later batch {later}"
             ));
         }
     }
 }
 
-declare_check! {
-    /// The log has every acknowledged batch of an idempotent producer once, and in the order in
-    /// which they were sent.
+declare_invariant! {
+    /// The log contains every acknowledged batch from an idempotent producer exactly once, in the
+    /// order in which the batches were sent.
     ///
-    /// To break it: append a batch again when its producer repeats it.
+    /// Example bug: the leader appends a batch again when the producer retries it.
     OnceInOrder {
         name: "idempotent-once-in-order",
-        rule: "The records of an idempotent producer are in the log once and in order.",
+        rule: "An idempotent producer's records are stored exactly once and in order.",
         subscription: Kafka(AckReceived(_)),
     }
 }
@@ -123,8 +124,8 @@ declare_check! {
 #[derive(Default)]
 pub struct OnceInOrder;
 
-impl Check for OnceInOrder {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for OnceInOrder {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::AckReceived(ack @ ReceivedAck { batch, copies, .. }) = change else {
             return;
         };
@@ -136,7 +137,7 @@ impl Check for OnceInOrder {
         let (anomaly, what) = match copies {
             2.. => (
                 Anomaly::Duplicate(batch.id()),
-                message!("batch-duplicated", "in the log {copies} times"),
+                message!("batch-duplicated", "stored in the log {copies} times"),
             ),
             _ => (
                 Anomaly::OutOfOrder(batch.id()),
@@ -153,8 +154,9 @@ impl Check for OnceInOrder {
     }
 }
 
-/// Whether a batch is on the wrong side of the previous one, and that one is still in the log.
-fn is_out_of_order(ack: &ReceivedAck, cx: &mut CheckContext<'_>) -> bool {
+/// Returns `true` if a batch is out of order relative to the previously acknowledged batch, and
+/// that batch is still in the log.
+fn is_out_of_order(ack: &ReceivedAck, cx: &mut InvariantContext<'_>) -> bool {
     let ReceivedAck { batch, previous, .. } = ack;
     let Some((number, base, crc)) = *previous else { return false };
     if (batch.number > number) == (batch.base > base) {
@@ -169,17 +171,18 @@ fn is_out_of_order(ack: &ReceivedAck, cx: &mut CheckContext<'_>) -> bool {
     !cx.skips(&partition.name, &reasons)
 }
 
-declare_check! {
-    /// After an error that means that nothing was appended, nothing was appended.
+declare_invariant! {
+    /// If the leader returns an error that implies that the batch was not appended, the batch is
+    /// not in the log.
     ///
-    /// Producers rely on it when they give up or send again. To break it: append first, and count
-    /// the in-sync replicas afterwards.
+    /// Producers rely on this when they drop or retry a batch. Example bug: the leader appends the
+    /// batch first and counts the in-sync replicas afterwards.
     ///
-    /// Only for first attempts: of a batch that was sent before, the earlier attempt may have
+    /// Only first attempts are evaluated, because an earlier attempt of a retried batch may have
     /// succeeded.
     RefusedBatches {
         name: "refused-batch-appended",
-        rule: "Refused batches are not in the log.",
+        rule: "Rejected batches are not in the log.",
         subscription: Kafka(BatchRefused { .. }),
     }
 }
@@ -197,8 +200,8 @@ const NOT_APPENDED: [ErrorCode; 6] = [
     ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
 ];
 
-impl Check for RefusedBatches {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for RefusedBatches {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::BatchRefused { client, by, number, ref batch, error } = *change else {
             return;
         };
@@ -215,22 +218,22 @@ impl Check for RefusedBatches {
 
         cx.fail(message!(
             "error-for-stored-batch",
-            "{who} gets {error} for its batch {number}, which is at {at}"
+            "{who} gets {error} for its batch {number}, although the batch is stored at {at}"
         ));
     }
 }
 
-declare_check! {
-    /// A leader refuses a batch only for a reason that applies to it. `min.insync.replicas` is
-    /// for acks=all (`Partition.appendRecordsToLeader`), and the repetition of one of a producer's
-    /// last five batches is not out of order (KAFKA-5494), nor is the successor of its last one.
+declare_invariant! {
+    /// `min.insync.replicas` applies only to acks=all (`Partition.appendRecordsToLeader`). A retry
+    /// of one of the producer's last five batches is not out of order (KAFKA-5494), and neither is
+    /// the batch with the next sequence number.
     ///
-    /// The producer would give up records, or write them twice. To break it: remember only the last
-    /// batch. A snapshot has no more than that, so batches from before a restart or a truncation
-    /// are not judged.
+    /// After a spurious error, the producer drops records or writes them twice. Example bug: the
+    /// leader remembers only the producer's last batch. A producer snapshot does store only the
+    /// last batch, so batches from before a restart or truncation are not evaluated.
     RefusalReasons {
         name: "batch-wrongly-refused",
-        rule: "Batches are refused only for a reason that applies to them.",
+        rule: "Batches are rejected only with an error that applies to them.",
         subscription: Kafka(BatchRefused { .. } | ReplicaOpened(..) | Truncated { .. }),
         exemptions: [ClockMoved],
     }
@@ -238,15 +241,15 @@ declare_check! {
 
 #[derive(Default)]
 pub struct RefusalReasons {
-    /// When each replica may last have read its producers from a snapshot.
+    /// When each replica may last have loaded its producer state from a snapshot.
     loaded_at: SortedMap<(PartitionKey, BrokerKey), Instant>,
 }
 
 /// `ProducerStateEntry.NumBatchesToRetain`
 const BATCHES_RETAINED: usize = 5;
 
-impl Check for RefusalReasons {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for RefusalReasons {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::ReplicaOpened(at, _) | StateChange::Truncated { at, .. } = change {
             self.loaded_at.insert((at.partition, at.broker), cx.state.now);
         }
@@ -259,26 +262,26 @@ impl Check for RefusalReasons {
             let recent =
                 replica.log.len().saturating_sub(BATCHES_RETAINED)..batch.receiver_batches_before;
             let mut recent = recent.map_while(|index| replica.log.get(index));
-            recent.any(|it| it.crc == batch.crc && it.base_offset >= replica.log_start)
+            recent.any(|stored| stored.crc == batch.crc && stored.base_offset >= replica.log_start)
                 && self.loaded_at.get(&(by.partition, by.broker)) < batch.closed_at.as_ref()
         };
-        let is_next = || {
-            let Some((base, crc)) = client.acked_predecessor(by.partition, *number) else {
-                return false;
+        let is_next =
+            || {
+                let Some((base, crc)) = client.acked_predecessor(by.partition, *number) else {
+                    return false;
+                };
+                let index = replica.log.index_of(base);
+                let is_pending = |crc| {
+                    client.pending_batches_of(by.partition).any(|(_, pending)| pending.crc == crc)
+                };
+                base >= replica.log_start
+                    && index < batch.receiver_batches_before
+                    && replica.log.get(index).is_some_and(|stored| stored.crc == crc)
+                    && !replica.log.from_index(index + 1).iter().any(|stored| {
+                        stored.crc == 0 || stored.crc == crc || is_pending(stored.crc)
+                    })
             };
-            let index = replica.log.index_of(base);
-            let is_pending =
-                |crc| client.pending_batches_of(by.partition).any(|(_, it)| it.crc == crc);
-            base >= replica.log_start
-                && index < batch.receiver_batches_before
-                && replica.log.get(index).is_some_and(|it| it.crc == crc)
-                && !replica
-                    .log
-                    .from_index(index + 1)
-                    .iter()
-                    .any(|it| it.crc == 0 || it.crc == crc || is_pending(it.crc))
-        };
-        // Producers expire by the wall clock.
+        // Producer ids expire according to the wall clock.
         let clocks = [client.node, kafka.broker(by.broker).node];
         let until_expiry = kafka
             .limits
@@ -289,14 +292,17 @@ impl Check for RefusalReasons {
             ErrorCode::NOT_ENOUGH_REPLICAS | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND
                 if client.needs_only_leader =>
             {
-                phrase!("acks-not-all", "it does not use acks=all")
+                phrase!("acks-not-all", "the producer does not use acks=all")
             }
             ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_remembered() => {
                 may_have_expired = true;
-                phrase!("batch-is-retry", "it retries one of its last five batches")
+                phrase!(
+                    "batch-is-retry",
+                    "the batch is a retry of one of the producer's last five batches"
+                )
             }
             ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER if is_next() => {
-                phrase!("batch-is-next", "its batch has the next sequence number")
+                phrase!("batch-is-next", "the batch has the next sequence number")
             }
             _ => return,
         };
@@ -313,19 +319,21 @@ impl Check for RefusalReasons {
     }
 }
 
-/// The producer, the number of the batch and its position (`orders-0:7`).
+/// The producer, the batch number and its position (`orders-0:7`).
 fn describe<'a>(batch: &ClientBatch, kafka: &'a KafkaState) -> (&'a str, u64, String) {
     let name = &kafka.partition(batch.partition).name;
     (&kafka.client(batch.client).name, batch.number, format!("{name}:{}", batch.base))
 }
 
-declare_check! {
-    /// A consumer gets only records below a high watermark, and starts no further.
+declare_invariant! {
+    /// A consumer receives only records below the high watermark, and never starts from a position
+    /// beyond it.
     ///
-    /// What is above it may still be truncated. To break it: let consumers read up to the log end.
+    /// Records above the high watermark may still be truncated. Example bug: consumers can read up
+    /// to the log end offset.
     ReadBelowHighWatermark {
         name: "read-below-high-watermark",
-        rule: "Consumers get only records below the high watermark.",
+        rule: "Consumers receive only records below the high watermark.",
         subscription: Kafka(Consumed(_) | PositionSet { .. }),
     }
 }
@@ -333,8 +341,8 @@ declare_check! {
 #[derive(Default)]
 pub struct ReadBelowHighWatermark;
 
-impl Check for ReadBelowHighWatermark {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ReadBelowHighWatermark {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let (client, partition, what, last) = match *change {
             StateChange::Consumed(ConsumedBatch { client, partition, last, .. }) => {
                 (client, partition, phrase!("verb-consumes", "consumes"), last)
@@ -362,13 +370,13 @@ impl Check for ReadBelowHighWatermark {
     }
 }
 
-declare_check! {
+declare_invariant! {
     /// The offsets that a consumer receives only increase, unless its position is changed.
     ///
-    /// To break it: send a batch twice.
+    /// Example bug: a batch is delivered twice.
     ConsumerOrder {
         name: "consumer-order",
-        rule: "A consumer gets records in the order of their offsets.",
+        rule: "A consumer receives records in offset order.",
         subscription: Kafka(Consumed(_)),
     }
 }
@@ -376,8 +384,8 @@ declare_check! {
 #[derive(Default)]
 pub struct ConsumerOrder;
 
-impl Check for ConsumerOrder {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ConsumerOrder {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::Consumed(batch) = change else { return };
         let ConsumedBatch { client, partition, base, last, position, .. } = batch;
         cx.mark_evaluated_if(position.is_some());
@@ -387,19 +395,21 @@ impl Check for ConsumerOrder {
             let name = &kafka.partition(*partition).name;
             cx.fail(message!(
                 "consumer-rewound",
-                "{who} consumes {name}:{base}..{last}, although its position was {position}"
+                "{who} consumes offsets {base} to {last} of {name}, although its position was \
+                 {position}"
             ));
         }
     }
 }
 
-declare_check! {
-    /// A consumer skips no committed record, unless retention has deleted it.
+declare_invariant! {
+    /// A consumer never skips a committed record, unless retention has deleted it.
     ///
-    /// To break it: advance the position by what a response contains, and drop the response.
+    /// Example bug: the consumer advances its position past the records in a fetch response and
+    /// then discards the response.
     ConsumerGaps {
         name: "consumer-skips-record",
-        rule: "Consumers skip no committed records.",
+        rule: "Consumers never skip committed records.",
         subscription: Kafka(Consumed(_)),
     }
 }
@@ -407,8 +417,8 @@ declare_check! {
 #[derive(Default)]
 pub struct ConsumerGaps;
 
-impl Check for ConsumerGaps {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ConsumerGaps {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::Consumed(batch) = change else { return };
         cx.mark_evaluated_if(batch.position.is_some());
         let ConsumedBatch { client, partition, base, skipped: Some(skipped), .. } = batch else {
@@ -424,27 +434,28 @@ impl Check for ConsumerGaps {
     }
 }
 
-declare_check! {
-    /// A consumer starts at the beginning or at the end of a log, and keeps its position unless
+declare_invariant! {
+    /// A consumer starts at the beginning or the end of a log, and keeps its position unless
     /// records were deleted or lost.
     ///
-    /// After a reset it skips or repeats records. To break it: answer OFFSET_OUT_OF_RANGE for an
-    /// offset that exists. Members of groups start where the group has committed, so only their
-    /// resets are checked.
+    /// An offset reset makes the consumer skip or reprocess records. Example bug: the broker
+    /// returns OFFSET_OUT_OF_RANGE for an offset that exists. Group members start from the group's
+    /// committed offset, so only their offset resets are evaluated, not their starting positions.
     ConsumerPositions {
         name: "consumer-position",
-        rule: "Consumers start at an end of the log, and keep a position that exists.",
+        rule: "Consumers start at the beginning or end of the log, and valid positions are never \
+             reset.",
         subscription: Kafka(PositionSet { .. } | PositionRejected { .. }),
         exemptions: [LostRecords],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct ConsumerPositions;
 
-impl Check for ConsumerPositions {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ConsumerPositions {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let (StateChange::PositionSet { client, partition: key, offset }
         | StateChange::PositionRejected { client, partition: key, offset }) = *change
         else {
@@ -459,7 +470,7 @@ impl Check for ConsumerPositions {
         if !is_retained || is_member && !is_rejected {
             return;
         }
-        // A group may have committed an offset of a deleted topic.
+        // A group may have committed an offset for a topic that was later deleted.
         let may_be_of_deleted_topic = kafka.may_know_deleted_topic(client, &partition.name.topic)
             || is_member && partition.deletions > 0;
         let has_lost_data = partition.replicas.iter().any(|replica| replica.lost_range.is_some());
@@ -470,14 +481,14 @@ impl Check for ConsumerPositions {
         let detection = if is_rejected {
             let message = message!(
                 "valid-position-reset",
-                "{who} has to reset its valid position {name}:{offset}"
+                "{who} resets its position, although {name}:{offset} is a valid offset"
             );
             Detection::new(message).about([Subject::record(key, Offset(offset.0 - 1))])
         } else if offset < end && !kafka.topic_exists("__transaction_state") {
             // With transactions, the end may be the last stable offset.
             let message = message!(
                 "stale-end-offset",
-                "{who} starts at {name}:{offset}, but the end was already {end}"
+                "{who} starts at {name}:{offset}, but the end offset was already {end}"
             );
             let skipped = Subject::Records { partition: key, offsets: offset..end };
             Detection::new(message).about([skipped])
@@ -494,42 +505,42 @@ impl Check for ConsumerPositions {
     }
 }
 
-declare_check! {
-    /// A healthy broker answers a fetch after `fetch.max.wait.ms`, also if there are no records
-    /// (`DelayedFetch`).
+declare_invariant! {
+    /// A healthy broker responds to a fetch after `fetch.max.wait.ms`, even if there are no new
+    /// records (`DelayedFetch`).
     ///
-    /// Otherwise consumers take an idle broker for a dead one. To break it: leave expired fetches
+    /// Otherwise consumers mistake an idle broker for a dead one. Example bug: expired fetches stay
     /// in the purgatory.
     ///
-    /// A consumer is watched from its first timeout on. A later one is a violation if the consumer
-    /// has read everything, and its partitions had been stable for a failover when it sent the
-    /// request.
+    /// A consumer is monitored only after one of its requests has timed out. A later timeout is a
+    /// violation if the consumer has read all records and, when it sent the request, its partitions
+    /// had been stable for the failover time (the session timeout, two ZooKeeper ticks and 5 s).
     FetchWait {
         name: "fetch-answered-in-time",
-        rule: "A healthy broker answers a fetch in time, also without records.",
+        rule: "A healthy broker responds to a fetch on time, even if it has no records.",
         subscription: Kafka(FetchTimedOut(_)),
-        suspended_by: [Disturbed, LostMetadata],
+        exempt_during: [Faulted, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct FetchWait {
-    /// Since when each watched consumer has been healthy and connected to its replicas.
+    /// The time since which each monitored consumer has been healthy and connected to its replicas.
     connected_since: SortedMap<ClientKey, Instant>,
 }
 
 /// Shorter timeouts can expire on links that count as healthy.
 const FETCH_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
-impl Check for FetchWait {
-    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for FetchWait {
+    fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         let is_watched =
             |client: &&ObservedKafkaClient| client.request_timeout >= FETCH_TIMEOUT_MIN;
         let mut clients = cx.state.kafka.clients.iter().filter(is_watched);
         cx.mark_evaluated_if(clients.any(|client| client.positions().next().is_some()));
     }
 
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::FetchTimedOut(key) = *change else { return };
         let state = cx.state;
         let kafka = &cx.state.kafka;
@@ -550,12 +561,12 @@ impl Check for FetchWait {
             *since = state.now;
             cx.fail(message!(
                 "no-response",
-                "{who} has had no response from a healthy broker for {timeout}"
+                "{who} received no response from a healthy broker for {timeout}"
             ));
         }
     }
 
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let world = cx.world;
         self.connected_since.retain(|client, _| {
@@ -563,22 +574,23 @@ impl Check for FetchWait {
             let replicas =
                 client.positions().flat_map(|(key, _)| &kafka.partition(key).assigned_replicas);
             let mut brokers =
-                replicas.filter_map(|id| kafka.node_of(*id)).filter(|it| world.is_up(*it));
+                replicas.filter_map(|id| kafka.node_of(*id)).filter(|node| world.is_up(*node));
             world.is_healthy(client.node)
                 && brokers.all(|broker| world.has_healthy_connection(client.node, broker))
         });
     }
 }
 
-declare_check! {
-    /// Once a record was consumed at an offset, all consumers read the same record there.
+declare_invariant! {
+    /// Once a record has been consumed at an offset, every consumer reads the same record at that
+    /// offset.
     ///
-    /// Otherwise two systems fed from the same topic diverge permanently. To break it: allow an
-    /// unclean leader election, or let the last in-sync replica lose the content of its disk. A
-    /// scenario must explicitly allow both.
+    /// Otherwise two systems that are fed from the same topic diverge permanently. This can happen
+    /// after an unclean leader election, or if the last in-sync replica loses the data on its disk.
+    /// A scenario must explicitly allow either kind of loss.
     RepeatableReads {
         name: "consumed-record-changed",
-        rule: "Records that were consumed once never change.",
+        rule: "A record never changes after it has been consumed.",
         subscription: Kafka(Consumed(_)),
     }
 }
@@ -588,8 +600,8 @@ pub struct RepeatableReads {
     losses: PermissibleLosses,
 }
 
-impl Check for RepeatableReads {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for RepeatableReads {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::Consumed(batch) = change else { return };
         cx.mark_evaluated();
         let ConsumedBatch { client, partition, last, differs_at: Some(from), .. } = batch else {
@@ -604,7 +616,8 @@ impl Check for RepeatableReads {
             let who = &kafka.client(*client).name;
             cx.fail(message!(
                 "records-changed",
-                "{who} gets different records at {name}:{from} than were consumed before"
+                "{who} receives records at {name}:{from} that differ from those consumed there \
+                 earlier"
             ));
         }
     }
@@ -614,9 +627,9 @@ impl Check for RepeatableReads {
     }
 }
 
-/// The event that may have replaced the records up to this offset.
+/// Returns the cause of the latest loss that may have replaced the records up to offset `last`.
 fn loss_cause(partition: PartitionKey, last: Offset, kafka: &KafkaState) -> Option<LossCause> {
     let events = kafka.partition(partition).loss_events.iter().rev();
-    let cause = events.filter(|one| one.from_offset <= last).map(|one| one.cause).next();
+    let cause = events.filter(|event| event.from_offset <= last).map(|event| event.cause).next();
     cause.or(kafka.may_have_lost_metadata.then_some(LossCause::ExternalDamage))
 }

@@ -13,12 +13,12 @@ use machine::{Duration, Instant, SortedMap};
 use scenario::expect::LossCause;
 
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, PermissibleLoss, declare_check};
 use crate::detection::{Detection, Subject, WrongAge};
+use crate::invariant::{Invariant, InvariantContext, PermissibleLoss, declare_invariant};
 use crate::skip::SkipReason;
 
-/// Losses that a scenario may allow: the number of records by topic and cause, and when the first
-/// one was noticed.
+/// Losses that a scenario may allow: the number of lost records and the time of first detection,
+/// keyed by topic and cause.
 #[derive(Default)]
 pub(super) struct PermissibleLosses(SortedMap<(Arc<str>, LossCause), (u64, Instant)>);
 
@@ -33,8 +33,10 @@ impl PermissibleLosses {
         let losses = losses.map(|((topic, cause), (records, first_detected_at))| {
             let id = cause.keyword();
             let why = cause.phrase();
-            let message =
-                message!("records-lost", "{records} records of {topic} {@what} ({id}: {@why})");
+            let message = message!(
+                "records-lost",
+                "records in topic {topic} {@what} ({records} in total; {id}: {@why})"
+            );
             PermissibleLoss { topic, cause, records, first_detected_at, message }
         });
         losses.collect()
@@ -47,14 +49,15 @@ fn has_had_election(partition: &ObservedPartition) -> bool {
         && partition.state.as_ref().is_some_and(|state| state.leader_epoch > LeaderEpoch(0))
 }
 
-declare_check! {
-    /// This is the purpose of acks=all. To break it: respond to a producer before the followers
-    /// have its records, and lose the leader; truncate to high watermarks (KAFKA-1211); add a
-    /// replica to the ISR that lacks committed records (KAFKA-7128); or count fetches of earlier
-    /// epochs (KAFKA-6880).
+declare_invariant! {
+    /// This is the durability guarantee of acks=all. Example bugs: the leader acknowledges records
+    /// before the followers have them, and then fails; replicas truncate to the high watermark
+    /// (KAFKA-1211); a replica that lacks committed records is added to the ISR (KAFKA-7128); the
+    /// leader counts fetches from earlier epochs (KAFKA-6880).
     ///
-    /// Losses that Kafka's rules allow (an unclean election, the election of an in-sync replica
-    /// that had lost its disk's content) are reported with their cause.
+    /// Losses that Kafka's design permits are reported with their cause, such as
+    /// `unclean-election`, or `disk-loss` if the elected in-sync replica had lost data from its
+    /// disk.
     LeaderCompleteness {
         name: "committed-record-lost",
         rule: "A new leader has all records that were acknowledged with acks=all.",
@@ -67,12 +70,12 @@ pub struct LeaderCompleteness {
     losses: PermissibleLosses,
 }
 
-impl Check for LeaderCompleteness {
-    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for LeaderCompleteness {
+    fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated_if(cx.state.kafka.partitions.iter().any(has_had_election));
     }
 
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::RecordsLost { index, records } = change else { return };
         let loss = &cx.state.kafka.losses()[*index];
         match loss.cause {
@@ -90,9 +93,9 @@ impl Check for LeaderCompleteness {
                     Anomaly::LeaderLacksRecords(leader, name),
                     message!(
                         "leader-lacks-records",
-                        "broker {leader} leads {topic}-{partition} without {records} \
-                             acknowledged records (offsets {first}..{last}), and no loss rule \
-                             explains it"
+                        "broker {leader} is the leader of {topic}-{partition} but is missing \
+                         acknowledged records ({records} in total, from offset {first} to \
+                         {last}); Kafka does not permit data loss in this situation"
                     ),
                 );
             }
@@ -100,18 +103,18 @@ impl Check for LeaderCompleteness {
     }
 
     fn permissible_losses(&mut self) -> Vec<PermissibleLoss> {
-        self.losses.take(phrase!("loss-after-acks-all", "were lost after acks=all"))
+        self.losses.take(phrase!("loss-after-commit", "were lost after they were committed"))
     }
 }
 
-declare_check! {
+declare_invariant! {
     /// A record acknowledged with acks=1 is lost only if it had not reached all in-sync replicas
     /// when its leader was replaced.
     ///
-    /// A producer with acks=1 accepts that risk. These losses have the cause `acks=1`, and a
-    /// scenario must allow them. Records below the high watermark are covered by
-    /// `committed-record-lost`. To reproduce it: disconnect a leader from ZooKeeper and continue to
-    /// produce to it with acks=1.
+    /// A producer that uses acks=1 accepts this risk. These losses have the cause `acks=1`, and a
+    /// scenario must explicitly allow them. Records below the high watermark are covered by
+    /// `committed-record-lost`. To reproduce such a loss, disconnect a leader from ZooKeeper and
+    /// keep producing to it with acks=1.
     AcksOne {
         name: "acks-one-record-lost",
         rule: "Records acknowledged with acks=1 are lost only above the high watermark.",
@@ -124,15 +127,15 @@ pub struct AcksOne {
     losses: PermissibleLosses,
 }
 
-impl Check for AcksOne {
-    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for AcksOne {
+    fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
-        let mut elected = kafka.partitions.iter().filter(|it| has_had_election(it));
+        let mut elected = kafka.partitions.iter().filter(|partition| has_had_election(partition));
         let has_acks_one = |client: &ClientKey| kafka.client(*client).needs_only_leader;
         cx.mark_evaluated_if(elected.any(|partition| partition.clients.iter().any(has_acks_one)));
     }
 
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::RecordsLost { index, records } = change else { return };
         let loss = &cx.state.kafka.losses()[*index];
         if loss.cause == Some(LossCause::AcksOne) {
@@ -141,25 +144,26 @@ impl Check for AcksOne {
     }
 
     fn permissible_losses(&mut self) -> Vec<PermissibleLoss> {
-        self.losses.take(phrase!("loss-after-acks-one", "were lost after acks=1"))
+        self.losses.take(phrase!("loss-after-acks-one", "were lost after they were acknowledged"))
     }
 }
 
-declare_check! {
-    /// Everything below the leader's high watermark is in the logs of all replicas in the ISR,
-    /// and in the ELR.
+declare_invariant! {
+    /// Every record below the leader's high watermark is in the log of every replica in the ISR and
+    /// in the ELR (the eligible leader replicas), as stored in the cluster metadata.
     ///
-    /// Any of them may become the leader and would make the others truncate the rest. To break it:
-    /// let a fetch from another epoch advance the high watermark (KAFKA-6880), or add a replica to
-    /// the ISR that lacks committed records (KAFKA-7128). Up to 2.6, it also breaks if ZooKeeper
-    /// adds a replica and the reply is lost together with the leader's session (KIP-497).
+    /// Any of these replicas may become the leader, and the others would then truncate the records
+    /// that it lacks. Example bugs: a fetch from another epoch advances the high watermark
+    /// (KAFKA-6880); a replica that lacks committed records is added to the ISR (KAFKA-7128). Up to
+    /// Kafka 2.6, the invariant is also violated if ZooKeeper applies an ISR expansion but the
+    /// reply is lost along with the leader's session (KIP-497).
     ///
-    /// Also judged when the ISR changes, and when a leader begins. The exceptions are a replica
-    /// that lost the content of its disk while it was in the ISR, and one that a reassignment has
-    /// replaced.
+    /// Evaluated when the high watermark advances, when the ISR changes, and when a broker becomes
+    /// leader. A replica is skipped if it lost data from its disk while it was in the ISR, or if a
+    /// reassignment has replaced it.
     IsrCompleteness {
         name: "isr-has-committed-records",
-        rule: "All replicas in the stored ISR have everything below the high watermark.",
+        rule: "Every replica in the stored ISR has all records below the high watermark.",
         subscription: Kafka(
             HighWatermarkMoved { as_leader: true, .. }
                 | RoleChanged(..)
@@ -167,15 +171,15 @@ declare_check! {
                 | PartitionStateChanged { .. }
         ),
         exemptions: [RevivedRecords],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct IsrCompleteness;
 
-impl Check for IsrCompleteness {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for IsrCompleteness {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let Some((at, to, _)) = committed_up_to(change, kafka) else { return };
         let partition = kafka.partition(at.partition);
@@ -188,11 +192,12 @@ impl Check for IsrCompleteness {
     }
 }
 
-declare_check! {
-    /// The same for the ISR that the leader itself uses.
+declare_invariant! {
+    /// This is the same rule as `isr-has-committed-records`, applied to the leader's in-memory ISR
+    /// instead of the ISR stored in the cluster metadata.
     LeaderIsrCompleteness {
         name: "leader-isr-has-committed-records",
-        rule: "All replicas in the leader's ISR have everything below the high watermark.",
+        rule: "Every replica in the leader's ISR has all records below the high watermark.",
         subscription: Kafka(
             HighWatermarkMoved { as_leader: true, .. }
                 | RoleChanged(..)
@@ -206,8 +211,8 @@ declare_check! {
 #[derive(Default)]
 pub struct LeaderIsrCompleteness;
 
-impl Check for LeaderIsrCompleteness {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for LeaderIsrCompleteness {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let Some((at, to, leader)) = committed_up_to(change, kafka) else { return };
         for member in &leader.isr_keys {
@@ -219,7 +224,8 @@ impl Check for LeaderIsrCompleteness {
     }
 }
 
-/// The high watermark of a confirmed leader, if it or the ISR has changed.
+/// Returns the confirmed leader and its high watermark, if this change affects the high watermark
+/// or the ISR.
 #[inline]
 fn committed_up_to<'a>(
     change: &StateChange,
@@ -239,13 +245,13 @@ fn committed_up_to<'a>(
         return None;
     }
     let leader = kafka.replica(at)?;
-    // A new leader may not know yet what the previous one has committed.
+    // A new leader may not yet know how far its predecessor had committed.
     Some((at, leader.high_watermark.max(partition.committed.end()), leader))
 }
 
-declare_check! {
-    /// All others may still be truncated. To break it: answer a request for several partitions when
-    /// the first of them is replicated.
+declare_invariant! {
+    /// Uncommitted records may still be truncated. Example bug: the leader responds to a
+    /// multi-partition produce request as soon as the first partition is replicated.
     CommittedAcks {
         name: "acknowledged-before-committed",
         rule: "With acks=all, only committed records are acknowledged.",
@@ -256,8 +262,8 @@ declare_check! {
 #[derive(Default)]
 pub struct CommittedAcks;
 
-impl Check for CommittedAcks {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for CommittedAcks {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::AckSent { at, last, is_all: true, .. } = *change else { return };
         let kafka = &cx.state.kafka;
         let Some(replica) = kafka.replica(at) else { return };
@@ -267,23 +273,23 @@ impl Check for CommittedAcks {
             let who = kafka.describe_replica(at);
             cx.fail(message!(
                 "ack-above-watermark",
-                "{who} acknowledges {last} with acks=all, but its high watermark was at most \
-                     {committed}"
+                "{who} acknowledges offset {last} with acks=all, but its high watermark was at \
+                 most {committed}"
             ));
         }
     }
 }
 
-declare_check! {
+declare_invariant! {
     /// A leader adds a follower to the ISR only if the follower is in the leader's epoch and has
     /// all committed records.
     ///
-    /// A replica of an older epoch may still have to truncate its log. To break it: accept its
-    /// fetches (KAFKA-6880, KAFKA-9338), or compare it with a high watermark that is behind
-    /// (KAFKA-7128).
+    /// A replica in an older epoch may still have to truncate its log. Example bugs: the leader
+    /// accepts fetches from such a replica (KAFKA-6880, KAFKA-9338); the leader compares the
+    /// follower's position with a stale high watermark (KAFKA-7128).
     JoiningReplicas {
         name: "isr-joined-too-early",
-        rule: "Replicas join the ISR in the leader's epoch, with all committed records.",
+        rule: "A replica joins the ISR only in the leader's epoch and with all committed records.",
         subscription: Kafka(IsrExpansionRequested { .. }),
     }
 }
@@ -291,8 +297,8 @@ declare_check! {
 #[derive(Default)]
 pub struct JoiningReplicas;
 
-impl Check for JoiningReplicas {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for JoiningReplicas {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::IsrExpansionRequested { at, joining } = *change else { return };
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
@@ -305,8 +311,9 @@ impl Check for JoiningReplicas {
         let committed = leader.high_watermark.max(partition.committed.end());
         let who = kafka.describe_replica(at);
         let name = &kafka.broker(joining).name;
-        // The last fetch of a process may arrive after its end.
-        let running = partition.replica(joining).filter(|it| it.role != ReplicaRole::None);
+        // A follower's last fetch may arrive after its process has exited.
+        let running =
+            partition.replica(joining).filter(|replica| replica.role != ReplicaRole::None);
         let epoch = running.map_or(leader.epoch, |replica| replica.epoch);
         if epoch >= leader.epoch && partition.has_all_of(joining, leader, committed)
             || cx.skips(&partition.name, &[(is_deleted, SkipReason::BeingRemoved)])
@@ -321,7 +328,8 @@ impl Check for JoiningReplicas {
                 anomaly,
                 message!(
                     "isr-adds-stale-epoch",
-                    "{who} in epoch {newest} adds {name} of epoch {epoch} to the ISR"
+                    "{who} adds {name} to the ISR in leader epoch {newest}, although {name} is \
+                     still in epoch {epoch}"
                 ),
             );
         } else {
@@ -334,14 +342,14 @@ impl Check for JoiningReplicas {
     }
 }
 
-/// Fails unless `member` has what the leader `at` has below `to`.
+/// Reports a violation unless `member` has all records that the leader `at` has below offset `to`.
 #[inline(always)]
 fn check_records(
     member: BrokerKey,
     at: ReplicaKey,
     to: Offset,
     has_lost_data: bool,
-    cx: &mut CheckContext<'_>,
+    cx: &mut InvariantContext<'_>,
 ) {
     let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
@@ -357,13 +365,13 @@ fn check_records(
     }
 }
 
-/// Whether a replica need not have the committed records.
+/// Returns `true`, and records a skip, if a replica is not required to have the committed records.
 #[cold]
 pub(super) fn skips_replica(
     broker: BrokerKey,
     partition: &ObservedPartition,
     has_lost_data: bool,
-    cx: &mut CheckContext<'_>,
+    cx: &mut InvariantContext<'_>,
 ) -> bool {
     let is_removed = cx.state.kafka.is_being_removed(partition, broker);
     let reasons = [(has_lost_data, SkipReason::LostData), (is_removed, SkipReason::BeingRemoved)];
@@ -375,7 +383,7 @@ fn report_missing_records(
     member: BrokerKey,
     at: ReplicaKey,
     to: Offset,
-    cx: &mut CheckContext<'_>,
+    cx: &mut InvariantContext<'_>,
 ) {
     let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
@@ -397,16 +405,16 @@ fn report_missing_records(
     cx.report(Detection::new(message).about([missing]).with(anomaly));
 }
 
-declare_check! {
-    /// A high watermark never decreases while the leader stays the same, and lies between the
-    /// start and the end of the log.
+declare_invariant! {
+    /// The high watermark never decreases while the leader stays the same, and always lies between
+    /// the log start offset and the log end offset.
     ///
-    /// Consumers read up to the high watermark, so records below it must remain readable. To break
-    /// it: let the leader use the smallest log end offset of its followers without considering its
+    /// Consumers read up to the high watermark, so records below it must remain readable. Example
+    /// bug: the leader uses the smallest log end offset of its followers without considering its
     /// previous high watermark.
     HighWatermarkOrder {
         name: "high-watermark-order",
-        rule: "The high watermark never goes back under one leader, and is inside the log.",
+        rule: "The high watermark never decreases under the same leader, and stays within the log.",
         subscription: Kafka(RoleChanged(..) | HighWatermarkMoved { .. }),
     }
 }
@@ -414,8 +422,8 @@ declare_check! {
 #[derive(Default)]
 pub struct HighWatermarkOrder;
 
-impl Check for HighWatermarkOrder {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for HighWatermarkOrder {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let (at, to) = match *change {
             StateChange::HighWatermarkMoved { at, to, .. } => (at, to),
@@ -431,7 +439,7 @@ impl Check for HighWatermarkOrder {
             let who = kafka.describe_replica(at);
             cx.fail(message!(
                 "watermark-outside-log",
-                "{who}: high watermark {to} is outside of the log ({start} to {end})"
+                "the high watermark {to} of {who} is outside the log ({start} to {end})"
             ));
         }
         if let StateChange::HighWatermarkMoved { was, as_leader: true, .. } = *change
@@ -440,31 +448,31 @@ impl Check for HighWatermarkOrder {
             let who = kafka.describe_replica(at);
             cx.fail(message!(
                 "watermark-decreased",
-                "{who}: high watermark goes back from {was} to {to} in epoch {epoch}"
+                "the high watermark of {who} decreases from {was} to {to} in epoch {epoch}"
             ));
         }
     }
 }
 
-declare_check! {
-    /// An in-sync replica never truncates committed records, unless an exception applies to those
-    /// records.
+declare_invariant! {
+    /// An in-sync replica never truncates committed records, unless they were lost in a way that
+    /// Kafka's design permits.
     ///
-    /// To break it: truncate to the local high watermark, which always lags slightly behind
-    /// (KAFKA-1211).
+    /// Example bug: a follower truncates to its local high watermark, which always lags slightly
+    /// behind the leader's (KAFKA-1211).
     CommittedTruncation {
         name: "committed-record-truncated",
         rule: "In-sync replicas never truncate committed records.",
         subscription: Kafka(Truncated { .. }),
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct CommittedTruncation;
 
-impl Check for CommittedTruncation {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for CommittedTruncation {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::Truncated { at, was, to, .. } = change else { return };
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
@@ -478,29 +486,29 @@ impl Check for CommittedTruncation {
         }
         let truncated = committed.from_index(committed.index_of(*to)).iter();
         let mut truncated = truncated.take_while(|batch| batch.base_offset < *was);
-        if truncated.any(|one| partition.loss_cause(one).is_none())
+        if truncated.any(|batch| partition.loss_cause(batch).is_none())
             && !skips_replica(at.broker, partition, lost_data, cx)
         {
             let who = kafka.describe_replica(*at);
             cx.fail(message!(
                 "committed-truncated",
-                "{who} is in sync and truncates from {was} to {to}, although {end} is \
-                     committed"
+                "{who} is in sync but truncates its log from offset {was} to {to}, although \
+                 records are committed up to offset {end}"
             ));
         }
     }
 }
 
-declare_check! {
-    /// The ISR that a leader uses includes at least all members of the ISR in ZooKeeper.
+declare_invariant! {
+    /// The leader's in-memory ISR includes every member of the ISR stored in the cluster metadata.
     ///
-    /// Otherwise records are committed although a possible future leader does not have them. To
-    /// break it: let the leader remove a slow follower without updating ZooKeeper.
+    /// Otherwise records are committed although a potential future leader does not have them.
+    /// Example bug: the leader removes a slow follower from its ISR without updating ZooKeeper.
     MaximalIsr {
         name: "leader-waits-for-isr",
         rule: "A leader waits for every replica in the stored ISR.",
         subscription: Kafka(LeaderIsrChanged(_) | PartitionStateChanged { .. }),
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
@@ -510,8 +518,8 @@ pub struct MaximalIsr {
     last_isrs: SortedMap<(PartitionKey, LeaderEpoch), Vec<BrokerId>>,
 }
 
-impl Check for MaximalIsr {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for MaximalIsr {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::PartitionStateChanged { partition, was, now } = change {
             self.last_isrs.remove(&(*partition, now.leader_epoch));
             if let Some(was) = was.as_ref().filter(|was| was.leader_epoch < now.leader_epoch) {
@@ -525,22 +533,23 @@ impl Check for MaximalIsr {
         if let Some(last) = self.last_isrs.get(&(at.partition, leader.epoch))
             && let Some(isr) = leader.isr.as_deref()
             && isr != last
-            // A KRaft controller shrinks the ISR within an epoch, and the leader learns it late.
+            // A KRaft controller shrinks the ISR within an epoch, and the leader finds out later.
             && !(kafka.metadata_owner() == MetadataOwner::KRaft && last.iter().all(|id| isr.contains(id)))
         {
             let who = kafka.describe_replica(*at);
             cx.fail(message!(
                 "unstored-isr",
-                "{who} was replaced, and uses an ISR that was never stored"
+                "{who} was replaced as leader, and uses an ISR that was never stored in the \
+                 cluster metadata"
             ));
         }
         if partition.confirmed_leader != Some(at.broker) {
             return;
         }
         cx.mark_evaluated();
-        if let Some(one) = partition.isr.iter().find(|one| !leader.isr_keys.contains(one)) {
+        if let Some(member) = partition.isr.iter().find(|key| !leader.isr_keys.contains(key)) {
             let who = kafka.describe_replica(*at);
-            let name = &kafka.broker(*one).name;
+            let name = &kafka.broker(*member).name;
             cx.fail(message!(
                 "isr-shrunk-locally",
                 "{who} has removed {name} from its ISR, but the stored ISR still has it"
@@ -549,17 +558,17 @@ impl Check for MaximalIsr {
     }
 }
 
-declare_check! {
-    /// A batch is acknowledged with acks=all only if at least `min.insync.replicas` replicas
-    /// were in sync when it was committed.
+declare_invariant! {
+    /// A batch is acknowledged with acks=all only if at least `min.insync.replicas` replicas were
+    /// in sync when it was committed.
     ///
-    /// This is what the setting promises: the batch survives the loss of all but one of them. To
-    /// break it: count the in-sync replicas only when the request arrives.
+    /// The setting guarantees that the batch survives the loss of all but one of those replicas.
+    /// Example bug: the leader counts the in-sync replicas only when the request arrives.
     ///
-    /// A leader that may not have learnt of a changed setting yet is not judged.
+    /// A leader is skipped if it may not have received a change to the setting yet.
     MinInSyncReplicas {
         name: "min-insync-replicas",
-        rule: "acks=all needs as many in-sync replicas as `min.insync.replicas`.",
+        rule: "acks=all requires at least `min.insync.replicas` in-sync replicas.",
         subscription: Kafka(
             RoleChanged(..) | LeaderIsrChanged(_) | LogConfigured(..) | AckSent { .. }
         ),
@@ -568,13 +577,13 @@ declare_check! {
 
 #[derive(Default)]
 pub struct MinInSyncReplicas {
-    /// The high watermark of each leader when it began to use its ISR and config. What was
-    /// committed before may be acknowledged later, together with records for other partitions.
+    /// Each leader's high watermark when its current ISR and config took effect. Records committed
+    /// before then may be acknowledged later, together with records for other partitions.
     committed_before: SortedMap<(PartitionKey, BrokerKey), Offset>,
 }
 
-impl Check for MinInSyncReplicas {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for MinInSyncReplicas {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let (at, last) = match *change {
             StateChange::RoleChanged(at, role) if role.is_leader => (at, None),
@@ -599,17 +608,17 @@ impl Check for MinInSyncReplicas {
             let who = kafka.describe_replica(at);
             cx.fail(message!(
                 "ack-under-min-isr",
-                "{who} acknowledges {last} with acks=all and {in_sync} in-sync replicas, but \
-                     min.insync.replicas is {needed}"
+                "{who} acknowledges offset {last} with acks=all and an ISR size of {in_sync}, but \
+                 min.insync.replicas is {needed}"
             ));
         }
     }
 }
 
-declare_check! {
+declare_invariant! {
     /// A leader that deletes records above its high watermark makes its followers skip records that
-    /// were never committed (KAFKA-5634). To break it: delete by age alone while a follower is
-    /// slow.
+    /// were never committed (KAFKA-5634). Example bug: retention deletes by age alone while a
+    /// follower is lagging.
     CommittedRetention {
         name: "uncommitted-record-deleted",
         rule: "Retention never deletes uncommitted records.",
@@ -620,8 +629,8 @@ declare_check! {
 #[derive(Default)]
 pub struct CommittedRetention;
 
-impl Check for CommittedRetention {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for CommittedRetention {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::LogStartMoved { at, high_watermark, to } = *change else { return };
         let partition = cx.state.kafka.partition(at.partition);
         let Some(replica) = partition.replica(at.broker) else { return };
@@ -639,17 +648,17 @@ impl Check for CommittedRetention {
     }
 }
 
-declare_check! {
-    /// Retention deletes records only when they are as old as `retention.ms`.
+declare_invariant! {
+    /// Retention deletes records only once they are at least `retention.ms` old.
     ///
-    /// Consumers that were away for less must find everything. To break it: read milliseconds as
-    /// seconds.
+    /// A consumer that was offline for less than the retention time must not miss any records.
+    /// Example bug: the broker confuses milliseconds with seconds.
     ///
-    /// Not judged if records also expire by size, if the config has just changed, or if the clock
-    /// of the broker is wrong.
+    /// Not evaluated if size-based retention also applies, if the config has just changed, or if
+    /// the broker's clock is wrong.
     RetentionTime {
         name: "retention-time",
-        rule: "Retention never deletes records before their time.",
+        rule: "Retention never deletes records early.",
         subscription: Kafka(Appended { as_leader: true, .. } | LogStartMoved { .. }),
         exemptions: [ClockMoved],
     }
@@ -657,18 +666,18 @@ declare_check! {
 
 #[derive(Default)]
 pub struct RetentionTime {
-    /// By partition: the end offsets of appended records, each with the times at which the first
-    /// of them was appended and created. Retention counts from the creation.
+    /// For each partition, the end offset of each group of appended records, with the append time
+    /// and creation time of the group's first record. Retention is measured from the creation time.
     appended: Vec<VecDeque<(Offset, Instant, Instant)>>,
 }
 
 /// Appends within this interval are treated as one.
 const APPEND_GROUPING: Duration = Duration::from_secs(1);
-/// The error of the clocks of producers and brokers that needs no excuse.
+/// The clock skew between producers and brokers that is tolerated without an exemption.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
-impl Check for RetentionTime {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for RetentionTime {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let now = cx.state.now;
         match *change {
@@ -679,7 +688,8 @@ impl Check for RetentionTime {
                 }
                 let appended = &mut self.appended[index];
                 let end = batch.next_offset();
-                // What an earlier leader had appended from here on is gone.
+                // Records that an earlier leader appended at or after this offset have been
+                // truncated.
                 while appended.pop_back_if(|(last, ..)| *last > batch.base_offset).is_some() {}
                 match appended.back_mut() {
                     Some((last, since, _)) if now.duration_since(*since) < APPEND_GROUPING => {
@@ -702,11 +712,17 @@ impl Check for RetentionTime {
                     newest = newest.max(Some(created));
                 }
                 let topic = &kafka.partition(at.partition).name.topic;
-                let leads = kafka.replica(at).is_some_and(|it| it.role == ReplicaRole::Leading);
+                let leads =
+                    kafka.replica(at).is_some_and(|replica| replica.role == ReplicaRole::Leading);
                 cx.mark_evaluated_if(leads && newest.is_some() && kafka.retention(topic).is_some());
-                // The age of a record is the broker's time minus its producer's.
-                let clocks =
-                    || kafka.clients.iter().map(|it| it.node).chain([kafka.broker(at.broker).node]);
+                // A record's age is the broker's clock minus the producer's timestamp.
+                let clocks = || {
+                    kafka
+                        .clients
+                        .iter()
+                        .map(|client| client.node)
+                        .chain([kafka.broker(at.broker).node])
+                };
                 if leads
                     && let Some(age) = newest.map(|since| now.duration_since(since))
                     && let Some(retention) = kafka.retention(topic)
@@ -716,8 +732,8 @@ impl Check for RetentionTime {
                     let who = kafka.describe_replica(at);
                     let message = message!(
                         "early-retention",
-                        "{who} deletes records before {to} after {age}, but retention.ms is \
-                             {retention}"
+                        "{who} deletes the records before offset {to} when they are only {age} \
+                         old, but retention.ms is {retention}"
                     );
                     let early = retention.saturating_sub(age + APPEND_GROUPING);
                     let clocks: Vec<_> = clocks().collect();
@@ -730,8 +746,8 @@ impl Check for RetentionTime {
     }
 }
 
-/// Whether a broker may still act on the previous config of a topic.
-fn skips_new_config(at: ReplicaKey, cx: &mut CheckContext<'_>) -> bool {
+/// Returns `true`, and records a skip, if a broker may still be using the topic's previous config.
+fn skips_new_config(at: ReplicaKey, cx: &mut InvariantContext<'_>) -> bool {
     let kafka = &cx.state.kafka;
     let name = &kafka.partition(at.partition).name;
     cx.skips(name, &[(!kafka.knows_topic_config(at.broker, &name.topic), SkipReason::NewConfig)])

@@ -1,4 +1,4 @@
-//! The decisions of the controller: there is only one at a time, it has the highest epoch, and its
+//! Controller invariants: there is only one controller at a time, it has the highest epoch, and its
 //! replica assignments are correct.
 use std::sync::Arc;
 
@@ -14,15 +14,15 @@ use locales::{Message, Phrase, message, phrase};
 use machine::{Duration, SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, declare_check};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 
-declare_check! {
-    /// All requests of one controller epoch come from the same broker, and brokers only accept
-    /// requests from that broker.
+declare_invariant! {
+    /// All control requests in one controller epoch come from the same broker, and brokers accept
+    /// requests for that epoch only from that broker.
     ///
-    /// Two controllers with the same epoch cannot be distinguished and send contradicting requests.
-    /// To break it: let a new controller reuse the epoch of the previous one. `epoch-fencing`
-    /// checks that no broker accepts an older epoch than before.
+    /// Two controllers with the same epoch are indistinguishable and send conflicting requests.
+    /// Example bug: a new controller reuses its predecessor's epoch. `epoch-fencing` verifies that
+    /// no broker accepts an older epoch than it has already seen.
     OneControllerPerEpoch {
         name: "one-controller-per-epoch",
         rule: "Two controllers never share an epoch.",
@@ -35,8 +35,8 @@ pub struct OneControllerPerEpoch {
     senders: SortedMap<ControllerEpoch, BrokerKey>,
 }
 
-impl Check for OneControllerPerEpoch {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for OneControllerPerEpoch {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let broker = |key: BrokerKey| cx.state.kafka.broker(key);
         match change {
             StateChange::ControlSent { by, epoch, api, .. } => {
@@ -47,8 +47,8 @@ impl Check for OneControllerPerEpoch {
                     let first = &broker(first).name;
                     cx.fail(message!(
                         "two-controllers",
-                        "{who} sends {api} as controller of epoch {epoch}, as {first} did \
-                             before"
+                        "{who} sends {api} as the controller of epoch {epoch}, but {first} \
+                         already acted as controller in that epoch"
                     ));
                 }
             }
@@ -68,39 +68,45 @@ impl Check for OneControllerPerEpoch {
     }
 }
 
-declare_check! {
-    /// A new controller increments `/controller_epoch` in the transaction that creates
-    /// `/controller`, and no write of an older controller succeeds.
+declare_invariant! {
+    /// A new controller increments `/controller_epoch` in the same transaction that creates
+    /// `/controller`, after which no write from an older controller succeeds.
     ///
-    /// A controller that was paused while it was replaced still has pending writes when it resumes.
-    /// Only the epoch check rejects them (KAFKA-6082). To break it: write without checking the
-    /// epoch.
+    /// A controller that is replaced while it is paused still has pending writes when it resumes.
+    /// Only the epoch check rejects them (KAFKA-6082). Example bug: the controller writes without
+    /// checking the epoch.
     ///
-    /// It must also resign, at the latest when it has been connected to ZooKeeper for a failover.
+    /// A replaced controller must also resign, at the latest once it has been connected to
+    /// ZooKeeper for the failover time (the session timeout, two ZooKeeper ticks and 5 s).
     ControllerEpochs {
         name: "newest-controller-decides",
-        rule: "Each new controller gets a new epoch, and only the newest one decides.",
+        rule: "Each new controller gets a new epoch, and only the newest controller changes \
+             metadata.",
         subscription: Kafka(PartitionStateChanged { .. } | ControllerChanged(_)),
-        suspended_by: [Disturbed, LostMetadata],
+        exempt_during: [Faulted, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct ControllerEpochs;
 
-impl Check for ControllerEpochs {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for ControllerEpochs {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         for (index, broker) in kafka.brokers.iter().enumerate() {
-            let replaced = broker.controller_epoch.filter(|it| *it < kafka.controller_epoch());
+            let replaced =
+                broker.controller_epoch.filter(|epoch| *epoch < kafka.controller_epoch());
             let Some(epoch) = replaced else { continue };
             if broker.zk_connected_at.is_none() {
                 continue;
             }
             let who = &broker.name;
             let limit = kafka.limits.max_failover_time();
-            let stable = cx.stability.stable_for(broker.node, state).is_some_and(|it| it > limit);
+            let stable = cx
+                .stability
+                .stable_for(broker.node, state)
+                .is_some_and(|duration| duration > limit);
             if cx.has_exceeded((index, 0), who, limit, stable) {
                 cx.fail(message!(
                     "stale-controller-acts",
@@ -110,23 +116,24 @@ impl Check for ControllerEpochs {
         }
     }
 
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated_if(matches!(change, StateChange::ControllerChanged(_)));
         match change {
             StateChange::ControllerChanged(ControllerChange { elected, epoch }) => match epoch {
-                // The operator raises it in a rollback.
+                // The operator increases the controller epoch during a rollback.
                 Some((Some(was), now))
                     if was < now && elected.is_none() && cx.state.kafka.migration.is_some() => {}
                 Some((Some(was), now)) if *now != ControllerEpoch(was.0.saturating_add(1)) => {
                     cx.fail(message!(
                         "controller-epoch-jump",
-                        "/controller_epoch goes from {was} to {now}"
+                        "/controller_epoch does not increase by exactly one (before: {was}, \
+                         after: {now})"
                     ));
                 }
                 Some((Some(_), now)) if elected.is_none() => {
                     cx.fail(message!(
                         "controller-epoch-without-controller",
-                        "/controller_epoch goes to {now} without a new /controller"
+                        "/controller_epoch changes to {now} without a new /controller znode"
                     ));
                 }
                 Some(_) => {}
@@ -143,12 +150,14 @@ impl Check for ControllerEpochs {
                 let kafka = &cx.state.kafka;
                 let epoch = now.controller_epoch;
                 let newest = kafka.controller_epoch();
-                // A new KRaft leader also commits what its predecessor has left uncommitted.
+                // A new KRaft leader also commits the records that its predecessor left
+                // uncommitted.
                 if elects && epoch < newest && kafka.metadata_owner() == MetadataOwner::ZooKeeper {
                     let name = &kafka.partition(*partition).name;
                     cx.fail(message!(
                         "stale-controller-writes",
-                        "a controller of epoch {epoch} changes {name} in epoch {newest}"
+                        "a controller with epoch {epoch} changes {name}, although the current \
+                         controller epoch is {newest}"
                     ));
                 }
             }
@@ -157,18 +166,19 @@ impl Check for ControllerEpochs {
     }
 }
 
-declare_check! {
-    /// The replicas of a new topic are on different brokers and assigned by Kafka's algorithm:
-    /// round robin from a random broker, with a shift for the second replicas, and across racks.
+declare_invariant! {
+    /// The replicas of a new partition are on different brokers and follow Kafka's placement
+    /// algorithm: round robin from a random broker, with a shift for the follower replicas, and
+    /// spread across racks.
     ///
-    /// A broker with more replicas than others becomes a bottleneck, and its loss affects more
-    /// partitions. To break it: start every partition at the same broker.
+    /// A broker with more replicas than the others becomes a bottleneck, and its failure affects
+    /// more partitions. Example bug: every partition's assignment starts at the same broker.
     ///
-    /// Explicit assignments are not checked. All brokers that were registered within the last half
-    /// minute are considered, because the assignment may be based on a slightly older list.
+    /// Manual assignments are not evaluated. An assignment is compared with every list of
+    /// registered brokers from the last 30 s, because it may be based on a slightly stale list.
     ReplicaDistribution {
         name: "replica-placement",
-        rule: "The replicas of a new topic are distributed evenly over the brokers.",
+        rule: "The replicas of a new topic are distributed evenly across the brokers.",
         subscription: Kafka(AssignmentChanged { .. }),
     }
 }
@@ -179,8 +189,8 @@ pub struct ReplicaDistribution;
 /// The maximum age of the broker list on which an assignment is based.
 const METADATA_AGE_MAX: Duration = Duration::from_secs(30);
 
-impl Check for ReplicaDistribution {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ReplicaDistribution {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::AssignmentChanged { topic, was, now } = change {
             cx.mark_evaluated();
             cx.fail(wrong_assignment(topic, was, now, cx.state));
@@ -199,7 +209,7 @@ fn wrong_assignment(
         if replicas.is_empty() || distinct.len() != replicas.len() {
             return Some(message!(
                 "invalid-assignment",
-                "{topic}-{number} is assigned to {replicas}",
+                "the replica list of {topic}-{number} is empty or contains duplicates: {replicas}",
                 replicas = format!("{replicas:?}")
             ));
         }
@@ -217,19 +227,23 @@ fn wrong_assignment(
     (!round_robin).then(|| {
         message!(
             "assignment-not-round-robin",
-            "{topic} is assigned to {replicas}",
-            replicas = format!("{:?}", now.values().collect::<Vec<_>>())
+            "{topic} has the assignment {replicas}, which is not round robin",
+            replicas = format!(
+                "{:?}",
+                Vec::from_iter(now.values().map(|ids| Vec::from_iter(ids.iter().map(|id| id.0))))
+            )
         )
     })
 }
 
 /// KRaft shuffles the brokers after each round (`StripedReplicaPlacer`), so only the result can be
-/// judged: a partition is in as many racks as possible, and without racks, no broker is the
-/// preferred leader of more than its share.
+/// verified: each partition spans as many racks as possible and, if there are no racks, no broker
+/// is the preferred leader of more than its share of partitions.
 fn uneven_stripes(topic: &str, assignment: &Assignment, kafka: &KafkaState) -> Option<Message> {
     let rack = |id: &BrokerId| kafka.metadata.brokers.get(id).map(|broker| &broker.rack);
     let racks = |ids: &[BrokerId]| ids.iter().map(rack).collect::<SortedSet<_>>().len();
-    let active: SortedSet<_> = assignment.keys().flat_map(|it| kafka.isr(topic, *it)).collect();
+    let active: SortedSet<_> =
+        assignment.keys().flat_map(|number| kafka.isr(topic, *number)).collect();
     let has_racks = kafka.metadata.brokers.values().any(|broker| broker.rack.is_some());
     let share = assignment.len().div_ceil(active.len().max(1));
     let leads = |id: &BrokerId| assignment.values().filter(|replicas| replicas[0] == *id).count();
@@ -244,9 +258,9 @@ fn uneven_stripes(topic: &str, assignment: &Assignment, kafka: &KafkaState) -> O
     })
 }
 
-/// Whether any start index and shift result in this assignment (`AdminUtils`). If all brokers have
-/// a rack, the brokers are in the order in which the racks take turns, and no rack gets a second
-/// replica of a partition before every rack has one (KIP-36).
+/// Returns `true` if some start index and shift produce this assignment (`AdminUtils`). If all
+/// brokers have a rack, the broker list alternates between racks, and no rack gets a second replica
+/// of a partition until every rack has one (KIP-36).
 fn is_round_robin(brokers: &[RackedBroker], assignment: &Assignment) -> bool {
     let has_racks = brokers.iter().all(|(_, rack)| rack.is_some());
     let mut by_rack: SortedMap<Option<&str>, Vec<BrokerId>> = SortedMap::new();
@@ -279,12 +293,13 @@ fn is_round_robin(brokers: &[RackedBroker], assignment: &Assignment) -> bool {
     (0..n).any(|start| (0..n).any(|shift| is_from(start, shift)))
 }
 
-declare_check! {
-    /// The number of partitions of a topic never decreases, and existing partitions keep their
-    /// replicas unless they are reassigned. Then they get the requested ones, in that order.
+declare_invariant! {
+    /// A topic's partition count never decreases, and existing partitions keep their replicas
+    /// unless they are reassigned. A reassigned partition gets the requested replicas in the
+    /// requested order.
     ///
-    /// Keys are mapped to partitions by number, and existing records are not moved. To break it:
-    /// replace the whole assignment when partitions are added.
+    /// Keys are mapped to partitions by partition number, and existing records are not moved.
+    /// Example bug: adding partitions replaces the topic's entire assignment.
     PartitionGrowth {
         name: "partitions-keep-replicas",
         rule: "Topics never lose partitions, and partitions keep their replicas.",
@@ -298,8 +313,8 @@ pub struct PartitionGrowth {
     targets: SortedMap<TopicPartition, Vec<Arc<[BrokerId]>>>,
 }
 
-impl Check for PartitionGrowth {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for PartitionGrowth {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::ReassignmentStarted { at, target, .. } = change {
             let name = cx.state.kafka.partition(*at).name.clone();
             self.targets.entry(name).or_default().push(target.clone());
@@ -334,35 +349,40 @@ impl Check for PartitionGrowth {
             let [old, new] = [old, new].map(|ids| BrokerIds(ids));
             cx.fail_with(
                 anomaly(),
-                message!("assignment-changed", "{topic}-{number} moves from {old} to {new}"),
+                message!(
+                    "assignment-changed",
+                    "the replicas of {topic}-{number} change from {old} to {new}, although no \
+                     reassignment requested this"
+                ),
             );
         }
     }
 }
 
-declare_check! {
-    /// Otherwise consumers of a new topic with the same name would receive old records. To break
-    /// it: ignore a broker that was down while the topic was deleted.
+declare_invariant! {
+    /// Otherwise consumers of a new topic with the same name would receive old records. Example
+    /// bug: the deletion ignores a broker that was down at the time.
     ///
-    /// On KRaft nobody waits for the brokers. Each must have deleted its replicas when it has been
-    /// healthy for a failover and one request timeout.
+    /// In KRaft mode, the controller does not wait for the brokers. Each broker must have deleted
+    /// its replicas once it has been healthy for the failover time (the session timeout, two
+    /// ZooKeeper ticks and 5 s) plus one request timeout.
     TopicDeletion {
         name: "topic-stays-deleted",
-        rule: "A deleted topic leaves nothing behind and does not come back.",
+        rule: "A deleted topic leaves no data behind and never reappears.",
         subscription: Kafka(ReplicaOpened(..) | RoleChanged(..) | TopicDeletionCompleted(_)),
-        suspended_by: [Disturbed, LostMetadata],
+        exempt_during: [Faulted, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct TopicDeletion;
 
-impl Check for TopicDeletion {
-    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for TopicDeletion {
+    fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated_if(cx.state.kafka.topics.values().any(|topic| topic.deletions > 0));
     }
 
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         let limit = kafka.limits.max_failover_time() + kafka.limits.socket_timeout;
@@ -382,7 +402,7 @@ impl Check for TopicDeletion {
         }
     }
 
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
             _ if kafka.metadata_owner() == MetadataOwner::KRaft => {}
@@ -418,10 +438,11 @@ fn deleted_topic<'a>(topic: &str, kafka: &'a KafkaState) -> Option<&'a ObservedT
     kafka.topics.get(topic).filter(|topic| topic.deletions > 0 && !topic.exists)
 }
 
-/// A deletion does not reach a broker that has missed an earlier move of its replica (KIP-550).
+/// Returns `true` if the broker was assigned the partition when its topic was deleted. A deletion
+/// does not reach a broker that missed an earlier reassignment of its replica (KIP-550).
 fn was_assigned(name: &TopicPartition, broker: BrokerId, kafka: &KafkaState) -> bool {
     let replicas =
-        kafka.topics.get(&name.topic).map(|it| it.deleted_assignment.get(&name.partition));
+        kafka.topics.get(&name.topic).map(|topic| topic.deleted_assignment.get(&name.partition));
     replicas.flatten().is_some_and(|replicas| replicas.contains(&broker))
 }
 
@@ -432,10 +453,11 @@ fn leftovers(topic: &Arc<str>, kafka: &KafkaState) -> Option<Message> {
             "{topic} is deleted, but /config/topics/{topic} still exists"
         ));
     }
-    let partitions = kafka.partitions.iter().filter(|one| one.name.topic == *topic);
-    let mut replicas = partitions.flat_map(|one| {
-        let existing = kafka.brokers.iter().zip(&one.replicas).filter(|(_, it)| it.exists);
-        existing.filter(|(broker, _)| was_assigned(&one.name, broker.id, kafka))
+    let partitions = kafka.partitions.iter().filter(|partition| partition.name.topic == *topic);
+    let mut replicas = partitions.flat_map(|partition| {
+        let existing =
+            kafka.brokers.iter().zip(&partition.replicas).filter(|(_, replica)| replica.exists);
+        existing.filter(|(broker, _)| was_assigned(&partition.name, broker.id, kafka))
     });
     let name = &replicas.next()?.0.name;
     Some(message!(
@@ -453,9 +475,9 @@ fn reappears(at: ReplicaKey, what: Phrase, kafka: &KafkaState) -> Option<Message
         .then(|| message!("deleted-topic-reappears", "{who} {@what} {name}, which was deleted"))
 }
 
-declare_check! {
-    /// Otherwise moving a partition leaves fewer copies of its records, or none. To break it: do
-    /// not wait for the ISR.
+declare_invariant! {
+    /// Otherwise moving a partition leaves its records on fewer replicas, or on none. Example bug:
+    /// the reassignment completes without waiting for the new replicas to join the ISR.
     ReassignmentOrder {
         name: "reassignment-keeps-old-replicas",
         rule: "A reassignment keeps the old replicas until the new ones are in sync.",
@@ -470,12 +492,12 @@ declare_check! {
 
 #[derive(Default)]
 pub struct ReassignmentOrder {
-    /// Reassignments with those new replicas that have not been in the ISR yet.
+    /// Ongoing reassignments, each with the new replicas that have not joined the ISR yet.
     waiting: SortedMap<PartitionKey, Reassignment>,
 }
 
-impl Check for ReassignmentOrder {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ReassignmentOrder {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::ReassignmentStarted { at, change, .. } = change {
             self.waiting.insert(*at, Reassignment::clone(change));
         }
@@ -494,7 +516,8 @@ impl Check for ReassignmentOrder {
             let partition = cx.state.kafka.partition(*key);
             let Some(state) = &partition.state else { return false };
             adding.retain(|id| !state.isr.contains(id));
-            // It may not be stored yet, or be replaced by one that is complete at once.
+            // The reassignment may not be stored yet, or may have been replaced by one that
+            // completes immediately.
             let Some(new) = adding.iter().find(|id| partition.assigned_replicas.contains(id))
             else {
                 return !adding.is_empty();

@@ -1,22 +1,22 @@
-//! How a leader treats its followers: which it throttles, and to which it sends consumers.
+//! Invariants on which followers a leader throttles and which it selects as read replicas.
 
 use history::kafka::{KafkaState, ReplicaKey, StateChange};
 use kafka_wire::id::BrokerId;
 use locales::message;
 
-use crate::check::{Check, CheckContext, declare_check};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 
-/// Whether a follower is in the ISR that the leader `at` knows to be stored.
+/// Whether a follower is in the stored ISR, as known to the leader `at`.
 fn is_in_sync(follower: BrokerId, at: ReplicaKey, kafka: &KafkaState) -> Option<bool> {
     Some(kafka.replica(at)?.isr.as_deref()?.contains(&follower))
 }
 
-declare_check! {
-    /// A replication throttle holds back only followers that are out of sync (KIP-73,
+declare_invariant! {
+    /// A replication throttle applies only to followers that are out of sync (KIP-73,
     /// `ReplicaManager.shouldLeaderThrottle`).
     ///
-    /// Otherwise a reassignment delays every record with acks=all. To break it: throttle all
-    /// followers of a listed partition.
+    /// Otherwise a reassignment delays every acks=all write. Example bug: the leader throttles all
+    /// followers of a partition in the throttled replica list.
     ThrottledFollowers {
         name: "throttle-spares-isr",
         rule: "A leader throttles only followers that are not in its ISR.",
@@ -27,8 +27,8 @@ declare_check! {
 #[derive(Default)]
 pub struct ThrottledFollowers;
 
-impl Check for ThrottledFollowers {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ThrottledFollowers {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::FollowerThrottled { at, follower } = *change else { return };
         let Some(is_in_sync) = is_in_sync(follower, at, &cx.state.kafka) else { return };
         cx.mark_evaluated();
@@ -42,14 +42,16 @@ impl Check for ThrottledFollowers {
     }
 }
 
-declare_check! {
-    /// A leader sends a consumer only to a follower that is in sync (KIP-392, KAFKA-14372).
+declare_invariant! {
+    /// A leader selects a follower as a consumer's preferred read replica only if the follower is
+    /// in sync (KIP-392, KAFKA-14372).
     ///
-    /// The consumer stays there for `metadata.max.age.ms`, and gets no new records from a follower
-    /// that does not replicate. To break it: choose by the rack alone.
+    /// The consumer keeps using that replica for `metadata.max.age.ms`, and receives no new records
+    /// from a follower that is not replicating. Example bug: the leader selects the replica by rack
+    /// alone.
     ReadReplicas {
         name: "read-replica-in-sync",
-        rule: "Consumers are sent only to followers that are in sync.",
+        rule: "Consumers are redirected only to in-sync followers.",
         subscription: Kafka(ReadReplicaSelected { .. }),
     }
 }
@@ -57,8 +59,8 @@ declare_check! {
 #[derive(Default)]
 pub struct ReadReplicas;
 
-impl Check for ReadReplicas {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ReadReplicas {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::ReadReplicaSelected { at, follower } = *change else { return };
         let Some(is_in_sync) = is_in_sync(follower, at, &cx.state.kafka) else { return };
         cx.mark_evaluated();

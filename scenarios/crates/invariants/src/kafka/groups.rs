@@ -1,5 +1,5 @@
-//! Guarantees to consumer groups, and the rules for `__consumer_offsets`. The checks of replication
-//! and storage apply to that topic as to any other.
+//! Guarantees to consumer groups, and invariants for `__consumer_offsets`. The replication and
+//! storage invariants apply to that topic as they do to any other.
 
 use std::sync::Arc;
 
@@ -12,43 +12,50 @@ use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use report::run::Symptom;
 
-use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::skip::SkipReason;
 
-/// The partition that stores a group, unless an operator has deleted it or lets retention do so.
-pub fn durable_partition<'a>(group: &str, cx: &CheckContext<'a>) -> Option<&'a ObservedPartition> {
+/// Returns the `__consumer_offsets` partition that stores a group, unless an operator has deleted
+/// the topic or made it subject to retention.
+pub fn durable_partition<'a>(
+    group: &str,
+    cx: &InvariantContext<'a>,
+) -> Option<&'a ObservedPartition> {
     let kafka = &cx.state.kafka;
     kafka.offsets_partition(group).filter(|_| kafka.are_offsets_durable())
 }
 
-declare_check! {
-    /// The coordinator has all acknowledged commits, when it loads a group and when it answers
-    /// OffsetFetch. In each generation a partition belongs to one member, which keeps it also if it
-    /// is static and restarts (KIP-345).
+declare_invariant! {
+    /// The coordinator has all acknowledged offset commits, both when it loads a group and when it
+    /// responds to OffsetFetch. In each generation, a partition is assigned to one member. A static
+    /// member keeps its partitions across a restart (KIP-345).
     ///
-    /// Otherwise records are processed twice. To break it: load the first commit instead of the
-    /// last, or let the ranges of the members overlap.
+    /// Otherwise records are processed twice. Example bugs: the coordinator loads the first commit
+    /// instead of the last; the members' partition ranges overlap.
     GroupProgress {
         name: "group-commits-and-owners",
-        rule: "A group keeps its commits, and a partition has one owner per generation.",
+        rule: "A group keeps its committed offsets, and each partition has one owner per \
+             generation.",
         subscription: Kafka(
             GroupChanged { .. } | GroupsLoaded { .. } | Assigned { .. } | Revoked { .. }
         ),
         exemptions: [CorruptDisk, LostRecords],
-        suspended_by: [OffsetsNotDurable, LostMetadata],
+        exempt_during: [OffsetsNotDurable, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct GroupProgress {
-    /// By group and partition.
+    /// Committed offset bounds, keyed by group and partition.
     commits: SortedMap<(Arc<str>, TopicPartition), CommitBounds>,
-    /// Each with the start of its process.
+    /// The owner of each partition and its process start time, keyed by group, generation and
+    /// partition.
     owners: SortedMap<(Arc<str>, i32, PartitionKey), (ClientKey, Instant)>,
 }
 
-/// A group may commit a lower offset than before, and that commit may survive unacknowledged.
+/// The bounds on a committed offset. A group may commit a lower offset than before, and that commit
+/// may survive even if it is never acknowledged.
 #[derive(Default)]
 struct CommitBounds {
     last_accepted: Offset,
@@ -56,13 +63,14 @@ struct CommitBounds {
     lowest: Option<Offset>,
 }
 
-impl Check for GroupProgress {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for GroupProgress {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
             StateChange::GroupChanged { by, group, event } => {
                 let partition = kafka.offsets_partition(group);
-                let is_current = partition.is_some_and(|it| it.confirmed_leader == Some(*by));
+                let is_current =
+                    partition.is_some_and(|partition| partition.confirmed_leader == Some(*by));
                 self.apply(group, event, is_current);
                 if let GroupEvent::OffsetFetched(name, found) = &**event
                     && let Some(bounds) = self.commits.get(&(group.clone(), name.clone()))
@@ -81,14 +89,19 @@ impl Check for GroupProgress {
             StateChange::GroupsLoaded { at, groups } => {
                 let loaded = kafka.partition(at.partition);
                 for ((group, name), bounds) in &self.commits {
-                    let offsets =
-                        groups.iter().filter(|it| it.id == *group).flat_map(|it| &it.offsets);
-                    let found =
-                        offsets.filter(|(it, _)| it == name).map(|(_, offset)| *offset).next();
+                    let offsets = groups
+                        .iter()
+                        .filter(|state| state.id == *group)
+                        .flat_map(|state| &state.offsets);
+                    let found = offsets
+                        .filter(|(stored, _)| stored == name)
+                        .map(|(_, offset)| *offset)
+                        .next();
                     if let Some(lowest) = bounds.lowest
                         && found < bounds.lowest
                         && loaded.confirmed_leader == Some(at.broker)
-                        && durable_partition(group, cx).is_some_and(|it| it.name == loaded.name)
+                        && durable_partition(group, cx)
+                            .is_some_and(|stored| stored.name == loaded.name)
                     {
                         let who = &kafka.broker(at.broker).name;
                         let found =
@@ -116,8 +129,9 @@ impl Check for GroupProgress {
                 for ((id, of, partition), (owner, started_at)) in &self.owners {
                     let other = &kafka.client(*owner).name;
                     let name = &kafka.partition(*partition).name;
-                    // After a loss, a coordinator uses generations again.
-                    let stored = Subject::group(group, kafka).and_then(|it| it.partition());
+                    // After data loss, a coordinator reuses generation numbers.
+                    let stored =
+                        Subject::group(group, kafka).and_then(|subject| subject.partition());
                     let since = *started_at;
                     let state = stored.map(|partition| Subject::Log { partition, since });
                     match (owner == client, partitions.contains(partition)) {
@@ -130,8 +144,8 @@ impl Check for GroupProgress {
                             );
                             cx.report(Detection::new(message).about(state));
                         }
-                        // A new process is a new member. It gets the epoch of the last assignment
-                        // until `group.consumer.assignment.interval.ms` has passed.
+                        // A restarted process is a new member. It receives the epoch of the last
+                        // assignment until `group.consumer.assignment.interval.ms` has elapsed.
                         (true, false)
                             if (member.has_consumer_protocol || !member.is_static)
                                 && *started_at != member.started_at => {}
@@ -159,8 +173,8 @@ impl Check for GroupProgress {
 }
 
 impl GroupProgress {
-    /// The late acknowledgement of a coordinator that was replaced says nothing about the latest
-    /// commit.
+    /// Updates the commit bounds. A late acknowledgement from a replaced coordinator is ignored,
+    /// because it says nothing about the latest commit.
     fn apply(&mut self, group: &Arc<str>, event: &GroupEvent, is_current: bool) {
         match event {
             GroupEvent::CommitAccepted { offsets, .. } => {
@@ -187,19 +201,22 @@ impl GroupProgress {
     }
 }
 
-declare_check! {
-    /// The generations of a group increase, and members of older ones cannot commit.
+declare_invariant! {
+    /// A group's generation only increases, and a member of an older generation cannot commit
+    /// offsets.
     ///
-    /// A member that was paused would overwrite the offsets of its successor. To break it: ignore
-    /// the generation of a commit, or forget it when the coordinator changes.
+    /// Otherwise a member that was paused could overwrite its successor's offsets. Example bugs:
+    /// the coordinator ignores the generation in a commit; the generation is lost when the
+    /// coordinator changes.
     ///
-    /// Only stored generations count: a new coordinator repeats one that its predecessor had begun.
+    /// Only persisted generations count, because a new coordinator reuses a generation that its
+    /// predecessor started but did not persist.
     GenerationFencing {
         name: "group-generations",
-        rule: "Generations increase, and members of older ones cannot commit.",
+        rule: "Group generations increase, and members of older generations cannot commit.",
         subscription: Kafka(GroupChanged { .. }),
         exemptions: [CorruptDisk, LostRecords],
-        suspended_by: [OffsetsNotDurable, LostMetadata],
+        exempt_during: [OffsetsNotDurable, LostMetadata],
     }
 }
 
@@ -208,14 +225,14 @@ pub struct GenerationFencing {
     stored: SortedMap<Arc<str>, i32>,
 }
 
-impl Check for GenerationFencing {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for GenerationFencing {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::GroupChanged { by, group, event } = change else { return };
         let kafka = &cx.state.kafka;
         let who = &kafka.broker(*by).name;
         let stored = self.stored.entry(group.clone()).or_default();
-        let is_current =
-            durable_partition(group, cx).is_some_and(|it| it.confirmed_leader == Some(*by));
+        let is_current = durable_partition(group, cx)
+            .is_some_and(|partition| partition.confirmed_leader == Some(*by));
         cx.mark_evaluated_if(is_current && *stored > 0);
         match **event {
             GroupEvent::Removed => *stored = 0,
@@ -224,14 +241,14 @@ impl Check for GenerationFencing {
             GroupEvent::GenerationStarted { generation, .. } if generation <= *stored => {
                 cx.fail(message!(
                     "generation-reused",
-                    "{who} starts generation {generation} of {group} after {stored}"
+                    "{who} starts generation {generation} of {group} after generation {stored}"
                 ));
             }
             GroupEvent::CommitAccepted { generation, .. } if (0..*stored).contains(&generation) => {
                 cx.fail(message!(
                     "stale-commit-accepted",
-                    "{who} accepts a commit from generation {generation} of {group} in \
-                         generation {stored}"
+                    "{who} accepts an offset commit from generation {generation}, although group \
+                     {group} is in generation {stored}"
                 ));
             }
             _ => {}
@@ -239,39 +256,43 @@ impl Check for GenerationFencing {
     }
 }
 
-declare_check! {
-    /// A broker coordinates a group only while it regards itself as the leader of the group's
-    /// partition.
+declare_invariant! {
+    /// A broker coordinates a group only while it considers itself the leader of the group's
+    /// `__consumer_offsets` partition.
     ///
-    /// Two coordinators would split the group. To break it: keep the groups as a follower.
+    /// Two coordinators would split the group. Example bug: a broker keeps its groups loaded after
+    /// it becomes a follower.
     CoordinatorLeads {
         name: "one-group-coordinator",
-        rule: "Only the leader of a group's offsets partition coordinates it.",
+        rule: "Only the leader of a group's offsets partition acts as its coordinator.",
         subscription: Kafka(GroupChanged { .. } | RoleChanged(..) | ControlApplied(_)),
     }
 }
 
 #[derive(Default)]
 pub struct CoordinatorLeads {
-    /// At this moment, a coordinator may not have heard of the change yet.
+    /// The time of the last role change. A coordinator might not have been notified of it yet at
+    /// that instant.
     roles_changed_at: Instant,
 }
 
-impl Check for CoordinatorLeads {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for CoordinatorLeads {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let now = cx.state.now;
         match change {
             StateChange::RoleChanged(..) | StateChange::ControlApplied(_) => {
                 self.roles_changed_at = now
             }
-            // What it has stored as the leader can be acknowledged later.
+            // A commit that the broker stored as leader may be acknowledged after it loses
+            // leadership.
             StateChange::GroupChanged { event, .. }
                 if matches!(**event, GroupEvent::CommitAcknowledged(..)) => {}
             StateChange::GroupChanged { by, group, .. } if now > self.roles_changed_at => {
                 let Some(partition) = kafka.offsets_partition(group) else { return };
                 cx.mark_evaluated();
-                if partition.replica(*by).is_none_or(|it| it.role != ReplicaRole::Leading) {
+                if partition.replica(*by).is_none_or(|replica| replica.role != ReplicaRole::Leading)
+                {
                     let who = &kafka.broker(*by).name;
                     let name = &partition.name;
                     cx.fail(message!(
@@ -285,16 +306,16 @@ impl Check for CoordinatorLeads {
     }
 }
 
-declare_check! {
-    /// The offsets of a group do not expire while it has members, nor until
-    /// `offsets.retention.minutes` after the last one has gone (KIP-211). In scenarios, a group
-    /// always reads the same topic.
+declare_invariant! {
+    /// A group's offsets are retained while the group has members, and for
+    /// `offsets.retention.minutes` after the last member leaves (KIP-211). This applies to all of
+    /// the group's offsets, because a simulated group always consumes the same topic.
     ///
-    /// A consumer that rarely commits would start over after the next rebalance (KAFKA-4682). To
-    /// break it: count the retention from the commit.
+    /// Otherwise a consumer that rarely commits would lose its position at the next rebalance
+    /// (KAFKA-4682). Example bug: retention is measured from the commit time.
     OffsetRetention {
         name: "active-offsets-expired",
-        rule: "The offsets of a group with members do not expire.",
+        rule: "A group's offsets do not expire while it has members.",
         subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. }),
         exemptions: [ClockMoved],
     }
@@ -302,23 +323,25 @@ declare_check! {
 
 #[derive(Default)]
 pub struct OffsetRetention {
-    /// As each coordinator knows them.
+    /// The member count of each group, as known to each coordinator.
     members: SortedMap<(BrokerKey, Arc<str>), u32>,
-    /// When a coordinator has last changed their number, unless it has loaded the group since.
+    /// When each coordinator last changed a group's member count, unless it has reloaded the group
+    /// since.
     changed_at: SortedMap<(BrokerKey, Arc<str>), Instant>,
 }
 
 const TIMESTAMP_PRECISION: Duration = Duration::from_millis(1);
 
-impl Check for OffsetRetention {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for OffsetRetention {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::GroupsLoaded { at, groups } = change {
             let loaded = &cx.state.kafka.partition(at.partition).name;
             self.members.retain(|(on, group), _| {
                 let stored_in = cx.state.kafka.offsets_partition(group);
                 *on != at.broker || stored_in.is_some_and(|partition| partition.name != *loaded)
             });
-            self.members.extend(groups.iter().map(|it| ((at.broker, it.id.clone()), it.members)));
+            self.members
+                .extend(groups.iter().map(|group| ((at.broker, group.id.clone()), group.members)));
             self.changed_at.retain(|(on, _), _| *on != at.broker);
         }
         let StateChange::GroupChanged { by, group, event } = change else { return };
@@ -332,13 +355,15 @@ impl Check for OffsetRetention {
                 *known = members;
                 self.changed_at.insert((*by, group.clone()), cx.state.now);
             }
-            // Such a group counts the retention from each commit, which
-            // `group-offsets-as-committed` judges (`ConsumerGroup.offsetExpirationCondition`).
+            // For a consumer protocol group, retention is measured from each commit
+            // (`ConsumerGroup.offsetExpirationCondition`). `group-offsets-as-committed` verifies
+            // that.
             GroupEvent::EpochBumped { members, .. } => {
                 *known = members;
                 self.changed_at.remove(&(*by, group.clone()));
             }
-            // Offsets that a transaction commits later belong to a new group without a history.
+            // Offsets that a transaction commits later belong to a new group, which has had no
+            // members.
             GroupEvent::Removed => _ = self.changed_at.remove(&(*by, group.clone())),
             GroupEvent::OffsetsRemoved { have_expired: true, .. } if *known > 0 => {
                 cx.fail(message!(
@@ -367,37 +392,39 @@ impl Check for OffsetRetention {
     }
 }
 
-declare_check! {
-    /// A member is removed for its silence only `session.timeout.ms` after its last heartbeat, by
-    /// the coordinator's clock, and then the group rebalances
+declare_invariant! {
+    /// A member that stops sending heartbeats is removed no earlier than `session.timeout.ms` after
+    /// its last heartbeat, measured by the coordinator's clock. The group then rebalances
     /// (`GroupCoordinator.onExpireHeartbeat`).
     ///
-    /// To break it: shorten the session, or leave the partitions of the member without a consumer.
+    /// Example bugs: the session expires early; the removed member's partitions are left without a
+    /// consumer.
     MemberSessions {
         name: "member-session",
-        rule: "A silent member is removed only after its session, and with a rebalance.",
+        rule: "An unresponsive member is removed only after its session timeout, and the group \
+             rebalances.",
         subscription: Kafka(GroupChanged { .. }),
     }
 }
 
 #[derive(Default)]
 pub struct MemberSessions {
-    /// By group: the shortest session that a member has asked for.
+    /// The shortest session timeout that any member of each group has requested.
     timeouts: SortedMap<Arc<str>, i32>,
     groups: SortedMap<(BrokerKey, Arc<str>), CoordinatedGroup>,
 }
 
 #[derive(Default)]
 struct CoordinatedGroup {
-    /// By member.
+    /// The time of each member's last heartbeat.
     last_heartbeats: SortedMap<Arc<str>, Instant>,
     is_rebalancing: bool,
     /// When a member was removed, if no rebalance has followed yet.
     unbalanced_since: Option<Instant>,
 }
 
-impl Check for MemberSessions {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for MemberSessions {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::GroupChanged { by, group, event } = change else { return };
         let broker = cx.state.kafka.broker(*by);
         let clock = cx.world.clock(broker.node).unwrap_or(cx.state.now);
@@ -427,8 +454,8 @@ impl Check for MemberSessions {
                 if silence < timeout {
                     cx.fail(message!(
                         "member-expired-early",
-                        "{who} removes {member} from {group} after {silence} instead of \
-                             {timeout}"
+                        "{who} removes {member} from {group} after {silence} without a \
+                         heartbeat, but the session timeout is {timeout}"
                     ));
                 }
             }
@@ -436,7 +463,7 @@ impl Check for MemberSessions {
         }
     }
 
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         for ((by, group), known) in &mut self.groups {
             if known.unbalanced_since.take_if(|since| *since < cx.state.now).is_some() {
                 let who = &cx.state.kafka.broker(*by).name;
@@ -449,17 +476,17 @@ impl Check for MemberSessions {
     }
 }
 
-declare_check! {
-    /// JoinGroup is answered when the next generation starts, or when the coordinator resigns
+declare_invariant! {
+    /// The coordinator responds to JoinGroup when the next generation starts or when it resigns
     /// (`GroupCoordinator.onCompleteJoin` and `onGroupUnloaded`).
     ///
-    /// Otherwise the member reads nothing for `max.poll.interval.ms`. To break it: drop the waiting
-    /// requests with their group.
+    /// Otherwise the member consumes nothing for `max.poll.interval.ms`. Example bug: the
+    /// coordinator discards pending requests when it unloads their group.
     JoinResponses {
         name: "join-group-answered",
-        rule: "JoinGroup is answered when the rebalance ends or the coordinator resigns.",
+        rule: "JoinGroup gets a response when the rebalance ends or the coordinator resigns.",
         subscription: Kafka(GroupChanged { .. } | JoinAnswered { .. }),
-        suspended_by: [Disturbed],
+        exempt_during: [Faulted],
     }
 }
 
@@ -476,11 +503,11 @@ struct WaitingJoin {
     has_generation: bool,
 }
 
-impl Check for JoinResponses {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for JoinResponses {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::JoinAnswered { by, request } = *change {
             cx.mark_evaluated();
-            self.waiting.retain(|it| (it.at, it.request) != (by, request));
+            self.waiting.retain(|join| (join.at, join.request) != (by, request));
         }
         let StateChange::GroupChanged { by, group, event } = change else { return };
         match **event {
@@ -500,13 +527,15 @@ impl Check for JoinResponses {
         }
     }
 
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         for WaitingJoin { at, incarnation, request, group, has_generation } in &self.waiting {
             let broker = kafka.broker(*at);
             let key = (at.index(), *request as usize);
-            let replica = kafka.offsets_partition(group).and_then(|it| it.replica(*at));
-            if (*has_generation || replica.is_none_or(|it| it.role != ReplicaRole::Leading))
+            let replica =
+                kafka.offsets_partition(group).and_then(|partition| partition.replica(*at));
+            if (*has_generation
+                || replica.is_none_or(|replica| replica.role != ReplicaRole::Leading))
                 && broker.incarnation == *incarnation
                 && cx.world.is_healthy(broker.node)
                 && cx.has_exceeded(key, group, Duration::from_secs(1), true)
@@ -514,26 +543,28 @@ impl Check for JoinResponses {
                 let who = &broker.name;
                 cx.fail(message!(
                     "join-without-response",
-                    "{who} has ended the rebalance of {group} without responding to JoinGroup"
+                    "{who} has ended the rebalance of group {group} without responding to JoinGroup"
                 ));
             }
         }
     }
 }
 
-declare_check! {
-    /// Every partition that all members of a generation know has a member, or the group rebalances
-    /// (`ConsumerCoordinator.rejoinNeededOrPending`). The time for that ends with the second
-    /// heartbeat of each member.
+declare_invariant! {
+    /// Every partition that is known to all members of a generation is assigned to a member, or the
+    /// group rebalances (`ConsumerCoordinator.rejoinNeededOrPending`). The rebalance must start by
+    /// each member's second heartbeat.
     ///
-    /// Otherwise nobody reads a partition that was added. To break it: assign only once.
+    /// Otherwise newly added partitions are never consumed. Example bug: the assignment is computed
+    /// only once.
     ///
-    /// A static member is skipped after a fault of its own: a leader that has restarted does not
-    /// watch for new partitions (KAFKA-13435), and since KIP-814 misses those that were added in
-    /// its absence. With the consumer protocol, the coordinator assigns the partitions instead.
+    /// A group is skipped after a fault on one of its static members: a restarted group leader does
+    /// not watch for new partitions (KAFKA-13435) and, since KIP-814, misses partitions that were
+    /// added while it was down. With the consumer protocol, the coordinator assigns the partitions
+    /// instead.
     AllPartitionsAssigned {
         name: "group-reads-all-partitions",
-        rule: "A group assigns every partition that its members know.",
+        rule: "A group assigns every partition that its members know about.",
         subscription: Kafka(
             GroupChanged { .. } | Assigned { .. } | PartitionsFound { .. } | HeartbeatAnswered(_)
         ),
@@ -542,7 +573,7 @@ declare_check! {
 
 #[derive(Default)]
 pub struct AllPartitionsAssigned {
-    /// The number of partitions that each client knows.
+    /// The number of partitions that each client knows about.
     found: SortedMap<ClientKey, u32>,
     /// The latest generation of each group.
     generations: SortedMap<Arc<str>, Generation>,
@@ -557,13 +588,14 @@ struct Generation {
 #[derive(Default)]
 struct AssignedMember {
     assigned: usize,
-    /// The number of partitions that it knew at its last heartbeat, and at the one before.
+    /// The number of partitions that the member knew about at its last heartbeat and at the
+    /// previous one.
     found_at_last: u32,
     found_before: u32,
 }
 
-impl Check for AllPartitionsAssigned {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for AllPartitionsAssigned {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         match change {
             StateChange::PartitionsFound { client, count } => {
                 _ = self.found.insert(*client, *count)
@@ -585,9 +617,10 @@ impl Check for AllPartitionsAssigned {
                 }
             }
             StateChange::HeartbeatAnswered(client) => {
-                // A member joins in `poll`, which it does not call while it waits for its output.
+                // A member rejoins in `poll`, which it does not call while it waits for its output
+                // to be acknowledged.
                 let waits = cx.state.kafka.client(*client).open_waits(cx.state.now);
-                if waits.iter().any(|wait| wait.symptom == Symptom::NoAnswer) {
+                if waits.iter().any(|wait| wait.symptom == Symptom::NoResponse) {
                     return;
                 }
                 let problem = self.heartbeat_answered(*client, cx);
@@ -602,7 +635,7 @@ impl AllPartitionsAssigned {
     fn heartbeat_answered(
         &mut self,
         client: ClientKey,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let state = cx.state;
         let group = state.kafka.client(client).group.as_ref()?;
@@ -633,15 +666,16 @@ impl AllPartitionsAssigned {
     }
 }
 
-declare_check! {
-    /// A coordinator that learns of the deletion of a topic removes the offsets that it has for it
-    /// (`GroupCoordinator.handleDeletedPartitions`).
+declare_invariant! {
+    /// When a coordinator learns that a topic was deleted, it removes the committed offsets for
+    /// that topic (`GroupCoordinator.handleDeletedPartitions`).
     ///
-    /// Otherwise a group skips the first records of a new topic with that name. To break it: keep
-    /// the offsets. In Kafka they do survive if the group has no coordinator at that moment.
+    /// Otherwise the group skips the first records of a new topic with the same name. Example bug:
+    /// the coordinator keeps the offsets. In Kafka, the offsets do survive if the group has no
+    /// coordinator at the time of the deletion.
     OffsetsGoWithTopic {
         name: "offsets-go-with-topic",
-        rule: "A coordinator does not answer with offsets of a topic that it knows to be deleted.",
+        rule: "A coordinator never returns offsets for a topic that it knows was deleted.",
         subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. } | TopicUnlisted(..)),
     }
 }
@@ -649,15 +683,16 @@ declare_check! {
 #[derive(Default)]
 pub struct OffsetsGoWithTopic {
     stored: SortedSet<StoredOffsetKey>,
-    /// Those that were stored when their topics were deleted, and not again since.
+    /// The offsets that existed when their topic was deleted and have not been committed again
+    /// since.
     deleted: SortedSet<StoredOffsetKey>,
 }
 
 /// A coordinator, a group and a partition.
 type StoredOffsetKey = (BrokerKey, Arc<str>, TopicPartition);
 
-impl Check for OffsetsGoWithTopic {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for OffsetsGoWithTopic {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         match change {
             StateChange::GroupsLoaded { at, groups } => {
                 for group in groups.iter() {
@@ -701,26 +736,28 @@ impl OffsetsGoWithTopic {
     }
 }
 
-declare_check! {
-    /// With `auto.offset.reset=earliest`, a group passes no committed record that still exists,
-    /// however often it rebalances, and whichever coordinator it has.
+declare_invariant! {
+    /// With `auto.offset.reset=earliest`, a group never skips a committed record that still exists,
+    /// regardless of rebalances and coordinator changes.
     ///
-    /// To break it: answer a request for the earliest offset with a later one. The offsets of a
-    /// deleted topic survive if the group had no coordinator at that moment, or commits them again.
+    /// Example bug: the broker responds to a request for the earliest offset with a later offset. A
+    /// group can also skip records in a recreated topic, because the deleted topic's offsets
+    /// survive if the group had no coordinator at the time of the deletion, or if the group commits
+    /// them again.
     GroupGaps {
         name: "group-skips-record",
         rule: "A group skips only records that retention or compaction has removed.",
         subscription: Ticks,
         exemptions: [CorruptDisk, LostRecords, DeletedTopic, Guests],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct GroupGaps;
 
-impl Check for GroupGaps {
-    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for GroupGaps {
+    fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         for (reader, group) in kafka.readers.iter().enumerate() {
             if !group.is_group || group.resets_to_end || !group.has_started {

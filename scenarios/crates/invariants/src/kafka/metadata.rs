@@ -1,4 +1,4 @@
-//! What brokers tell clients about partitions.
+//! Invariants for the partition metadata that brokers return to clients.
 
 use std::sync::Arc;
 
@@ -9,48 +9,51 @@ use locales::message;
 use machine::{Duration, Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, declare_check};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 
-declare_check! {
-    /// Once a partition no longer changes, every broker tells clients its leader and its ISR.
+declare_invariant! {
+    /// Once a partition's state stops changing, every broker returns its current leader and ISR to
+    /// clients.
     ///
-    /// To break it: let the controller keep changes to itself.
+    /// Example bug: the controller does not propagate changes to the brokers.
     ///
-    /// The limit: a failover, one request timeout between brokers, and the time in which leaders
-    /// collect their changes of ISRs. That is up to 60 s while other partitions keep changing.
+    /// The time limit is the sum of the failover time (the session timeout, two ZooKeeper ticks and
+    /// 5 s), one inter-broker request timeout, and the time for which leaders batch their ISR
+    /// changes. Batching takes up to 60 s while other partitions keep changing.
     MetadataPropagation {
         name: "metadata-reaches-brokers",
-        rule: "All brokers learn of new leaders and ISRs in time.",
+        rule: "All brokers learn of leader and ISR changes within a time limit.",
         subscription: Kafka(MetadataUpdated(..)),
-        suspended_by: [Disturbed, LostMetadata],
+        exempt_during: [Faulted, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct MetadataPropagation {
-    /// By broker and incarnation.
+    /// Metadata caches, keyed by broker and incarnation.
     caches: SortedMap<(BrokerKey, u64), PartitionMap<CachedLeader>>,
     topology_version: u64,
     changed_at: Instant,
     /// `None` while all caches are known to be up to date.
     next_comparison_at: Option<Instant>,
-    /// By broker and partition: the state that the cache lacks, and since when; [`Instant::NEVER`]
-    /// once that is reported.
+    /// The partition state that a cache is missing and since when, keyed by broker and partition.
+    /// The time is [`Instant::NEVER`] once the violation has been reported.
     outdated: SortedMap<(BrokerKey, usize), (ZkState, Instant)>,
 }
 
 /// A leader and its ISR.
 type CachedLeader = (BrokerId, Arc<[BrokerId]>);
 
-/// 5 s without a change and 2.5 s until the next look, also on a slow clock.
+/// Covers 5 s without an ISR change plus 2.5 s until the next propagation check, even on a slow
+/// clock.
 const PROPAGATION_TIME: Duration = Duration::from_secs(15);
 
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(2);
 /// `ReplicaManager.IsrChangePropagationInterval`
 const PROPAGATION_DELAY_MAX: Duration = Duration::from_secs(60);
 
-impl Check for MetadataPropagation {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for MetadataPropagation {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::MetadataUpdated(by, partitions) = change else { return };
         let cache = self.caches.entry((*by, cx.state.kafka.broker(*by).incarnation)).or_default();
         for (name, leader, isr) in &**partitions {
@@ -58,7 +61,7 @@ impl Check for MetadataPropagation {
         }
     }
 
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         if self.topology_version != kafka.topology_version() {
@@ -79,17 +82,17 @@ impl Check for MetadataPropagation {
                 continue;
             }
             for (index, partition) in kafka.active_partitions() {
-                let Some(truth) = &partition.state else { continue };
-                let is_true = |(leader, isr): &CachedLeader| {
-                    *leader == truth.leader
-                        && isr.len() == truth.isr.len()
-                        && isr.iter().all(|member| truth.isr.contains(member))
+                let Some(actual) = &partition.state else { continue };
+                let is_current = |(leader, isr): &CachedLeader| {
+                    *leader == actual.leader
+                        && isr.len() == actual.isr.len()
+                        && isr.iter().all(|member| actual.isr.contains(member))
                 };
-                if cache.get(&partition.name).is_some_and(is_true) {
+                if cache.get(&partition.name).is_some_and(is_current) {
                     cx.mark_evaluated();
                     continue;
                 }
-                let earlier = before.get(&(*key, index)).filter(|(state, _)| state == truth);
+                let earlier = before.get(&(*key, index)).filter(|(state, _)| state == actual);
                 let mut since = earlier.map_or(state.now, |(_, since)| *since);
                 let is_late = is_quiet
                     || state.now.duration_since(since) > PROPAGATION_DELAY_MAX + PROPAGATION_TIME;
@@ -110,7 +113,7 @@ impl Check for MetadataPropagation {
                         ),
                     );
                 }
-                self.outdated.insert((*key, index), (truth.clone(), since));
+                self.outdated.insert((*key, index), (actual.clone(), since));
             }
         }
         let is_settled = is_quiet && self.outdated.is_empty();

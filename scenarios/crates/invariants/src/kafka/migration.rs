@@ -1,5 +1,6 @@
-//! The migration from ZooKeeper to KRaft: each handover keeps the metadata, and the way back stays
-//! open until the end. They compare the committed znodes with the committed records.
+//! Invariants for the ZooKeeper-to-KRaft migration: each handover preserves the metadata, and
+//! rollback remains possible until finalization. The invariants compare the committed znodes with
+//! the committed metadata records.
 
 use history::MetadataOwner;
 use history::kafka::StateChange;
@@ -11,14 +12,15 @@ use machine::Duration;
 use scenario::cluster_query::MigrationPhase;
 
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, declare_check};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 
-declare_check! {
-    /// Topics with their ids, replicas, configs, leaders, epochs and ISRs are compared when KRaft
-    /// takes over. Until then its controller deletes no topic. To break it: copy without configs.
+declare_invariant! {
+    /// When KRaft takes over, all topics are compared, including their ids, replicas, configs,
+    /// leaders, epochs and ISRs. Until then, the KRaft controller must not delete any topic.
+    /// Example bug: the migration omits topic configs.
     MetadataCopy {
         name: "migration-copies-everything",
-        rule: "KRaft takes over exactly the metadata that ZooKeeper has.",
+        rule: "The metadata that KRaft takes over is identical to the metadata in ZooKeeper.",
         subscription: Kafka(OwnerChanged | TopicRemoved(_)),
     }
 }
@@ -26,39 +28,43 @@ declare_check! {
 #[derive(Default)]
 pub struct MetadataCopy;
 
-impl Check for MetadataCopy {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for MetadataCopy {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
-        let Some(migration) = kafka.migration.as_ref().filter(|it| it.is_claimed) else { return };
+        let Some(migration) = kafka.migration.as_ref().filter(|migration| migration.is_claimed)
+        else {
+            return;
+        };
         cx.mark_evaluated_if(matches!(change, StateChange::OwnerChanged));
         let problem = match (change, kafka.metadata_owner()) {
             (StateChange::OwnerChanged, _) => migration.copy_difference.clone(),
             (StateChange::TopicRemoved(topic), MetadataOwner::ZooKeeper) => Some(message!(
                 "differs-deleted",
-                "it deletes {topic} from ZooKeeper without having copied it"
+                "it deletes topic {topic} from ZooKeeper without having copied the topic's metadata"
             )),
             _ => None,
         };
         if let Some(problem) = problem {
             cx.fail_with(
                 Anomaly::CopyDiffers,
-                message!("migration-differs", "KRaft takes over, and {@problem}"),
+                message!("migration-differs", "when KRaft takes over, {@problem}"),
             );
         }
     }
 }
 
-declare_check! {
-    /// While both quorums work, `/migration` follows the end of the metadata log, and the znodes
-    /// have all that the log had there. Otherwise brokers in ZooKeeper mode hear nothing, and a
-    /// rollback loses changes.
+declare_invariant! {
+    /// While both ZooKeeper and the controller quorum are available, `/migration` tracks the end of
+    /// the metadata log, and the znodes reflect every record up to that offset. Otherwise
+    /// ZooKeeper-mode brokers receive no updates, and a rollback loses changes.
     ///
-    /// The limit: a failover, and the longest pause between two attempts of the driver.
+    /// The time limit is the failover time (the session timeout, two ZooKeeper ticks and 5 s) plus
+    /// the migration driver's longest retry interval.
     DualWrite {
         name: "dual-write-keeps-up",
-        rule: "Until a migration is finalized, ZooKeeper gets every change.",
+        rule: "Until a migration is finalized, every metadata change is also written to ZooKeeper.",
         subscription: Ticks,
-        suspended_by: [Disturbed, LostMetadata],
+        exempt_during: [Faulted, LostMetadata],
     }
 }
 
@@ -70,8 +76,8 @@ pub struct DualWrite {
 
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
-impl Check for DualWrite {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for DualWrite {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &state.kafka;
         let Some(migration) = &kafka.migration else { return };
@@ -82,12 +88,13 @@ impl Check for DualWrite {
         {
             let limit = kafka.limits.max_failover_time() + POLL_INTERVAL_MAX;
             let condition = (offset.0 as usize, 0);
-            if !do_both_quorums_work(cx) {
+            if !are_both_quorums_available(cx) {
                 cx.pause(condition, &"ZooKeeper");
             } else if cx.has_exceeded(condition, &"ZooKeeper", limit, true) {
                 let message = message!(
                     "dual-write-stalled",
-                    "ZooKeeper is healthy but has received no change for {limit}"
+                    "ZooKeeper is healthy, but the controller has not written metadata changes \
+                     to it for {limit}"
                 );
                 cx.fail_with(Anomaly::DualWriteBehind, message);
             }
@@ -97,7 +104,7 @@ impl Check for DualWrite {
             && self.compared != migration.last_change
             && migration
                 .znode()
-                .is_some_and(|it| it.kraft_metadata_offset >= migration.last_change.0)
+                .is_some_and(|znode| znode.kraft_metadata_offset >= migration.last_change.0)
         {
             cx.mark_evaluated();
             self.compared = migration.last_change;
@@ -115,9 +122,9 @@ impl Check for DualWrite {
     }
 }
 
-fn do_both_quorums_work(cx: &CheckContext<'_>) -> bool {
-    let CheckContext { state, world, .. } = *cx;
-    let Some(controller) = state.raft.leader(world).filter(|it| world.is_healthy(*it)) else {
+fn are_both_quorums_available(cx: &InvariantContext<'_>) -> bool {
+    let InvariantContext { state, world, .. } = *cx;
+    let Some(controller) = state.raft.leader(world).filter(|node| world.is_healthy(*node)) else {
         return false;
     };
     let mut servers = state.members(state.kafka.ensemble).filter(|(node, _)| world.is_up(*node));
@@ -127,11 +134,12 @@ fn do_both_quorums_work(cx: &CheckContext<'_>) -> bool {
         })
 }
 
-declare_check! {
-    /// Such a broker is told nothing any more, although it can still be made a leader.
+declare_invariant! {
+    /// After finalization, a ZooKeeper-mode broker receives no more updates, although it can still
+    /// be elected leader.
     Finalization {
         name: "finalized-after-brokers",
-        rule: "A migration is only finalized when no broker is in ZooKeeper mode.",
+        rule: "A migration is finalized only when no broker is in ZooKeeper mode.",
         subscription: Kafka(RecordCommitted(..)),
     }
 }
@@ -139,14 +147,19 @@ declare_check! {
 #[derive(Default)]
 pub struct Finalization;
 
-impl Check for Finalization {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for Finalization {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::RecordCommitted(_, record) = change
             && **record == MetadataRecord::zk_migration_state(ZkMigrationState::PostMigration)
         {
             cx.mark_evaluated();
-            let left =
-                cx.state.kafka.metadata.brokers.values().filter(|it| it.is_migrating_zk_broker);
+            let left = cx
+                .state
+                .kafka
+                .metadata
+                .brokers
+                .values()
+                .filter(|broker| broker.is_migrating_zk_broker);
             let left: Vec<_> = left.map(|broker| broker.broker_id).collect();
             if !left.is_empty() {
                 let ids = BrokerIds(&left);
@@ -162,13 +175,14 @@ impl Check for Finalization {
     }
 }
 
-declare_check! {
-    /// When a broker becomes the controller again, ZooKeeper has all that KRaft had, and no state
-    /// has a higher controller epoch than that broker. It could not elect a leader there, which
-    /// would only show at the next failure.
+declare_invariant! {
+    /// When a broker becomes the controller again, ZooKeeper contains all the metadata that KRaft
+    /// had, and no partition state has a higher controller epoch than the new controller. The
+    /// controller would be unable to elect a leader for such a partition, and the problem would not
+    /// surface until the next failure.
     Rollback {
         name: "rollback-keeps-metadata",
-        rule: "After a rollback, ZooKeeper has all metadata and can elect leaders.",
+        rule: "After a rollback, ZooKeeper has all metadata and the controller can elect leaders.",
         subscription: Kafka(OwnerChanged),
     }
 }
@@ -176,10 +190,13 @@ declare_check! {
 #[derive(Default)]
 pub struct Rollback;
 
-impl Check for Rollback {
-    fn on_change(&mut self, _: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for Rollback {
+    fn on_change(&mut self, _: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
-        let Some(migration) = kafka.migration.as_ref().filter(|it| !it.is_claimed) else { return };
+        let Some(migration) = kafka.migration.as_ref().filter(|migration| !migration.is_claimed)
+        else {
+            return;
+        };
         cx.mark_evaluated();
         let own = kafka.controller_epoch();
         let ahead = kafka.metadata.partitions().find_map(|(topic, partition)| {
@@ -190,15 +207,15 @@ impl Check for Rollback {
         if let Some((name, epoch)) = ahead {
             let message = message!(
                 "rollback-epoch-behind",
-                "the controller of epoch {own} cannot elect a leader for {name}, whose \
-                         controller epoch is {epoch}"
+                "the controller (epoch {own}) cannot elect a leader for {name}, whose state was \
+                 written with controller epoch {epoch}"
             );
             cx.fail_with(Anomaly::NoLeader(name), message);
         }
         if let Some(difference) = migration.difference(&kafka.metadata) {
             cx.fail_with(
                 Anomaly::RollbackDiffers,
-                message!("rollback-differs", "ZooKeeper takes over again, and {@difference}"),
+                message!("rollback-differs", "after the rollback, {@difference}"),
             );
         }
     }

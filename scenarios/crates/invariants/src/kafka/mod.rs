@@ -1,5 +1,5 @@
-//! Kafka's guarantees: replication (KR), storage (ST), the controller (CT), producers (PR) and
-//! consumers (CR) with their groups (GR), and administration (AD).
+//! Kafka's guarantees for replication, storage, the controller, producers, consumers, consumer
+//! groups and administration.
 
 pub mod admin;
 pub mod clients;

@@ -10,15 +10,16 @@ use locales::{Message, message};
 use machine::{Instant, SortedMap, SortedSet};
 
 use super::committed_records::skips_replica;
-use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::skip::SkipReason;
 
-declare_check! {
-    /// A partition's leader is in its stored ISR, which contains only assigned replicas. It is
-    /// never empty, unless the cluster has eligible leader replicas.
+declare_invariant! {
+    /// A partition's leader is in its stored ISR, which contains only assigned replicas. The ISR is
+    /// never empty, unless eligible leader replicas are enabled.
     ///
-    /// To break it: remove the last replica from the ISR, or elect another broker.
+    /// Example bugs: the last replica is removed from the ISR; a broker outside the ISR is made
+    /// leader.
     LeaderInIsr {
         name: "leader-in-isr",
         rule: "The leader is in the ISR, and the ISR contains only assigned replicas.",
@@ -29,8 +30,8 @@ declare_check! {
 #[derive(Default)]
 pub struct LeaderInIsr;
 
-impl Check for LeaderInIsr {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for LeaderInIsr {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::PartitionStateChanged { partition, now, .. } = change else { return };
         let partition = cx.state.kafka.partition(*partition);
         let name = &partition.name;
@@ -53,18 +54,19 @@ impl Check for LeaderInIsr {
         {
             cx.fail(message!(
                 "isr-member-not-replica",
-                "{name} has broker {stranger} in its ISR, which is not a replica"
+                "the ISR of {name} contains broker {stranger}, which is not a replica"
             ));
         }
     }
 }
 
-declare_check! {
-    /// In each epoch of a partition at most one broker appends as leader, and only while it
-    /// leads.
+declare_invariant! {
+    /// In each leader epoch of a partition, at most one broker appends as leader, and only while it
+    /// is the leader.
     ///
-    /// All other rules rely on epochs: if two brokers append in the same epoch, their logs cannot
-    /// be reconciled. To break it: let a broker that became a follower continue to append.
+    /// All other replication invariants rely on epochs: if two brokers append in the same epoch,
+    /// their logs cannot be reconciled. Example bug: a broker keeps appending after it becomes a
+    /// follower.
     OneLeaderPerEpoch {
         name: "one-leader-per-epoch",
         rule: "Two leaders never share an epoch.",
@@ -74,12 +76,12 @@ declare_check! {
 
 #[derive(Default)]
 pub struct OneLeaderPerEpoch {
-    /// The brokers that appended in each epoch, by partition; the latest comes last.
+    /// For each partition, the broker that appended in each epoch, oldest first.
     writers: Vec<Vec<(LeaderEpoch, BrokerKey)>>,
 }
 
-impl Check for OneLeaderPerEpoch {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for OneLeaderPerEpoch {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
             StateChange::Appended { at, batch, as_leader: true } => {
@@ -112,7 +114,8 @@ impl OneLeaderPerEpoch {
             let who = kafka.describe_replica(at);
             return Some(message!(
                 "append-without-leadership",
-                "{who} appends as leader of epoch {epoch}, which it does not lead"
+                "{who} appends records in epoch {epoch}, although it is not the leader in that \
+                 epoch"
             ));
         }
         let index = at.partition.index();
@@ -132,20 +135,22 @@ impl OneLeaderPerEpoch {
         let other = &kafka.broker(*other).name;
         Some(message!(
             "two-leaders-append",
-            "{who} appends as leader of epoch {epoch}, as {other} did before"
+            "{who} appends as the leader of epoch {epoch}, but {other} already appended in that \
+             epoch"
         ))
     }
 }
 
-declare_check! {
-    /// The epochs of a partition never decrease, neither in ZooKeeper nor on brokers. No broker
-    /// accepts requests from an old controller or for one of its earlier registrations.
+declare_invariant! {
+    /// A partition's epochs never decrease, either in the cluster metadata or on brokers. No broker
+    /// accepts a request from an old controller, or a request addressed to one of its earlier
+    /// registrations.
     ///
-    /// Requests may arrive late, twice, or from a replaced controller. Only epochs distinguish
-    /// them. To break it: accept every request.
+    /// Requests may arrive late, twice, or from a replaced controller, and only epochs identify
+    /// them as stale. Example bug: a broker accepts every control request.
     EpochFencing {
         name: "epoch-fencing",
-        rule: "Epochs never decrease, and brokers ignore outdated requests.",
+        rule: "Epochs never decrease, and brokers ignore stale requests.",
         subscription: Kafka(
             RoleChanged(..) | ControlSent { .. } | ControlApplied(_) | PartitionStateChanged { .. }
         ),
@@ -154,12 +159,12 @@ declare_check! {
 
 #[derive(Default)]
 pub struct EpochFencing {
-    /// When a controller of this epoch last sent a request to this broker.
+    /// When the last control request was sent, keyed by controller epoch and destination broker.
     sent: SortedMap<(ControllerEpoch, BrokerId), Instant>,
 }
 
-impl Check for EpochFencing {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for EpochFencing {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
             StateChange::PartitionStateChanged { partition, was: Some(was), now } => {
@@ -170,16 +175,16 @@ impl Check for EpochFencing {
                 if new < old {
                     cx.fail(message!(
                         "leader-epoch-decreased",
-                        "{name} goes back from epoch {old} to {new}"
+                        "the leader epoch of {name} decreases from {old} to {new}"
                     ));
                 }
                 let old = was.controller_epoch;
                 let new = now.controller_epoch;
-                // In a migration, it is that of either quorum.
+                // During a migration, the controller epoch may come from either ZooKeeper or KRaft.
                 if new < old && kafka.migration.is_none() {
                     cx.fail(message!(
                         "controller-epoch-decreased",
-                        "{name} goes back from controller epoch {old} to {new}"
+                        "the controller epoch of {name} decreases from {old} to {new}"
                     ));
                 }
             }
@@ -189,14 +194,14 @@ impl Check for EpochFencing {
                 let now = role.epoch;
                 cx.fail(message!(
                     "replica-epoch-decreased",
-                    "{who} goes back from epoch {was} to {now}"
+                    "{who} reverts from epoch {was} to {now}"
                 ));
             }
             StateChange::ControlSent { epoch, to, .. } => {
                 self.sent.insert((*epoch, *to), cx.state.now);
             }
             StateChange::ControlApplied(request) => {
-                cx.fail(self.obeys_outdated_request(request, kafka));
+                cx.fail(self.stale_request_applied(request, kafka));
             }
             _ => {}
         }
@@ -204,9 +209,9 @@ impl Check for EpochFencing {
 }
 
 impl EpochFencing {
-    /// Only considers requests that were sent when the broker already knew a higher epoch. Others
-    /// are merely late.
-    fn obeys_outdated_request(
+    /// Reports a stale request that a broker applied. Only requests that were sent after the broker
+    /// learned of a higher epoch count; the others are merely late.
+    fn stale_request_applied(
         &self,
         request: &ControlRequest,
         kafka: &KafkaState,
@@ -234,28 +239,28 @@ impl EpochFencing {
     }
 }
 
-declare_check! {
-    /// Another leader comes with a new epoch. With ZooKeeper, so does a smaller ISR that the
-    /// leader has not asked for (`LeaderAndIsr.newLeaderAndIsr`).
+declare_invariant! {
+    /// Every leader change bumps the leader epoch. In ZooKeeper mode, so does an ISR shrink that
+    /// the leader did not request (`LeaderAndIsr.newLeaderAndIsr`).
     ///
-    /// Brokers ignore a LeaderAndIsr request for an epoch that they know. To break it: keep the
-    /// epoch in any decision of the controller.
+    /// Brokers ignore a LeaderAndIsr request for an epoch that they have already seen. Example bug:
+    /// the controller changes the leader or shrinks the ISR without bumping the epoch.
     NewLeaderEpochs {
         name: "leader-epoch-bump",
-        rule: "Decisions that a leader must learn of come with a new leader epoch.",
+        rule: "The controller bumps the leader epoch for every change that a leader must act on.",
         subscription: Kafka(PartitionStateChanged { .. } | IsrShrinkRequested(_)),
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct NewLeaderEpochs {
-    /// The epochs whose leaders have asked for a smaller ISR.
+    /// The epochs in which the leader requested an ISR shrink.
     shrinking: SortedSet<(PartitionKey, LeaderEpoch)>,
 }
 
-impl Check for NewLeaderEpochs {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for NewLeaderEpochs {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         if let StateChange::IsrShrinkRequested(at) = *change
             && let Some(leader) = kafka.replica(at)
@@ -288,32 +293,33 @@ impl Check for NewLeaderEpochs {
     }
 }
 
-declare_check! {
-    /// Two brokers that believe to be the leader of a partition have different epochs, and the
-    /// one with the lower epoch commits nothing that an in-sync replica lacks.
+declare_invariant! {
+    /// If two brokers both consider themselves the leader of a partition, they have different
+    /// epochs, and the broker with the lower epoch commits no records that an in-sync replica
+    /// lacks.
     ///
-    /// A leader without a connection to ZooKeeper cannot know that it was replaced. This is
-    /// harmless only because its followers stop fetching from it. To break it: let it shrink its
-    /// ISR without ZooKeeper.
+    /// A leader that is disconnected from ZooKeeper cannot know that it has been replaced. This is
+    /// harmless only because its followers stop fetching from it. Example bug: the stale leader
+    /// shrinks its ISR without updating ZooKeeper.
     StaleLeader {
         name: "stale-leader-commits",
-        rule: "A replaced leader commits nothing that the ISR lacks.",
+        rule: "A replaced leader never commits records that an in-sync replica lacks.",
         subscription: Kafka(RoleChanged(..) | HighWatermarkMoved { as_leader: true, .. }),
         exemptions: [LostRecords],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct StaleLeader;
 
-impl Check for StaleLeader {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for StaleLeader {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         match *change {
             StateChange::RoleChanged(at, role) if role.is_leader => {
                 cx.mark_evaluated_if(role.epoch > LeaderEpoch(0));
                 if let Some(message) = second_leader(at, &cx.state.kafka) {
-                    // It depends on no record.
+                    // This violation does not depend on any record.
                     let offsets = Offset::ZERO..Offset::ZERO;
                     let nothing = Subject::Records { partition: at.partition, offsets };
                     cx.report(Detection::new(message).about([nothing]));
@@ -339,10 +345,14 @@ fn second_leader(at: ReplicaKey, kafka: &KafkaState) -> Option<Message> {
     })?;
     let who = kafka.describe_replica(at);
     let other = &kafka.brokers[other].name;
-    Some(message!("two-leaders", "{who} leads in epoch {epoch}, and so does {other}"))
+    Some(message!("two-leaders", "{who} and {other} are both leaders in epoch {epoch}"))
 }
 
-fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &mut CheckContext<'_>) -> Option<Message> {
+fn commits_beyond_isr(
+    at: ReplicaKey,
+    to: Offset,
+    cx: &mut InvariantContext<'_>,
+) -> Option<Message> {
     let kafka = &cx.state.kafka;
     let partition = kafka.partition(at.partition);
     let leader = partition.replica(at.broker)?;
@@ -365,17 +375,17 @@ fn commits_beyond_isr(at: ReplicaKey, to: Offset, cx: &mut CheckContext<'_>) -> 
     let member = &kafka.broker(*member).name;
     Some(message!(
         "stale-leader-commits",
-        "{who} still leads in epoch {epoch} and commits up to {to}, although epoch {newest} \
+        "{who} still leads in epoch {epoch} and commits up to offset {to}, although epoch {newest} \
              has started and the in-sync replica {member} lacks these records"
     ))
 }
 
-declare_check! {
-    /// An elected leader was in the ISR before, unless unclean elections are allowed. With
-    /// KIP-966, it may also be an eligible leader replica or the last leader.
+declare_invariant! {
+    /// An elected leader was in the ISR before the election, unless unclean elections are allowed.
+    /// With KIP-966, it may also be an eligible leader replica or the last known leader.
     ///
-    /// To break it: elect the first live replica. A new leader with an unchanged epoch also counts
-    /// as an election.
+    /// Example bug: the controller elects the first live replica. A leader change without an epoch
+    /// bump also counts as an election.
     LeaderFromIsr {
         name: "leader-from-isr",
         rule: "New leaders come from the ISR, unless unclean elections are allowed.",
@@ -386,12 +396,14 @@ declare_check! {
 #[derive(Default)]
 pub struct LeaderFromIsr;
 
-impl Check for LeaderFromIsr {
-    fn finish(&mut self, cx: &mut CheckContext<'_>) {
-        cx.mark_evaluated_if(cx.state.kafka.partitions.iter().any(|it| it.leader_changes > 0));
+impl Invariant for LeaderFromIsr {
+    fn finish(&mut self, cx: &mut InvariantContext<'_>) {
+        cx.mark_evaluated_if(
+            cx.state.kafka.partitions.iter().any(|partition| partition.leader_changes > 0),
+        );
     }
 
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::LedFromOutsideIsr { partition, was, now } = change else {
             return;
         };
@@ -403,7 +415,7 @@ impl Check for LeaderFromIsr {
             let isr = isr.join(", ");
             cx.fail(message!(
                 "elected-outside-isr",
-                "broker {leader} is elected for {name}, but the ISR was {isr}"
+                "broker {leader} is elected for {name}, but the ISR was [{isr}]"
             ));
         }
     }

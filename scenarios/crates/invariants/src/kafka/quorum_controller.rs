@@ -1,6 +1,6 @@
-//! The decisions of a KRaft controller: about the sessions of brokers, and about who may be in an
-//! ISR or an ELR. `fenced-broker-in-isr` and `eligible-replicas-are-complete` are invariants of
-//! Jack Vanlightly's TLA+ model of KIP-966.
+//! KRaft controller invariants for broker sessions and for ISR and ELR membership.
+//! `fenced-broker-in-isr` and `eligible-replicas-are-complete` come from Jack Vanlightly's TLA+
+//! model of KIP-966.
 
 use history::kafka::{KafkaState, MetadataOwner, StateChange};
 use kafka_wire::id::{BrokerId, Offset, TopicPartition, Uuid};
@@ -12,10 +12,10 @@ use locales::message;
 use machine::{Instant, SortedMap};
 
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, declare_check};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::skip::SkipReason;
 
-/// The partitions that a change may have made wrong, each with its topic.
+/// Returns the partitions that a state change may have invalidated, each with its topic name.
 fn affected_partitions<'a>(
     change: &StateChange,
     kafka: &'a KafkaState,
@@ -23,11 +23,11 @@ fn affected_partitions<'a>(
     match change {
         StateChange::PartitionStateChanged { partition, .. } => {
             let name = &kafka.partition(*partition).name;
-            kafka.metadata.partition(name).map(|it| (&*name.topic, it)).into_iter().collect()
+            kafka.metadata.partition(name).map(|state| (&*name.topic, state)).into_iter().collect()
         }
         StateChange::RecordCommitted(_, record) => match **record {
             MetadataRecord::RegisterBroker(_) | MetadataRecord::BrokerRegistrationChange(_) => {
-                kafka.metadata.partitions().map(|(topic, it)| (&**topic, it)).collect()
+                kafka.metadata.partitions().map(|(topic, state)| (&**topic, state)).collect()
             }
             _ => Vec::new(),
         },
@@ -35,28 +35,28 @@ fn affected_partitions<'a>(
     }
 }
 
-declare_check! {
-    /// A broker that is fenced or shutting down is in no ISR, except as the last member of a
-    /// partition without a leader.
+declare_invariant! {
+    /// A broker that is fenced or shutting down is not in any ISR, except as the last ISR member of
+    /// a leaderless partition.
     ///
-    /// It would block acks=all, and nobody would remove it when it dies. To break it: accept every
-    /// ISR that a leader proposes (KIP-841).
+    /// Such a broker would block acks=all writes, and would not be removed from the ISR when it
+    /// dies. Example bug: the controller accepts any ISR that a leader proposes (KIP-841).
     ActiveIsrMembers {
         name: "fenced-broker-in-isr",
-        rule: "Brokers that are fenced or shutting down are in no ISR.",
+        rule: "Brokers that are fenced or shutting down are not in any ISR.",
         subscription: Kafka(PartitionStateChanged { .. } | RecordCommitted(..)),
     }
 }
 
 #[derive(Default)]
 pub struct ActiveIsrMembers {
-    /// Brokers that have been fenced since before the copy of a migration, which takes every ISR
-    /// as it is.
+    /// Brokers that have been fenced since before a migration copied the metadata. The migration
+    /// copies every ISR unchanged.
     fenced_in_copy: Vec<BrokerId>,
 }
 
-impl Check for ActiveIsrMembers {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ActiveIsrMembers {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         if kafka.migration.is_some() && kafka.metadata_owner() != MetadataOwner::KRaft {
             self.fenced_in_copy = kafka.metadata.brokers.keys().copied().collect();
@@ -83,27 +83,30 @@ impl Check for ActiveIsrMembers {
     }
 }
 
-declare_check! {
-    /// The ELR has no member of the ISR, is empty while the ISR has `min.insync.replicas`
-    /// members, and loses a broker that registers after an unclean shutdown.
+declare_invariant! {
+    /// The ELR (the eligible leader replicas) is disjoint from the ISR, and is empty while the ISR
+    /// has at least `min.insync.replicas` members. A broker that registers after an unclean
+    /// shutdown is removed from the ELR.
     ///
-    /// Otherwise its members may lack committed records, which `isr-has-committed-records` would
-    /// only see once they do. To break it: never remove anybody from the ELR.
+    /// Otherwise ELR members may lack committed records, which `isr-has-committed-records` detects
+    /// only once records are actually missing. Example bug: the controller never removes a replica
+    /// from the ELR.
     EligibleReplicas {
         name: "eligible-replicas-are-complete",
-        rule: "Replicas are eligible leaders only while they cannot lack records.",
+        rule: "A replica stays in the ELR only while it is guaranteed to have all committed \
+             records.",
         subscription: Kafka(PartitionStateChanged { .. } | RecordCommitted(..) | BeganServing(_)),
     }
 }
 
 #[derive(Default)]
 pub struct EligibleReplicas {
-    /// A partition in whose ELR a broker was when it last registered.
+    /// For each broker, a partition whose ELR contained the broker when it last registered.
     kept: SortedMap<BrokerId, Option<String>>,
 }
 
-impl Check for EligibleReplicas {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for EligibleReplicas {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let partitions = affected_partitions(change, kafka);
         for (topic, PartitionRegistration { partition_id, isr, elr, .. }) in &partitions {
@@ -114,15 +117,19 @@ impl Check for EligibleReplicas {
                 let elr = BrokerIds(elr);
                 cx.fail(message!(
                     "invalid-elr",
-                    "{topic}-{partition_id} has the ELR {elr} with the ISR {isr}"
+                    "{topic}-{partition_id} has the ELR {elr}, which is inconsistent with its \
+                     ISR {isr}"
                 ));
             }
         }
         match change {
             StateChange::RecordCommitted(_, record) => {
                 let MetadataRecord::RegisterBroker(broker) = &**record else { return };
-                let kept = partitions.iter().find(|(_, it)| it.elr.contains(&broker.broker_id));
-                let kept = kept.map(|(topic, it)| format!("{topic}-{}", it.partition_id));
+                let kept = partitions
+                    .iter()
+                    .find(|(_, partition)| partition.elr.contains(&broker.broker_id));
+                let kept =
+                    kept.map(|(topic, partition)| format!("{topic}-{}", partition.partition_id));
                 self.kept.insert(broker.broker_id, kept);
             }
             StateChange::BeganServing(by) => {
@@ -133,7 +140,7 @@ impl Check for EligibleReplicas {
                     let who = &broker.name;
                     cx.fail(message!(
                         "unclean-in-elr",
-                        "{who} has stayed in the ELR of {name} after an unclean shutdown"
+                        "{who} remains in the ELR of {name} after an unclean shutdown"
                     ));
                 }
             }
@@ -142,17 +149,18 @@ impl Check for EligibleReplicas {
     }
 }
 
-declare_check! {
-    /// Each process of a broker registers fenced. Its epoch is the offset of that record, or of
-    /// the changes of partitions just before it. It serves clients only after it was unfenced.
+declare_invariant! {
+    /// Each broker process is initially fenced when it registers. Its broker epoch is the offset of
+    /// the registration record, or of the partition changes that immediately precede that record.
+    /// The broker serves clients only after it has been unfenced.
     ///
-    /// The epoch is all that tells the late requests of a dead process from those of its successor.
-    /// To break it: keep the epoch of the previous registration.
+    /// Only the epoch distinguishes a dead process's late requests from its successor's requests.
+    /// Example bug: a new registration keeps the previous registration's epoch.
     BrokerEpochs {
         name: "broker-epochs",
         rule: "A broker registers with a new epoch, and serves only once it is unfenced.",
         subscription: Kafka(RecordCommitted(..) | BeganServing(_)),
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
@@ -160,14 +168,14 @@ declare_check! {
 pub struct BrokerEpochs {
     /// The registered incarnation of each broker.
     incarnations: SortedMap<BrokerId, Uuid>,
-    /// The offset of the last record that has unfenced each broker.
+    /// The offset of the last record that unfenced each broker.
     unfenced_at: SortedMap<BrokerId, Offset>,
     /// The offset after the last record that did not change a partition.
     changes_from: Offset,
 }
 
-impl Check for BrokerEpochs {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for BrokerEpochs {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         match change {
             StateChange::RecordCommitted(offset, record) => match &**record {
@@ -180,7 +188,8 @@ impl Check for BrokerEpochs {
                     if is_new && !(self.changes_from.0..=offset.0).contains(&epoch.0) {
                         cx.fail(message!(
                             "wrong-broker-epoch",
-                            "broker {id} registers at offset {offset} with epoch {epoch}"
+                            "broker {id} registers at offset {offset} with the wrong broker \
+                             epoch {epoch}"
                         ));
                     } else if is_new && !broker.fenced {
                         cx.fail(message!(
@@ -197,8 +206,10 @@ impl Check for BrokerEpochs {
             StateChange::BeganServing(by) => {
                 let broker = kafka.broker(*by);
                 let unfenced = self.unfenced_at.get(&broker.id).zip(broker.broker_epoch);
-                let is_zk_broker =
-                    kafka.migration.as_ref().is_some_and(|it| it.zk_brokers.contains(&broker.node));
+                let is_zk_broker = kafka
+                    .migration
+                    .as_ref()
+                    .is_some_and(|migration| migration.zk_brokers.contains(&broker.node));
                 if !is_zk_broker
                     && self.incarnations.contains_key(&broker.id)
                     && unfenced.is_none_or(|(offset, epoch)| offset.0 < epoch.0)
@@ -220,13 +231,14 @@ impl Check for BrokerEpochs {
     }
 }
 
-declare_check! {
-    /// A controller fences a broker for its silence only after it has itself been active, and
-    /// without a heartbeat of it, for `broker.session.timeout.ms` on its own clock.
+declare_invariant! {
+    /// A controller fences an unresponsive broker only after the controller has been active, and
+    /// has received no heartbeat from the broker, for `broker.session.timeout.ms`, measured by the
+    /// controller's clock.
     ///
-    /// Otherwise each failover of the controller takes all partitions offline. To break it: give
-    /// brokers no new session. `partition-gets-leader` and `isr-follows-replicas` check that
-    /// fencing is not late.
+    /// Otherwise every controller failover would take all partitions offline. Example bug: a new
+    /// controller does not start new sessions for the brokers. `partition-gets-leader` and
+    /// `isr-follows-replicas` verify that brokers are not fenced too late.
     BrokerSessions {
         name: "broker-fenced-early",
         rule: "A broker is not fenced before its session has timed out.",
@@ -236,12 +248,13 @@ declare_check! {
 
 #[derive(Default)]
 pub struct BrokerSessions {
-    /// By controller: the last heartbeat of each broker, and under `None` the activation.
+    /// The time of the last heartbeat, keyed by controller and broker. The entry for broker `None`
+    /// holds the controller's activation time.
     last_contacts: SortedMap<(usize, Option<BrokerId>), Instant>,
 }
 
-impl Check for BrokerSessions {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for BrokerSessions {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::ControllerActed { by, event } = change else { return };
         let controller = &cx.state.kafka.controllers[*by];
         let now = cx.world.clock(controller.node).unwrap_or(cx.state.now);
@@ -263,7 +276,8 @@ impl Check for BrokerSessions {
                 if silence < timeout {
                     cx.fail(message!(
                         "fenced-early",
-                        "{who} fences broker {broker} after {silence} instead of {timeout}"
+                        "{who} fences broker {broker} after {silence} without a heartbeat, but \
+                         the session timeout is {timeout}"
                     ));
                 }
             }
@@ -272,13 +286,13 @@ impl Check for BrokerSessions {
     }
 }
 
-declare_check! {
-    /// The next controller may not have the others: a created topic would vanish, and a leader
-    /// would use an ISR that nobody else knows. To break it: answer as soon as the records are
-    /// written.
+declare_invariant! {
+    /// The next controller may not have the uncommitted records, so a newly created topic could
+    /// disappear, or a leader could use an ISR that no other node knows about. Example bug: the
+    /// controller responds as soon as the records are appended.
     CommittedResponses {
         name: "controller-answers-after-commit",
-        rule: "The controller answers a request only when its records are committed.",
+        rule: "The controller responds to a request only after the resulting records are committed.",
         subscription: Kafka(ControllerActed { .. }),
     }
 }
@@ -286,13 +300,14 @@ declare_check! {
 #[derive(Default)]
 pub struct CommittedResponses;
 
-impl Check for CommittedResponses {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for CommittedResponses {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::ControllerActed { by, event } = change else { return };
         let ControllerEvent::WriteAnswered { api, offset } = **event else { return };
         let controller = &cx.state.kafka.controllers[*by];
         cx.mark_evaluated();
-        let committed = cx.state.raft.replica(controller.node).and_then(|it| it.high_watermark);
+        let committed =
+            cx.state.raft.replica(controller.node).and_then(|replica| replica.high_watermark);
         if committed.is_some_and(|committed| committed <= offset) {
             let who = &controller.name;
             cx.fail(message!(
@@ -303,14 +318,15 @@ impl Check for CommittedResponses {
     }
 }
 
-declare_check! {
-    /// They set the feature levels, without which no broker starts. To break it: write them at
-    /// every activation, or at none if the first leader has failed (KAFKA-20839).
+declare_invariant! {
+    /// The bootstrap records set the feature levels, without which no broker can start. Example
+    /// bugs: the controller writes them at every activation; they are never written if the first
+    /// leader fails (KAFKA-20839).
     BootstrapRecords {
         name: "bootstrap-records-once",
-        rule: "The metadata log begins with the bootstrap records, and has them once.",
+        rule: "The metadata log starts with the bootstrap records and contains them only once.",
         subscription: Kafka(RecordCommitted(..)),
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
@@ -319,13 +335,15 @@ pub struct BootstrapRecords {
     has_records: bool,
 }
 
-impl Check for BootstrapRecords {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for BootstrapRecords {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::RecordCommitted(offset, record) = change else { return };
         cx.mark_evaluated();
         let is_first = !std::mem::replace(&mut self.has_records, true);
         let begins = match &**record {
-            MetadataRecord::BeginTransaction(it) => it.name.as_deref() != Some("ZK Migration"),
+            MetadataRecord::BeginTransaction(begin) => {
+                begin.name.as_deref() != Some("ZK Migration")
+            }
             _ => false,
         };
         match (is_first, begins) {
@@ -341,24 +359,26 @@ impl Check for BootstrapRecords {
     }
 }
 
-declare_check! {
-    /// While the ISR is smaller than `min.insync.replicas`, a replica that is in it or in the
-    /// ELR stays in one of them. Only its own restart, a reassignment, a change of that setting or
-    /// an allowed unclean election ends that (KIP-966).
+declare_invariant! {
+    /// While the ISR is smaller than `min.insync.replicas`, a replica in the ISR or the ELR (the
+    /// eligible leader replicas) stays in one of the two. It is removed only by its own restart, a
+    /// reassignment, a change to `min.insync.replicas`, or a permitted unclean election (KIP-966).
     ///
-    /// Nothing is committed in that time, so it may be the last one with all committed records. To
-    /// break it: elect the last leader although the ELR is not empty.
+    /// Nothing is committed during that time, so the replica may be the last one that has all
+    /// committed records. Example bug: the controller elects the last known leader although the ELR
+    /// is not empty.
     LastingEligibility {
         name: "eligible-replicas-stay",
-        rule: "Replicas stay eligible leaders while nothing can be committed.",
+        rule: "Replicas remain eligible to lead while the ISR is too small to commit records.",
         subscription: Kafka(RecordCommitted(..)),
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct LastingEligibility {
-    /// Follows record by record. The history already has all records of a commit.
+    /// A metadata image that is updated one record at a time. The history's image already includes
+    /// all records of a commit.
     image: MetadataImage,
 }
 
@@ -366,7 +386,7 @@ impl LastingEligibility {
     fn dropped_replica(
         &self,
         change: &PartitionChangeRecord,
-        cx: &CheckContext<'_>,
+        cx: &InvariantContext<'_>,
     ) -> Option<(BrokerId, TopicPartition)> {
         let kafka = &cx.state.kafka;
         let topic = self.image.topic_name(change.topic_id)?;
@@ -378,7 +398,9 @@ impl LastingEligibility {
         let min_isr = was.replicas.len().min(config("min.insync.replicas")?.parse().ok()?);
         let may_be_unclean = kafka.allows_unclean_election(&name)
             || config("unclean.leader.election.enable")
-                .map_or(kafka.limits.unclean_leader_election, |it| it.eq_ignore_ascii_case("true"));
+                .map_or(kafka.limits.unclean_leader_election, |value| {
+                    value.eq_ignore_ascii_case("true")
+                });
         if now.isr.len() >= min_isr || (may_be_unclean && now.leader != was.leader) {
             return None;
         }
@@ -386,7 +408,7 @@ impl LastingEligibility {
         // A registration follows the changes that it causes, in the same batch.
         let registers = |id: BrokerId| {
             let process =
-                |image: &MetadataImage| image.brokers.get(&id).map(|it| it.incarnation_id);
+                |image: &MetadataImage| image.brokers.get(&id).map(|broker| broker.incarnation_id);
             process(&self.image) != process(&kafka.metadata)
         };
         let dropped = was.isr.iter().chain(&was.elr).find(|id| {
@@ -397,8 +419,8 @@ impl LastingEligibility {
     }
 }
 
-impl Check for LastingEligibility {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for LastingEligibility {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::RecordCommitted(_, record) = change else { return };
         if let MetadataRecord::PartitionChange(change) = &**record
             && self.image.is_elr_enabled()
@@ -415,33 +437,36 @@ impl Check for LastingEligibility {
     }
 }
 
-declare_check! {
-    /// The controller accepts an ISR only from a leader that knows the latest committed state of
-    /// the partition (KIP-497).
+declare_invariant! {
+    /// The controller accepts an ISR change only from a leader that knows the latest committed
+    /// partition state (KIP-497).
     ///
-    /// A leader that has learnt a later state no longer waits for the members of its old proposal.
-    /// To break it: compare only the leader epoch.
+    /// Otherwise a delayed request could add a replica to the ISR after the leader has learned of a
+    /// later state and stopped waiting for that replica. Example bug: the controller compares only
+    /// the leader epoch.
     PartitionEpochFencing {
         name: "partition-epoch-fencing",
-        rule: "The controller accepts no ISR with an outdated partition epoch.",
+        rule: "The controller rejects ISR changes with a stale partition epoch.",
         subscription: Kafka(ControllerActed { .. }),
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct PartitionEpochFencing;
 
-impl Check for PartitionEpochFencing {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for PartitionEpochFencing {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::ControllerActed { by, event } = change else { return };
         let ControllerEvent::IsrAccepted { partition, partition_epoch } = &**event else { return };
         let kafka = &cx.state.kafka;
         let controller = &kafka.controllers[*by];
         cx.mark_evaluated();
-        // A replaced controller accepts anything that fits its own state, but cannot commit it.
+        // A replaced controller accepts any change that matches its own state, but cannot commit
+        // it.
         if controller.active_epoch == Some(kafka.controller_epoch())
-            && let Some(latest) = kafka.metadata.partition(partition).map(|it| it.partition_epoch)
+            && let Some(latest) =
+                kafka.metadata.partition(partition).map(|state| state.partition_epoch)
             && *partition_epoch < latest
         {
             cx.fail(message!(

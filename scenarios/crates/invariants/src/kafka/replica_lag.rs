@@ -1,4 +1,4 @@
-//! Leaders keep to `replica.lag.time.max.ms`.
+//! Leaders enforce `replica.lag.time.max.ms`.
 
 use std::cell::LazyCell;
 
@@ -7,21 +7,21 @@ use kafka_wire::id::Offset;
 use locales::message;
 use machine::{Duration, Instant, SortedSet};
 
-use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject, WrongAge};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 
-declare_check! {
-    /// A leader asks to remove a follower from the ISR when it has lagged for
-    /// `replica.lag.time.max.ms`: not before, and at most half of that time later. The time starts
-    /// anew with each epoch (`Partition.makeLeader`), and a follower that has all records does not
-    /// lag (`Partition.isFollowerOutOfSync`).
+declare_invariant! {
+    /// A leader requests a follower's removal from the ISR once the follower has lagged for between
+    /// 1 and 1.5 times `replica.lag.time.max.ms`. The timer resets with each leader epoch
+    /// (`Partition.makeLeader`), and a follower that has all records is not lagging
+    /// (`Partition.isFollowerOutOfSync`).
     ///
-    /// A follower that leaves early is a copy less. One that stays blocks acks=all. To break it:
-    /// use another limit, or do not repeat the task. Leaders whose clocks were ever wrong are not
-    /// judged.
+    /// Removing a follower early reduces redundancy, and keeping a lagging follower blocks acks=all
+    /// writes. Example bugs: the leader uses a different limit; the ISR expiration task is not
+    /// rescheduled. A violation is exempt if a shift of the leader's clock explains it.
     ReplicaLag {
         name: "replica-lag-time",
-        rule: "Followers leave the ISR after `replica.lag.time.max.ms`, not before.",
+        rule: "Lagging followers leave the ISR after `replica.lag.time.max.ms`, and no earlier.",
         subscription: Kafka(
             Appended { as_leader: true, .. }
                 | RoleChanged(..)
@@ -30,30 +30,32 @@ declare_check! {
                 | IsrShrinkRequested(_)
         ),
         exemptions: [ClockMoved],
-        suspended_by: [Disturbed, LostMetadata],
+        exempt_during: [Faulted, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct ReplicaLag {
-    /// By partition, since its leader or its ISR last changed.
+    /// Each partition's replication progress since its leader or ISR last changed.
     progress: Vec<Option<IsrProgress>>,
 }
 
 struct IsrProgress {
     leader: ReplicaKey,
     last_append_at: Option<Instant>,
-    /// At this time or later, each member of the ISR had the whole log, or counted as having it.
+    /// A lower bound on the time at which each ISR member was last caught up, or was treated as
+    /// caught up.
     caught_up_at: Option<Instant>,
     /// The high watermark at the last tick.
     high_watermark: Offset,
-    /// The log end at the last tick at which no member of the ISR was lagging.
+    /// The log end offset at the last tick at which no ISR member was lagging.
     log_end: Offset,
 }
 
 impl IsrProgress {
-    /// Whether all members of the ISR have confirmed the last append, and were undisturbed since.
-    fn is_fully_replicated(&self, cx: &CheckContext<'_>) -> bool {
+    /// Returns `true` if all ISR members have replicated the last append and have been fault-free
+    /// since.
+    fn is_fully_replicated(&self, cx: &InvariantContext<'_>) -> bool {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         let (Some(leader), Some(since)) = (kafka.replica(self.leader), self.last_append_at) else {
@@ -62,7 +64,7 @@ impl IsrProgress {
         let partition = kafka.partition(self.leader.partition);
         leader.high_watermark == leader.log.end()
             && leader.isr_keys.iter().all(|member| {
-                partition.replica(*member).is_some_and(|it| it.epoch == leader.epoch)
+                partition.replica(*member).is_some_and(|replica| replica.epoch == leader.epoch)
                     && kafka.broker(*member).registered_at < since
                     && cx.stability.replica_stable_for(*member, partition, state)
                         > Some(state.now.duration_since(since))
@@ -82,8 +84,8 @@ impl ReplicaLag {
     }
 }
 
-impl Check for ReplicaLag {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ReplicaLag {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let now = cx.state.now;
         match *change {
@@ -116,14 +118,16 @@ impl Check for ReplicaLag {
             StateChange::IsrExpansionRequested { at, .. } => *self.progress_of(at) = None,
             StateChange::IsrShrinkRequested(at) => {
                 let progress = self.progress_of(at).take_if(|progress| progress.leader == at);
-                if progress.as_ref().is_some_and(|it| it.is_fully_replicated(cx)) {
+                if progress.as_ref().is_some_and(|progress| progress.is_fully_replicated(cx)) {
                     let who = kafka.describe_replica(at);
                     return cx.fail(message!(
                         "isr-shrunk-without-lag",
                         "{who} shrinks its ISR, although all members have all records"
                     ));
                 }
-                let Some(since) = progress.and_then(|it| it.caught_up_at) else { return };
+                let Some(since) = progress.and_then(|progress| progress.caught_up_at) else {
+                    return;
+                };
                 cx.mark_evaluated();
                 let lag = now.duration_since(since);
                 let limit = kafka.limits.replica_lag_max.0;
@@ -132,7 +136,8 @@ impl Check for ReplicaLag {
                     let who = kafka.describe_replica(at);
                     let message = message!(
                         "isr-shrunk-early",
-                        "{who} shrinks its ISR after {lag} instead of {limit}"
+                        "{who} removes a follower from its ISR after a lag of only {lag}, but \
+                         the limit is {limit}"
                     );
                     cx.report(Detection::new(message).off_by(
                         limit.saturating_sub(lag),
@@ -145,13 +150,15 @@ impl Check for ReplicaLag {
         }
     }
 
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         let now = cx.state.now;
         let limit = kafka.limits.replica_lag_max.1.saturating_mul(3).divided_by(2) + SHRINK_SLACK;
-        // Up to Kafka 2.6, the task waits for ZooKeeper at any partition.
+        // Up to Kafka 2.6, the ISR expiration task blocks while an ISR update for any partition
+        // waits for ZooKeeper.
         let waiting_brokers = LazyCell::new(|| {
-            let replicas = kafka.partitions.iter().flat_map(|one| one.replicas.iter().enumerate());
+            let replicas =
+                kafka.partitions.iter().flat_map(|partition| partition.replicas.iter().enumerate());
             let pending =
                 replicas.filter(|(_, replica)| replica.exists && replica.isr_update_pending);
             pending.map(|(broker, _)| broker).collect::<SortedSet<usize>>()
@@ -163,10 +170,12 @@ impl Check for ReplicaLag {
             let Some(leader) = partition.replica(at.broker) else { continue };
             let committed = std::mem::replace(&mut progress.high_watermark, leader.high_watermark);
             let mut isr = leader.isr_keys.iter().filter_map(|member| partition.replica(*member));
-            // The high watermark of a new leader may be behind all members.
+            // A new leader's high watermark may be lower than the log end offset of every ISR
+            // member.
             let lags = |member: &ObservedReplica| match member.lost_range {
                 None => member.log.end() <= committed || member.log.end() < progress.log_end,
-                // The leader remembers what it had, and sees it lag only behind a new record.
+                // The leader remembers the follower's position from before the data loss, and sees
+                // the follower lag only after a new append.
                 Some(_) => member.log.end() <= committed && progress.last_append_at.is_some(),
             };
             if committed != leader.high_watermark || committed >= leader.log.end() || !isr.any(lags)
@@ -179,7 +188,7 @@ impl Check for ReplicaLag {
                 && !broker.is_stopping
                 && !waiting_brokers.contains(&at.broker.index())
             {
-                // The time at which a follower caught up is that of the leader's wall clock.
+                // The leader measures a follower's last caught-up time with its wall clock.
                 let condition = (at.partition.index(), 0);
                 let late = cx.timers().held_for(condition, now).saturating_sub(limit);
                 if !cx.has_exceeded(condition, &partition.name, limit, late > Duration::ZERO) {
@@ -188,7 +197,7 @@ impl Check for ReplicaLag {
                 let who = kafka.describe_replica(at);
                 let message = message!(
                     "isr-not-shrunk",
-                    "{who} keeps a follower in its ISR that has lagged for {limit}"
+                    "{who} keeps a follower in the ISR although the follower has lagged for {limit}"
                 );
                 let detection = Detection::new(message).about([Subject::whole_log(at.partition)]);
                 let detection = detection.off_by(late, [broker.node], Instant::ZERO);

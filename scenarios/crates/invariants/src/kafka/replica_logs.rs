@@ -1,5 +1,4 @@
-//! The logs of replicas: they are consistent with each other, survive restarts, and match their
-//! checkpoints.
+//! Replica logs are consistent with each other, survive restarts, and match their checkpoints.
 use std::sync::Arc;
 
 use broker::event::CheckpointKind;
@@ -12,20 +11,21 @@ use locales::{Message, message, phrase};
 use machine::{Instant, SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::skip::SkipReason;
 
-declare_check! {
-    /// Below their high watermarks all replicas hold the same records.
+declare_invariant! {
+    /// All replicas hold the same records below their high watermarks.
     ///
-    /// Otherwise the records that a consumer reads depend on the current leader. To break it: let a
-    /// follower keep records that its new leader does not have, or query the end offset of an epoch
-    /// only once (KAFKA-6361).
+    /// Otherwise the records that a consumer reads depend on which replica is the leader. Example
+    /// bugs: a follower keeps records that its new leader does not have; a follower queries the end
+    /// offset of an epoch only once (KAFKA-6361).
     ///
-    /// Replicas are compared with the committed records when their high watermark advances, because
-    /// they have finished truncating by then. A leader that does not know yet that it was replaced
-    /// is not checked. A batch whose epoch was changed by disk corruption counts as the same batch.
+    /// A replica is compared with the committed records when its high watermark advances, because
+    /// it has finished truncating by then. A leader that has not yet learned that it was replaced
+    /// is not evaluated. A batch whose epoch was changed by disk corruption counts as the same
+    /// batch.
     ReplicaAgreement {
         name: "replicas-agree",
         rule: "Replicas hold the same records below their high watermarks.",
@@ -36,15 +36,20 @@ declare_check! {
 #[derive(Default)]
 pub struct ReplicaAgreement;
 
-impl Check for ReplicaAgreement {
-    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for ReplicaAgreement {
+    fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         let is_replicated = |partition: &ObservedPartition| {
-            partition.replicas.iter().filter(|it| it.max_high_watermark > Offset::ZERO).count() > 1
+            partition
+                .replicas
+                .iter()
+                .filter(|replica| replica.max_high_watermark > Offset::ZERO)
+                .count()
+                > 1
         };
         cx.mark_evaluated_if(cx.state.kafka.partitions.iter().any(is_replicated));
     }
 
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::Diverged { at, from } = change else { return };
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(at.partition);
@@ -55,8 +60,8 @@ impl Check for ReplicaAgreement {
         let corrupt = replica.log.containing(*from);
         let corrupt =
             corrupt.is_some_and(|batch| kafka.may_have_corrupt_epoch(at.partition, batch));
-        // A leader cannot tell where epochs ended that retention has deleted. The follower deletes
-        // these records with its next fetch.
+        // A leader cannot determine the end offset of an epoch that retention has deleted. The
+        // follower deletes these records after its next fetch.
         let first_kept = replica.log.containing(partition.deleted_before);
         let leader = partition.leader_replica();
         let agrees = |batch| {
@@ -82,10 +87,10 @@ impl Check for ReplicaAgreement {
     }
 }
 
-declare_check! {
-    /// Each offset is written once by the only leader of its epoch. Otherwise consumers may
-    /// permanently see different records at the same offset. To break it: let a former leader
-    /// append in the epoch of the new one.
+declare_invariant! {
+    /// Each offset is written once per epoch, by that epoch's only leader. Otherwise consumers may
+    /// permanently see different records at the same offset. Example bug: a former leader appends
+    /// in the new leader's epoch.
     LogMatching {
         name: "log-matching",
         rule: "Batches with the same epoch and offset are identical on all replicas.",
@@ -96,8 +101,8 @@ declare_check! {
 #[derive(Default)]
 pub struct LogMatching;
 
-impl Check for LogMatching {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for LogMatching {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::Appended { at, batch, as_leader } = change else { return };
         cx.mark_evaluated_if(!as_leader);
         let kafka = &cx.state.kafka;
@@ -110,7 +115,7 @@ impl Check for LogMatching {
                 && replica
                     .log
                     .containing(base)
-                    .is_some_and(|one| one.epoch == epoch && one != batch)
+                    .is_some_and(|other| other.epoch == epoch && other != batch)
         });
         if let Some((other, _)) = conflicts {
             let who = &kafka.broker(at.broker).name;
@@ -128,18 +133,20 @@ impl Check for LogMatching {
     }
 }
 
-declare_check! {
-    /// The epochs of batches never decrease along a log, and the leader epoch cache contains the
-    /// start offset of each epoch.
+declare_invariant! {
+    /// Batch epochs never decrease within a log, and the leader epoch cache contains the start
+    /// offset of each epoch.
     ///
-    /// Followers use the cache to truncate. If it is wrong, they keep diverging records or lose
-    /// committed ones. To break it: append a late batch of a replaced leader.
+    /// Followers use the cache to decide where to truncate. If it is wrong, they keep diverging
+    /// records or lose committed ones. Example bug: a replica appends a late batch from a replaced
+    /// leader.
     ///
     /// Epochs that were changed by disk corruption are ignored: the checksum does not cover them,
     /// so they spread to replicas that fetch the batch.
     LeaderEpochOrder {
         name: "leader-epoch-cache",
-        rule: "Epochs increase along a log, and the epoch cache says where they start.",
+        rule: "Epochs never decrease within a log, and the epoch cache records where each one \
+             starts.",
         subscription: Kafka(ReplicaOpened(..) | Appended { .. } | Truncated { .. }),
     }
 }
@@ -147,8 +154,8 @@ declare_check! {
 #[derive(Default)]
 pub struct LeaderEpochOrder;
 
-impl Check for LeaderEpochOrder {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for LeaderEpochOrder {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated_if(matches!(change, StateChange::Appended { .. }));
         match change {
             StateChange::Appended { at, .. } => {
@@ -159,7 +166,8 @@ impl Check for LeaderEpochOrder {
                 let who = cx.state.kafka.describe_replica(*at);
                 cx.fail(message!(
                     "epoch-cache-not-truncated",
-                    "{who} truncates to {to}, but keeps an epoch that starts at {start}"
+                    "{who} truncates to offset {to}, but keeps an epoch that starts at offset \
+                     {start}"
                 ));
             }
             StateChange::ReplicaOpened(at, opened) => {
@@ -171,7 +179,7 @@ impl Check for LeaderEpochOrder {
     }
 }
 
-fn epoch_decreases(at: ReplicaKey, cx: &mut CheckContext<'_>) -> Option<Message> {
+fn epoch_decreases(at: ReplicaKey, cx: &mut InvariantContext<'_>) -> Option<Message> {
     let kafka = &cx.state.kafka;
     let log = &kafka.replica(at)?.log;
     let before = log.get(log.len().checked_sub(2)?)?;
@@ -188,7 +196,8 @@ fn epoch_decreases(at: ReplicaKey, cx: &mut CheckContext<'_>) -> Option<Message>
         let who = kafka.describe_replica(at);
         message!(
             "batch-epoch-decreased",
-            "{who} appends a batch of epoch {now} at {base}, after one of epoch {was}"
+            "{who} appends a batch with epoch {now} at offset {base}, after a batch with epoch \
+             {was}"
         )
     })
 }
@@ -196,12 +205,13 @@ fn epoch_decreases(at: ReplicaKey, cx: &mut CheckContext<'_>) -> Option<Message>
 fn epoch_cache_mismatch(
     at: ReplicaKey,
     opened: &OpenedReplica,
-    cx: &mut CheckContext<'_>,
+    cx: &mut InvariantContext<'_>,
 ) -> Option<Message> {
     let kafka = &cx.state.kafka;
     let cache = &opened.recovered.epochs;
-    let ascends = cache.is_sorted_by(|one, next| one.0 < next.0 && one.1 < next.1);
-    // After a crash, the log may start earlier again. The cache has forgotten those epochs.
+    let ascends = cache.is_sorted_by(|entry, next| entry.0 < next.0 && entry.1 < next.1);
+    // After a crash, the log start offset may move back. The cache no longer contains the epochs in
+    // that range.
     let deleted_before = kafka.partition(at.partition).deleted_before;
     let mut epochs =
         opened.epochs.iter().enumerate().filter(|(_, (_, start))| *start >= deleted_before);
@@ -210,17 +220,21 @@ fn epoch_cache_mismatch(
         cached.is_none_or(|(_, cached)| cached != start && *index != 0)
     });
     let who = kafka.describe_replica(at);
+    let entries = || {
+        let entries = cache.iter().map(|(epoch, start)| format!("epoch {epoch} at offset {start}"));
+        format!("[{}]", Vec::from_iter(entries).join(", "))
+    };
     let message = match wrong {
         _ if !ascends => message!(
             "epoch-cache-unsorted",
-            "{who}: the epoch cache is not ascending: {cache}",
-            cache = format!("{cache:?}")
+            "the epoch cache of {who} is not in ascending order: {cache}",
+            cache = entries()
         ),
         Some((_, (epoch, start))) => {
             message!(
                 "epoch-cache-wrong",
-                "{who}: epoch {epoch} starts at {start}, but the epoch cache is {cache}",
-                cache = format!("{cache:?}")
+                "on {who}, epoch {epoch} starts at offset {start}, but the epoch cache is {cache}",
+                cache = entries()
             )
         }
         None => return None,
@@ -232,40 +246,43 @@ fn epoch_cache_mismatch(
     (!cx.skips(name, &[(corrupt, SkipReason::CorruptEpoch)])).then_some(message)
 }
 
-declare_check! {
-    /// A log is unchanged after recovery. After a power loss it is a prefix that contains
-    /// everything that was flushed. It never ends within a batch.
+declare_invariant! {
+    /// Recovery leaves a log unchanged, except after a power loss, when the recovered log is a
+    /// prefix that contains every flushed record. A recovered log never ends in the middle of a
+    /// batch.
     ///
-    /// A killed process loses nothing, because the page cache remains. To break it: keep a torn
-    /// batch, or trust a checkpoint that was ahead of the disk.
+    /// Killing a process loses no data, because the page cache survives. Example bugs: recovery
+    /// keeps a torn batch; recovery trusts a checkpoint that was ahead of the disk.
     ///
-    /// A recovery point at a log start offset of the replica does not tell that anything was
-    /// flushed: deleting records moves it there without a sync.
+    /// A recovery point that equals the replica's current or an earlier log start offset does not
+    /// imply that anything was flushed, because deleting records advances the recovery point
+    /// without an fsync.
     LogRecovery {
         name: "flushed-record-lost",
-        rule: "A recovered log has everything that was flushed.",
+        rule: "A recovered log contains every flushed record.",
         subscription: Kafka(ReplicaOpened(..) | LogStartMoved { .. }),
     }
 }
 
 #[derive(Default)]
 pub struct LogRecovery {
-    /// Recovery points that were beyond their logs, each with the end of that log. A broker leaves
-    /// one behind if it fails between a truncation and the checkpoint.
+    /// Recovery points that were beyond the end of their log, each with that log end offset. A
+    /// broker leaves one behind if it fails between a truncation and the next checkpoint.
     outdated: Vec<(ReplicaKey, Offset, Offset)>,
-    /// Each has also raised the recovery point (`UnifiedLog.updateLogStartOffset`).
+    /// All log start offsets so far. Each one also advanced the recovery point
+    /// (`UnifiedLog.updateLogStartOffset`).
     log_starts: SortedSet<(PartitionKey, BrokerKey, Offset)>,
 }
 
-impl Check for LogRecovery {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for LogRecovery {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::LogStartMoved { at, to, .. } = *change {
             self.log_starts.insert((at.partition, at.broker, to));
         }
         let StateChange::ReplicaOpened(at, opened) = change else { return };
         let point = opened.recovered.recovery_point;
         let end = opened.recovered.end;
-        let outdated = self.outdated.iter().rfind(|it| (it.0, it.1) == (*at, point));
+        let outdated = self.outdated.iter().rfind(|entry| (entry.0, entry.1) == (*at, point));
         let is_log_start = self.log_starts.contains(&(at.partition, at.broker, point));
         let unless_outdated = if is_log_start { Offset::ZERO } else { point };
         let flushed = outdated.map_or(unless_outdated, |(.., end)| *end);
@@ -303,31 +320,34 @@ fn recovery_error(opened: &OpenedReplica, flushed: Offset) -> Option<Message> {
     }
     let flushed = flushed.min(was);
     if now > was.max(most) {
-        Some(message!("recovered-too-much", "recovers up to {now}, but never had more than {most}"))
+        Some(message!(
+            "recovered-too-much",
+            "recovers up to offset {now}, but its log never extended beyond {most}"
+        ))
     } else if now < flushed {
         Some(message!(
             "recovered-too-little",
-            "recovers only up to {now}, but had flushed up to {flushed}"
+            "recovers only up to offset {now}, but had flushed up to {flushed}"
         ))
     } else {
         let inside = !opened.ends_at_batch_boundary;
         inside.then(|| {
-            message!("recovered-mid-batch", "recovers up to {now}, which is inside a batch")
+            message!("recovered-mid-batch", "recovers up to offset {now}, which is inside a batch")
         })
     }
 }
 
-declare_check! {
-    /// A checkpoint is never ahead of the log: its high watermarks were reached, and its recovery
-    /// points and log start offsets are within the log. All segments before a recovery point are
-    /// synced.
+declare_invariant! {
+    /// Every checkpointed high watermark was actually reached, and every checkpointed recovery
+    /// point and log start offset is within the log. All segments before a recovery point are
+    /// synced to disk.
     ///
-    /// Checkpoints are trusted after a crash without verification. To break it: checkpoint offsets
-    /// that are not flushed yet.
+    /// After a crash, checkpoints are trusted without verification. Example bug: the broker
+    /// checkpoints offsets that have not been flushed yet.
     ///
-    /// The first checkpoint that is completed after a truncation may have been begun before it.
-    /// Its recovery point is not compared with the segments that were written since. Likewise, the
-    /// first one after the deletion of a replica may have the high watermark of that replica.
+    /// The first checkpoint to complete after a truncation may have started before it, so its
+    /// recovery point is not compared with the segments written since. Likewise, the first
+    /// checkpoint after a replica is deleted may contain the deleted replica's high watermark.
     Checkpoints {
         name: "checkpoint-ahead-of-log",
         rule: "Checkpoints are never ahead of the log.",
@@ -339,9 +359,9 @@ declare_check! {
 #[derive(Default)]
 pub struct Checkpoints {
     last: SortedMap<(BrokerKey, CheckpointKind), CheckedCheckpoint>,
-    /// The replicas that were truncated since the last checkpoint of their recovery points.
+    /// The replicas that were truncated since the last recovery point checkpoint.
     truncated: Vec<ReplicaKey>,
-    /// Those that were deleted since the last checkpoint of their high watermarks.
+    /// The replicas that were deleted since the last high watermark checkpoint.
     deleted: Vec<ReplicaKey>,
 }
 
@@ -349,22 +369,25 @@ pub struct Checkpoints {
 struct CheckedCheckpoint {
     offsets: Arc<[(TopicPartition, Offset)]>,
     topology_version: u64,
-    /// The replicas of recreated topics that the broker had then, with the number of deletions.
+    /// The replicas of recreated topics that the broker had at the time of the checkpoint, with
+    /// each topic's deletion count.
     recreated: SortedMap<TopicPartition, u32>,
 }
 
 fn recreated_replicas(broker: BrokerKey, kafka: &KafkaState) -> SortedMap<TopicPartition, u32> {
     let mut recreated = SortedMap::new();
     for (_, partition) in kafka.active_partitions() {
-        if partition.deletions > 0 && partition.replica(broker).is_some_and(|it| it.exists) {
+        if partition.deletions > 0
+            && partition.replica(broker).is_some_and(|replica| replica.exists)
+        {
             recreated.insert(partition.name.clone(), partition.deletions);
         }
     }
     recreated
 }
 
-impl Check for Checkpoints {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for Checkpoints {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         match change {
             StateChange::Truncated { at, .. } => self.truncated.push(*at),
             StateChange::ReplicaDeleted(at) => self.deleted.push(*at),
@@ -384,8 +407,8 @@ impl Check for Checkpoints {
         let recreated = recreated_replicas(*by, kafka);
         let now = CheckedCheckpoint { offsets: offsets.clone(), topology_version, recreated };
         let before = self.last.insert((*by, *kind), now).unwrap_or_default();
-        // While the set of replicas is unchanged, the limits only increase, so an earlier result
-        // remains valid.
+        // While the set of replicas is unchanged, the upper bounds on checkpointed offsets only
+        // increase, so an earlier result remains valid.
         let still_true =
             *kind != CheckpointKind::LogStart && before.topology_version == topology_version;
         for (index, entry) in offsets.iter().enumerate() {
@@ -394,10 +417,11 @@ impl Check for Checkpoints {
             }
             let (name, offset) = entry;
             let partition = kafka.find_partition(&name.topic, name.partition);
-            // A topic may be replaced by a new one of the same name while a checkpoint of the old
-            // one is still being written. The checkpoint after that is of the new one.
-            let partition = partition
-                .filter(|one| one.deletions == before.recreated.get(name).copied().unwrap_or(0));
+            // A topic may be deleted and recreated while a checkpoint for the old topic is still
+            // being written. The following checkpoint is for the new topic.
+            let partition = partition.filter(|partition| {
+                partition.deletions == before.recreated.get(name).copied().unwrap_or(0)
+            });
             let Some(partition) = partition else { continue };
             let Some(replica) = partition.replica(*by) else { continue };
             cx.mark_evaluated();
@@ -419,8 +443,8 @@ impl Check for Checkpoints {
                 let who = &kafka.broker(*by).name;
                 cx.fail(message!(
                     "checkpoint-too-high",
-                    "{who} checkpoints the {@what} {offset} for {name}, but it is at most \
-                         {limit}"
+                    "{who} checkpoints the {@what} {offset} for {name}, but the actual value is \
+                     at most {limit}"
                 ));
             } else if *kind == CheckpointKind::RecoveryPoint
                 && !truncated.contains(&name)
@@ -436,29 +460,35 @@ impl Check for Checkpoints {
     }
 }
 
-/// A complete segment that ends at or before a recovery point, and is not synced.
+/// Returns a violation if the last rolled segment that ends at or before the recovery point is not
+/// synced.
 fn unsynced_segment(
     by: BrokerKey,
     name: &TopicPartition,
     recovery_point: Offset,
     replica: &ObservedReplica,
-    cx: &CheckContext<'_>,
+    cx: &InvariantContext<'_>,
 ) -> Option<Message> {
     let broker = cx.state.kafka.broker(by);
     let mut complete = replica.segments.windows(2).filter(|pair| pair[1] <= recovery_point);
     let [base, end] = *complete.next_back()? else { return None };
-    // A new log start also moves the recovery point (`Log.updateLogStartOffset`).
+    // Advancing the log start offset also advances the recovery point (`Log.updateLogStartOffset`).
     (end > replica.log_start && is_unsynced(by, name, base, cx)).then(|| {
         let who = &broker.name;
         message!(
             "checkpoint-not-synced",
-            "{who} checkpoints the recovery point {recovery_point} for {name}, but {base} to \
-                 {end} are not synced"
+            "{who} checkpoints the recovery point {recovery_point} for {name}, but offsets \
+             {base} to {end} are not synced"
         )
     })
 }
 
-fn is_unsynced(by: BrokerKey, name: &TopicPartition, base: Offset, cx: &CheckContext<'_>) -> bool {
+fn is_unsynced(
+    by: BrokerKey,
+    name: &TopicPartition,
+    base: Offset,
+    cx: &InvariantContext<'_>,
+) -> bool {
     let broker = cx.state.kafka.broker(by);
     let path = |suffix| format!("{}/{name}/{}.{suffix}", broker.log_dir, base.file_name_prefix());
     // While the cleaner replaces a segment, a power loss leaves the old file or the new one.
@@ -466,16 +496,17 @@ fn is_unsynced(by: BrokerKey, name: &TopicPartition, base: Offset, cx: &CheckCon
     cx.world.has_unsynced_data(broker.node, &path("log")) && !is_being_replaced()
 }
 
-declare_check! {
-    /// With `log.flush.interval.messages=1`, acknowledged records are on the disk of the leader,
-    /// and with acks=all on those of the ISR.
+declare_invariant! {
+    /// With `log.flush.interval.messages=1`, acknowledged records are on the leader's disk and,
+    /// with acks=all, on the disks of all in-sync replicas.
     ///
-    /// To break it: do not wait for the sync. Only the last batch of a log is judged, and only in
-    /// the first epoch and process: a replica that changes its leader does not wait for a sync that
-    /// is in progress, and a restarted one does not sync what it finds in the page cache.
+    /// Example bug: the broker does not wait for the fsync. Only the last batch of a log is
+    /// evaluated, and only in the first leader epoch and before the broker's first restart: on a
+    /// leader change, a replica does not wait for an fsync that is in progress, and after a restart
+    /// it does not sync data that is still in the page cache.
     FlushBeforeAck {
         name: "flush-before-ack",
-        rule: "With a flush after every record, acknowledged records are on disk.",
+        rule: "If brokers flush after every record, acknowledged records are on disk.",
         subscription: Kafka(AckSent { .. } | Appended { .. }),
         exemptions: [IgnoredSyncs],
     }
@@ -483,12 +514,13 @@ declare_check! {
 
 #[derive(Default)]
 pub struct FlushBeforeAck {
-    /// Disks are seen as they are after a step, which may also have appended the next batch.
+    /// Suspected violations. Disk state is observed after a simulation step, which may also have
+    /// appended the next batch.
     suspected: Vec<(ReplicaKey, Instant, Message)>,
 }
 
-impl Check for FlushBeforeAck {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for FlushBeforeAck {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::Appended { at, .. } = change {
             self.suspected.retain(|(replica, time, _)| (replica, *time) != (at, cx.state.now));
         }
@@ -517,14 +549,14 @@ impl Check for FlushBeforeAck {
                 let name = &kafka.broker(*member).name;
                 let message = message!(
                     "ack-before-flush",
-                    "{who} acknowledges {last} before {name} has synced it"
+                    "{who} acknowledges offset {last} before {name} has synced it"
                 );
                 self.suspected.push((ReplicaKey { broker: *member, ..at }, cx.state.now, message));
             }
         }
     }
 
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         for (replica, at, message) in self.suspected.drain(..) {
             let node = cx.state.kafka.broker(replica.broker).node;
             cx.report(Detection::new(message).about([Subject::Disk { node, at }]));
@@ -532,14 +564,14 @@ impl Check for FlushBeforeAck {
     }
 }
 
-declare_check! {
+declare_invariant! {
     /// When a log is loaded, its high watermark is between its start and end offsets.
     ///
-    /// To break it: use the checkpointed high watermark although the log has become shorter
-    /// (KAFKA-9491).
+    /// Example bug: the broker uses the checkpointed high watermark although the log has become
+    /// shorter (KAFKA-9491).
     RecoveredHighWatermark {
         name: "recovered-high-watermark",
-        rule: "After a restart every high watermark is inside its log.",
+        rule: "After a restart, every high watermark is within its log.",
         subscription: Kafka(ReplicaOpened(..)),
     }
 }
@@ -547,8 +579,8 @@ declare_check! {
 #[derive(Default)]
 pub struct RecoveredHighWatermark;
 
-impl Check for RecoveredHighWatermark {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for RecoveredHighWatermark {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::ReplicaOpened(at, opened) = change else { return };
         cx.mark_evaluated_if(opened.was_known);
         let log = &opened.recovered;
@@ -566,14 +598,14 @@ impl Check for RecoveredHighWatermark {
     }
 }
 
-declare_check! {
-    /// Consumers never receive a batch with a wrong checksum, unless a disk was corrupted.
+declare_invariant! {
+    /// Consumers never receive a batch with an invalid checksum, unless a disk was corrupted.
     ///
-    /// Brokers do not verify checksums when they read, so a corrupt batch that passes recovery is
-    /// sent to clients. To break it: keep a torn batch at the end of a log.
+    /// Brokers do not verify checksums on reads, so a corrupt batch that survives recovery is sent
+    /// to clients. Example bug: recovery keeps a torn batch at the end of a log.
     RecordChecksums {
         name: "corrupt-batch-served",
-        rule: "Consumers never get corrupt batches.",
+        rule: "Consumers never receive corrupt batches.",
         subscription: Kafka(CorruptBatch { .. }),
         exemptions: [CorruptDisk],
     }
@@ -582,12 +614,12 @@ declare_check! {
 #[derive(Default)]
 pub struct RecordChecksums;
 
-impl Check for RecordChecksums {
-    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for RecordChecksums {
+    fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated_if(cx.state.kafka.clients.iter().any(|client| client.counts.read > 0));
     }
 
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::CorruptBatch { client, partition, base } = change else { return };
         let kafka = &cx.state.kafka;
         let who = &kafka.client(*client).name;
@@ -601,18 +633,19 @@ impl Check for RecordChecksums {
     }
 }
 
-declare_check! {
-    /// A broker deletes a log only if its topic is deleted or its partition is reassigned
+declare_invariant! {
+    /// A broker deletes a log only if the topic is deleted or the partition is reassigned
     /// (`ReplicaDeletionStarted` in the `ReplicaStateMachine`).
     ///
-    /// Otherwise there are fewer copies than the replication factor promises. To break it: delete a
-    /// replica that is only to stop. A broker may act on a decision long after it was reversed, so
-    /// partitions that were ever deleted or reassigned are not judged.
+    /// Otherwise the partition has fewer replicas than its replication factor. Example bug: a
+    /// broker deletes a replica that it was only asked to stop. A broker may act on a controller
+    /// decision long after the controller has reversed it, so partitions that were ever deleted or
+    /// reassigned are not evaluated.
     LogDeletion {
         name: "assigned-log-deleted",
         rule: "A broker keeps the logs of the partitions that are assigned to it.",
         subscription: Kafka(ReplicaDeleted(_) | ReassignmentStarted { .. }),
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
@@ -621,8 +654,8 @@ pub struct LogDeletion {
     reassigned: SortedSet<PartitionKey>,
 }
 
-impl Check for LogDeletion {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for LogDeletion {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::ReassignmentStarted { at, .. } = change {
             self.reassigned.insert(*at);
         }

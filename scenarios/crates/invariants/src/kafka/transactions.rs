@@ -1,4 +1,4 @@
-//! Guarantees of transactions (KIP-98). They rest on the logs, so each violation names the records
+//! Transaction guarantees (KIP-98). They depend on the logs, so each violation lists the records
 //! and the coordinator state that it depends on.
 
 use std::sync::Arc;
@@ -18,28 +18,29 @@ use scenario::expect::LossCause;
 use world::NodeId;
 
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, declare_check};
 use crate::detection::{Detection, Subject, WrongAge, clocks_of};
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 use crate::skip::SkipReason;
 
-/// What the coordinator of a client has stored of it.
+/// Returns the coordinator's stored state for the client's transactional id.
 fn state_of(client: &ObservedKafkaClient, kafka: &KafkaState) -> Option<Subject> {
     Subject::transactional_id(client.transactional_id.as_ref()?, kafka)
 }
 
-/// The brokers that have been the coordinator of an id.
+/// Returns the brokers that have acted as coordinator for a transactional id.
 fn coordinators(id: &str, kafka: &KafkaState) -> Vec<NodeId> {
     clocks_of(kafka.transaction_state_partition(id), kafka)
 }
 
-/// Whether the coordinator of an id can complete its transaction: every partition that it needs has
-/// an available leader and enough in-sync replicas, and the coordinator reaches these leaders.
-fn can_write_markers(id: &str, cx: &CheckContext<'_>) -> bool {
+/// Returns `true` if the coordinator for `id` can complete the transaction: every partition
+/// involved has an available leader and enough in-sync replicas, and the coordinator can reach
+/// those leaders.
+fn can_write_markers(id: &str, cx: &InvariantContext<'_>) -> bool {
     let kafka = &cx.state.kafka;
     let Some(own) = kafka.transaction_state_partition(id) else { return false };
     let Some(coordinator) = kafka.partition(own).confirmed_leader else { return false };
     let from = kafka.broker(coordinator).node;
-    // One request carries the markers of all transactions that a coordinator has for a broker.
+    // A coordinator sends all pending markers for a broker in a single request.
     let shares_coordinator = |other: &str| {
         let stored = kafka.transaction_state_partition(other);
         stored.is_some_and(|key| kafka.partition(key).confirmed_leader == Some(coordinator))
@@ -58,31 +59,32 @@ fn can_write_markers(id: &str, cx: &CheckContext<'_>) -> bool {
     })
 }
 
-/// `orders-0:7`
+/// Formats a batch position, for example `orders-0:7`.
 fn describe(batch: BatchKey, kafka: &KafkaState) -> String {
     let (partition, base, _) = batch;
     format!("{}:{base}", kafka.partition(partition).name)
 }
 
-declare_check! {
-    /// A `read_committed` consumer gets all records of committed transactions, and none of
-    /// aborted or open ones.
+declare_invariant! {
+    /// A `read_committed` consumer receives all records from committed transactions, and none from
+    /// aborted or open transactions.
     ///
-    /// To break it: let it read beyond the last stable offset, or do not tell it what was aborted.
+    /// Example bugs: the consumer can read beyond the last stable offset; the fetch response omits
+    /// the aborted transactions.
     ReadCommitted {
         name: "read-committed",
-        rule: "With read_committed, consumers get exactly the committed transactions.",
+        rule: "With read_committed, consumers receive exactly the committed transactions.",
         subscription: Kafka(Filtered { .. }),
         exemptions: [CorruptDisk, LostRecords],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct ReadCommitted;
 
-impl Check for ReadCommitted {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ReadCommitted {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::Filtered { client, batch, is_dropped } = *change else { return };
         let kafka = &cx.state.kafka;
         let partition = kafka.partition(batch.0);
@@ -118,7 +120,7 @@ impl Check for ReadCommitted {
         }
         let who = &kafka.client(client).name;
         let does = if is_dropped {
-            phrase!("verb-drops", "drops")
+            phrase!("verb-drops", "skips")
         } else {
             phrase!("verb-consumes", "consumes")
         };
@@ -134,18 +136,20 @@ impl Check for ReadCommitted {
     }
 }
 
-declare_check! {
-    /// The acknowledged batches of a transaction are all committed or all aborted. They are
-    /// committed only if the producer has asked for it, and always if it was told so.
+declare_invariant! {
+    /// The acknowledged batches of a transaction are either all committed or all aborted. They are
+    /// committed only if the producer requested a commit, and they are always committed if that
+    /// request succeeded.
     ///
-    /// To break it: commit a transaction that has timed out. All versions before 4.0 break it if a
-    /// copy of EndTxn is delayed until the producer's next transaction (KAFKA-17754, KIP-890).
+    /// Example bug: the coordinator commits a transaction that has timed out. All Kafka versions
+    /// before 4.0 violate this invariant if a duplicate EndTxn request is delayed until the
+    /// producer's next transaction (KAFKA-17754, KIP-890).
     Atomicity {
         name: "transaction-is-atomic",
-        rule: "A transaction ends in the same way in all partitions and for its producer.",
+        rule: "A transaction has the same outcome in every partition and for its producer.",
         subscription: Kafka(TransactionEnded(_)),
         exemptions: [CorruptDisk, LostRecords],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
@@ -154,8 +158,8 @@ pub struct Atomicity {
     reported: SortedSet<usize>,
 }
 
-impl Check for Atomicity {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for Atomicity {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::TransactionEnded(index) = *change else { return };
         let kafka = &cx.state.kafka;
         let known = &kafka.transactions.transactions[index];
@@ -163,25 +167,25 @@ impl Check for Atomicity {
         cx.mark_evaluated();
         let at = |batch| describe(batch, kafka);
         let message = match (known.committed, known.aborted) {
-            (Some(one), Some(other)) => {
+            (Some(committed), Some(aborted)) => {
                 message!(
                     "transaction-not-atomic",
                     "a transaction of {who} commits {one} and aborts {other}",
-                    one = at(one),
-                    other = at(other)
+                    one = at(committed),
+                    other = at(aborted)
                 )
             }
             (Some(batch), _) if known.requested != Some(Commit) => {
                 message!(
                     "unrequested-commit",
-                    "{batch} is committed, but {who} has not requested a commit",
+                    "{batch} is committed, but {who} did not request a commit",
                     batch = at(batch)
                 )
             }
             (_, Some(batch)) if known.requested == Some(Commit) && known.is_confirmed => {
                 message!(
                     "acknowledged-commit-aborted",
-                    "{batch} is aborted, but the commit of {who} succeeded",
+                    "{batch} is aborted, but the commit by {who} succeeded",
                     batch = at(batch)
                 )
             }
@@ -189,7 +193,8 @@ impl Check for Atomicity {
         };
         if self.reported.insert(index) {
             let batches = known.committed.into_iter().chain(known.aborted);
-            // Records of a deleted topic have no outcome, and share their offsets with others.
+            // Records in a deleted topic have no outcome, and their offsets are reused by the
+            // recreated topic.
             let is_deleted = |(key, base, crc)| !kafka.partition(key).is_of_this_topic(base, crc);
             if !cx.skips(who, &[(batches.clone().any(is_deleted), SkipReason::DeletedTopic)]) {
                 let records = batches.map(|(key, base, _)| Subject::records_from(key, base));
@@ -201,37 +206,39 @@ impl Check for Atomicity {
     }
 }
 
-declare_check! {
-    /// A producer cannot commit once its transactional id has a later epoch, and cannot append to
-    /// a partition that has a marker of a later epoch (`ProducerAppendInfo.checkProducerEpoch`).
+declare_invariant! {
+    /// A producer cannot commit once its transactional id has a later epoch, and cannot append to a
+    /// partition that contains a marker from a later epoch
+    /// (`ProducerAppendInfo.checkProducerEpoch`).
     ///
-    /// This makes it safe to replace a process that only seems to be dead. To break it: let the
-    /// coordinator ignore the epoch in EndTxn.
+    /// Fencing makes it safe to replace a process that only appears to be dead. Example bug: the
+    /// coordinator ignores the epoch in EndTxn.
     ZombieFencing {
         name: "zombie-is-fenced",
         rule: "A fenced producer can neither commit nor append.",
         subscription: Kafka(TransactionEnded(_) | TransactionalAppend { .. }),
         exemptions: [ClockMoved, CorruptDisk, LostRecords],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct ZombieFencing;
 
-impl Check for ZombieFencing {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ZombieFencing {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let kafka = &cx.state.kafka;
         if let StateChange::TransactionalAppend { at, producer } = *change
             && let Some(replica) = kafka.replica(at)
             && let Some(marker) =
                 kafka.transactions.fencing_marker(producer, at.partition, &replica.log)
         {
-            // Producers expire by the wall clock.
+            // Producer ids expire according to the wall clock.
             let until_expiry =
                 (Instant::ZERO + kafka.limits.producer_expiration).duration_since(cx.state.now);
             let partition = kafka.partition(at.partition);
-            // An old release forgets a producer with its last record, whatever markers follow.
+            // Older releases drop a producer's state when its last record is deleted, even if
+            // markers follow that record.
             let kept_from =
                 if kafka.limits.forgets_deleted_producers { Offset::ZERO } else { marker };
             let is_removed = replica.log_start > kept_from || partition.cleaned_before > marker;
@@ -243,7 +250,8 @@ impl Check for ZombieFencing {
                 let who = kafka.describe_replica(at);
                 let message = message!(
                     "fenced-producer-writes",
-                    "{who} accepts {producer}, which is fenced at offset {marker}"
+                    "{who} accepts a write from {producer}, although the marker at offset \
+                     {marker} fenced that epoch"
                 );
                 let detection =
                     Detection::new(message).about([Subject::records_from(at.partition, marker)]);
@@ -261,7 +269,7 @@ impl Check for ZombieFencing {
             let client = kafka.client(known.client);
             let message = message!(
                 "fenced-producer-commits",
-                "{producer} commits, although it is fenced by {later}",
+                "{producer} commits a transaction, although it was fenced by {later}",
                 producer = client.name
             );
             cx.report(Detection::new(message).about(state_of(client, kafka)));
@@ -269,34 +277,36 @@ impl Check for ZombieFencing {
     }
 }
 
-declare_check! {
+declare_invariant! {
     /// In `__transaction_state`, a transactional id keeps its producer id and its epoch only
-    /// increases, on every coordinator, until the id expires or has used all epochs. No state takes
-    /// effect that a clean election can lose (`TransactionLog.EnforcedRequiredAcks`).
+    /// increases, across coordinator changes, until the id expires or its epochs are exhausted. A
+    /// state change takes effect only once it is replicated, so that a clean leader election cannot
+    /// lose it (`TransactionLog.EnforcedRequiredAcks`).
     ///
-    /// To break it: lose the latest record of an id when a new coordinator loads or compacts the
-    /// log.
+    /// Example bug: the latest record for an id is lost when a new coordinator loads the log or
+    /// when the log is compacted.
     ProducerEpochs {
         name: "transactional-id-state",
-        rule: "Coordinators keep the state of a transactional id; its epoch only increases.",
+        rule: "Coordinators preserve a transactional id's state, and its epoch only increases.",
         subscription: Kafka(ProducerReplaced { .. } | RecordsLost { .. }),
         exemptions: [CorruptDisk, LostRecords],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct ProducerEpochs;
 
-impl Check for ProducerEpochs {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for ProducerEpochs {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::RecordsLost { index, records } = *change {
             let loss = &cx.state.kafka.losses()[index];
             if *loss.topic == *TRANSACTION_STATE && loss.cause == Some(LossCause::AcksOne) {
                 let who = loss.leader;
                 cx.fail(message!(
                     "transaction-states-lost",
-                    "broker {who} lacks {records} transaction states that were in effect"
+                    "broker {who} is missing transaction state changes that had already taken \
+                     effect ({records} in total)"
                 ));
             }
         }
@@ -307,33 +317,34 @@ impl Check for ProducerEpochs {
         if !is_later {
             cx.fail(message!(
                 "producer-epoch-decreased",
-                "the coordinator of {id} has {now}, after {was}"
+                "the coordinator's state for transactional id {id} regresses from {was} to {now}"
             ));
         }
     }
 }
 
-declare_check! {
-    /// An open one blocks all `read_committed` consumers of its partitions. To break it: let
+declare_invariant! {
+    /// An open transaction blocks all `read_committed` consumers of its partitions. Example bug:
     /// transactions never time out.
     ///
-    /// The limit, while the partitions that it needs have enough healthy in-sync replicas:
-    /// the timeout of the transaction, the interval in which that is checked, a failover, and one
-    /// request timeout between brokers.
+    /// The time limit is the sum of the transaction timeout, the interval at which the coordinator
+    /// checks for timed-out transactions, the failover time (the session timeout, two ZooKeeper
+    /// ticks and 5 s), and one inter-broker request timeout. It applies while the partitions
+    /// involved have enough healthy in-sync replicas.
     TransactionCompletion {
         name: "transaction-ends-in-time",
-        rule: "A transaction is completed in time, also if its producer is dead.",
+        rule: "A transaction completes within a time limit, even if its producer is dead.",
         subscription: Ticks,
         exemptions: [ClockMoved, CorruptDisk, LostRecords],
-        suspended_by: [Disturbed, LostMetadata],
+        exempt_during: [Faulted, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct TransactionCompletion;
 
-impl Check for TransactionCompletion {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for TransactionCompletion {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let state = cx.state;
         let kafka = &cx.state.kafka;
         for (index, (id, known)) in kafka.transactions.ids.iter().enumerate() {
@@ -370,16 +381,16 @@ impl Check for TransactionCompletion {
     }
 }
 
-declare_check! {
-    /// No producer id is handed out twice (`ProducerIdManager`, KIP-730).
+declare_invariant! {
+    /// Producer ids are unique across the cluster (`ProducerIdManager`, KIP-730).
     ///
-    /// Leaders would drop the batches of one producer as duplicates of the other's. To break it:
-    /// let the blocks of two brokers overlap.
+    /// Otherwise leaders would drop one producer's batches as duplicates of another's. Example bug:
+    /// the producer id blocks of two brokers overlap.
     UniqueProducerIds {
         name: "unique-producer-ids",
-        rule: "No producer id is handed out twice.",
+        rule: "No producer id is allocated twice.",
         subscription: Kafka(ProducerIdGenerated { .. }),
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
@@ -388,8 +399,8 @@ pub struct UniqueProducerIds {
     generated_by: SortedMap<i64, BrokerKey>,
 }
 
-impl Check for UniqueProducerIds {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for UniqueProducerIds {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::ProducerIdGenerated { by, id } = *change else { return };
         let kafka = &cx.state.kafka;
         cx.mark_evaluated_if(!self.generated_by.is_empty());
@@ -398,43 +409,44 @@ impl Check for UniqueProducerIds {
             let first = &kafka.broker(first).name;
             cx.fail(message!(
                 "producer-id-reused",
-                "{who} allocates the producer id {id}, as {first} did before"
+                "{who} allocates producer id {id}, which {first} already allocated"
             ));
         }
     }
 }
 
-declare_check! {
-    /// A coordinator is done with a transaction only when each of its partitions has a marker
-    /// below the high watermark (`TransactionMarkerChannelManager`).
+declare_invariant! {
+    /// A coordinator completes a transaction only once each of the transaction's partitions has a
+    /// marker below the high watermark (`TransactionMarkerChannelManager`).
     ///
-    /// Otherwise its records stay open, or get the result of the next transaction. To break it: do
-    /// not repeat a marker after an error or a failover, or begin a new epoch without an abort.
+    /// Otherwise the transaction stays open in some partitions, or its records take on the outcome
+    /// of the next transaction. Example bugs: the coordinator does not resend a marker after an
+    /// error or failover; it starts a new epoch without aborting the open transaction.
     MarkersBeforeCompletion {
         name: "markers-before-completion",
         rule: "A transaction is complete only when all its partitions have their markers.",
         subscription: Kafka(TransactionStored(_)),
         exemptions: [CorruptDisk, LostRecords],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct MarkersBeforeCompletion {
-    /// By producer id.
+    /// The partitions in ongoing transactions, keyed by producer id and partition.
     added_at: SortedMap<(i64, PartitionKey), AddedPartition>,
 }
 
-/// A partition at the time when it was added to a transaction.
+/// The state of a partition when it was added to a transaction.
 struct AddedPartition {
     at: Instant,
     committed_end: Offset,
-    /// How often its topic had been deleted; `None` if it did not exist.
+    /// The number of times the topic had been deleted, or `None` if it did not exist.
     deletions: Option<u32>,
 }
 
-impl Check for MarkersBeforeCompletion {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for MarkersBeforeCompletion {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let StateChange::TransactionStored(stored) = change else { return };
         let kafka = &cx.state.kafka;
         let id = &stored.id;
@@ -479,16 +491,17 @@ impl Check for MarkersBeforeCompletion {
     }
 }
 
-declare_check! {
-    /// A transaction does not time out before `transaction.timeout.ms`, and a coordinator that
-    /// aborts one by itself does so in a new epoch
+declare_invariant! {
+    /// A transaction does not time out before `transaction.timeout.ms`. When the coordinator
+    /// initiates an abort, it bumps the producer epoch
     /// (`TransactionMetadata.prepareFenceProducerEpoch`).
     ///
-    /// To break it: count from an earlier transaction, which fences a healthy producer; or keep the
-    /// epoch, so that the producer can commit the rest of its transaction.
+    /// Example bugs: the timeout is measured from an earlier transaction, which fences a healthy
+    /// producer; the coordinator keeps the epoch, so the producer can commit the rest of its
+    /// transaction.
     CoordinatorAborts {
         name: "transaction-timeout",
-        rule: "A transaction does not time out early, and then its producer is fenced.",
+        rule: "A transaction never times out early, and a timeout fences its producer.",
         subscription: Kafka(TransactionStored(_) | ProducerFenced { .. }),
         exemptions: [ClockMoved],
     }
@@ -496,12 +509,13 @@ declare_check! {
 
 #[derive(Default)]
 pub struct CoordinatorAborts {
-    /// The last state on each coordinator, and a time at which its transaction had not begun.
+    /// The last stored state of each transactional id on each coordinator, and a time at which its
+    /// current transaction had not yet started.
     known: SortedMap<(BrokerKey, Arc<str>), (StoredTransaction, Instant)>,
 }
 
-impl Check for CoordinatorAborts {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for CoordinatorAborts {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::TransactionStored(stored) = change {
             let key = (stored.by, stored.id.clone());
             let idle_at = match (stored.state, self.known.get(&key)) {
@@ -529,8 +543,8 @@ impl Check for CoordinatorAborts {
                 if is_own { vec![kafka.broker(*by).node] } else { coordinators(id, kafka) };
             let message = message!(
                 "aborted-early",
-                "{who} aborts the transaction of {id} within {age}, but its timeout is \
-                         {timeout}"
+                "{who} aborts the transaction of {id} after only {age}, although its timeout is \
+                 {timeout}"
             );
             cx.report(Detection::new(message).off_by(
                 timeout.saturating_sub(age),
@@ -541,34 +555,35 @@ impl Check for CoordinatorAborts {
     }
 }
 
-declare_check! {
-    /// A transactional producer gets a fatal error only if it was fenced, if its id has expired, or
-    /// if it asks for another outcome than the coordinator has stored.
+declare_invariant! {
+    /// A transactional producer gets a fatal error only if it was fenced, if its transactional id
+    /// has expired, or if it requests a different outcome from the one that the coordinator has
+    /// stored.
     ///
-    /// The application has to stop, and does not know whether its transaction is committed. To
-    /// break it: refuse a valid EndTxn.
+    /// After a fatal error, the application has to stop without knowing whether its transaction was
+    /// committed. Example bug: the coordinator rejects a valid EndTxn request.
     ///
-    /// Not judged while a coordinator that was replaced still answers.
+    /// Not evaluated while a replaced coordinator is still responding to requests.
     FatalProducerErrors {
         name: "producer-fails-for-a-reason",
-        rule: "A transactional producer that is not fenced gets no fatal error.",
+        rule: "A transactional producer that is not fenced never gets a fatal error.",
         subscription: Kafka(ProducerFenced { .. } | TransactionStored(_) | ProducerFailed { .. }),
         exemptions: [CorruptDisk, LostRecords],
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct FatalProducerErrors {
-    /// By transactional id: when a coordinator last began to fence its producer.
+    /// When a coordinator last started to fence the producer of each transactional id.
     fenced_at: SortedMap<Arc<str>, Instant>,
-    /// By transactional id: the producer that a coordinator has loaded last. It holds even if its
-    /// record is not committed.
+    /// The producer that a coordinator last loaded for each transactional id. It takes effect even
+    /// if its record is not committed.
     loaded: SortedMap<Arc<str>, ProducerIdAndEpoch>,
 }
 
-impl Check for FatalProducerErrors {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for FatalProducerErrors {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         if let StateChange::ProducerFenced { id, .. } = change {
             self.fenced_at.insert(id.clone(), cx.state.now);
         }
@@ -582,7 +597,7 @@ impl Check for FatalProducerErrors {
         };
         let kafka = &cx.state.kafka;
         let client = kafka.client(client);
-        let id = client.transactional_id.as_ref().expect("it has transactions");
+        let id = client.transactional_id.as_ref().expect("the client is transactional");
         let Some(stored) = kafka.transactions.ids.get(id) else { return };
         cx.mark_evaluated();
         let is_later =
@@ -602,7 +617,8 @@ impl Check for FatalProducerErrors {
         if !has_reason && !cx.skips(id, &reasons) {
             let message = message!(
                 "current-producer-fenced",
-                "{producer} gets {code}, although it is the current producer of {id}",
+                "{producer} gets {code}, although it has the current epoch for transactional id \
+                 {id}",
                 producer = client.name
             );
             let detection = Detection::new(message).about(state_of(client, kafka));
@@ -614,7 +630,8 @@ impl Check for FatalProducerErrors {
 fn has_replaced_coordinator(id: &str, kafka: &KafkaState) -> bool {
     kafka.transaction_state_partition(id).is_some_and(|key| {
         let partition = kafka.partition(key);
-        let leaders = partition.replicas.iter().filter(|it| it.role == ReplicaRole::Leading);
+        let leaders =
+            partition.replicas.iter().filter(|replica| replica.role == ReplicaRole::Leading);
         leaders.count() > usize::from(partition.confirmed_leader.is_some())
     })
 }

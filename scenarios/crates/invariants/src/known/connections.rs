@@ -1,18 +1,18 @@
-//! Known behaviours of the Java client: times in which it waits for a broker that is gone, although
-//! others could serve it.
+//! Known issues in the Java client that make it wait for an unavailable broker although other
+//! brokers could serve it.
 
 use history::{History, WorldQuery};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use machine::{Duration, Instant, SortedMap, SortedSet};
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 use world::NodeId;
 
-/// The default of `socket.connection.setup.timeout.ms`. A shorter wait is an ordinary one.
+/// The default `socket.connection.setup.timeout.ms`. Shorter waits are normal.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(10);
-/// The default of `metadata.max.age.ms`.
+/// The default `metadata.max.age.ms`.
 const METADATA_MAX_AGE: Duration = Duration::from_secs(300);
-/// After a wait, a client needs up to this time to connect, join its group and catch up.
+/// The maximum time that a client needs to connect, join its group and catch up after a wait.
 const RESUME_TIME: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
@@ -22,21 +22,22 @@ pub(super) struct ConnectionCauses {
 
 #[derive(Debug, Default)]
 struct ClientConnections {
-    /// The attempts to connect that are in progress.
+    /// The connection attempts in progress.
     attempts: SortedMap<BrokerId, Attempt>,
-    /// For each node, the last attempt without a timeout that took longer than one would allow.
+    /// For each node, the last connection attempt that had no timeout and took longer than the
+    /// default timeout.
     long_attempts: SortedMap<BrokerId, EndedWait>,
-    /// The brokers that have not answered the last attempt within the shortest timeout.
+    /// The brokers that did not respond to the last connection attempt within the shortest timeout.
     silent_brokers: SortedSet<BrokerId>,
     metadata_wait: Option<MetadataWait>,
-    /// The last wait for metadata that a known behaviour has caused.
+    /// The last wait for metadata that was caused by a known issue.
     last_metadata_wait: Option<EndedWait>,
-    /// The brokers whose send buffers are full, until the client has new metadata.
+    /// The brokers whose send buffers are full. Cleared when the client receives new metadata.
     full_buffers: SortedSet<BrokerId>,
-    /// According to its metadata.
+    /// The partition leaders according to the client's metadata.
     leaders: Vec<(TopicPartition, BrokerId)>,
     last_metadata: Option<ReceivedMetadata>,
-    /// The coordinator that has not answered JoinGroup yet, and its incarnation.
+    /// The coordinator with a pending JoinGroup request, and its incarnation.
     join: Option<(NodeId, u64)>,
 }
 
@@ -52,55 +53,56 @@ struct Attempt {
     began: Instant,
     has_timeout: bool,
     is_awaited_for_metadata: bool,
-    /// Stays when the other one of a consumer and a producer in one process gets its metadata.
+    /// Whether a metadata request has ever waited for this attempt. A process may have both a
+    /// consumer and a producer, so the flag stays set when either of them receives metadata.
     was_awaited_for_metadata: bool,
 }
 
-/// The time in which a client has chosen connections that were not open yet for its metadata.
+/// A period during which a client's metadata requests were waiting for connections to open.
 #[derive(Debug)]
 struct MetadataWait {
     since: Instant,
     has_timeout: bool,
     attempts: u32,
-    /// Whether its first attempt is to a broker that has let an earlier one time out.
+    /// Whether the first attempt is to a broker for which an earlier attempt timed out.
     follows_failed_attempt: bool,
     last_attempt_ended: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct EndedWait {
-    behaviour: KnownBehaviour,
+    issue: KnownIssue,
     at: Instant,
 }
 
 impl EndedWait {
-    fn explain(&self, now: Instant) -> Option<KnownBehaviour> {
-        (now <= self.at + RESUME_TIME).then_some(self.behaviour)
+    fn explain(&self, now: Instant) -> Option<KnownIssue> {
+        (now <= self.at + RESUME_TIME).then_some(self.issue)
     }
 }
 
 impl Attempt {
-    fn explain(&self, now: Instant) -> Option<KnownBehaviour> {
+    fn explain(&self, now: Instant) -> Option<KnownIssue> {
         let is_cause = !self.has_timeout && now > self.began + SETUP_TIMEOUT;
-        is_cause.then_some(KnownBehaviour::NoConnectionTimeout)
+        is_cause.then_some(KnownIssue::NoConnectionTimeout)
     }
 }
 
 impl MetadataWait {
-    fn explain(&self, now: Instant) -> Option<KnownBehaviour> {
+    fn explain(&self, now: Instant) -> Option<KnownIssue> {
         if now <= self.since + SETUP_TIMEOUT {
             None
         } else if self.has_timeout {
             (self.attempts > 1 || self.follows_failed_attempt)
-                .then_some(KnownBehaviour::SilentBrokersBlockMetadata)
+                .then_some(KnownIssue::SilentBrokersBlockMetadata)
         } else {
-            Some(KnownBehaviour::NoConnectionTimeout)
+            Some(KnownIssue::NoConnectionTimeout)
         }
     }
 }
 
 impl ClientConnections {
-    fn explain_metadata_wait(&self, now: Instant) -> Option<KnownBehaviour> {
+    fn explain_metadata_wait(&self, now: Instant) -> Option<KnownIssue> {
         let wait = self.metadata_wait.as_ref()?;
         let is_waiting = self.attempts.values().any(|attempt| attempt.is_awaited_for_metadata)
             || now <= wait.last_attempt_ended + RESUME_TIME;
@@ -123,15 +125,16 @@ impl ConnectionCauses {
                 client.attempts.insert(to, attempt);
             }
             KafkaClientEvent::ConnectionAttemptEnded { to } => {
-                // The consumer and the producer of a pipeline may both have connected to it.
+                // In a consume-transform-produce client, the consumer and the producer may both
+                // have connected to this broker.
                 let Some(attempt) = client.attempts.remove(&to) else { return };
                 if now > attempt.began + SETUP_TIMEOUT {
                     client.silent_brokers.insert(to);
                 } else {
                     client.silent_brokers.remove(&to);
                 }
-                if let Some(behaviour) = attempt.explain(now) {
-                    client.long_attempts.insert(to, EndedWait { behaviour, at: now });
+                if let Some(issue) = attempt.explain(now) {
+                    client.long_attempts.insert(to, EndedWait { issue, at: now });
                 }
                 if attempt.is_awaited_for_metadata
                     && let Some(wait) = &mut client.metadata_wait
@@ -153,13 +156,17 @@ impl ConnectionCauses {
                 wait.attempts += 1;
             }
             KafkaClientEvent::MetadataReceived { from, count: partitions, ref leaders, .. } => {
-                if let Some(behaviour) = client.explain_metadata_wait(now) {
-                    client.last_metadata_wait = Some(EndedWait { behaviour, at: now });
+                if let Some(issue) = client.explain_metadata_wait(now) {
+                    client.last_metadata_wait = Some(EndedWait { issue, at: now });
                 }
                 client.metadata_wait = None;
                 client.full_buffers.clear();
-                client.attempts.values_mut().for_each(|it| it.is_awaited_for_metadata = false);
-                // The consumer and the producer of a pipeline each ask for their own topic.
+                client
+                    .attempts
+                    .values_mut()
+                    .for_each(|attempt| attempt.is_awaited_for_metadata = false);
+                // In a consume-transform-produce client, the consumer and the producer each request
+                // metadata for their own topic.
                 let topic = leaders.first().map(|(name, _)| &name.topic);
                 client.leaders.retain(|(name, _)| topic.is_some_and(|topic| *topic != name.topic));
                 client.leaders.extend_from_slice(leaders);
@@ -170,7 +177,8 @@ impl ConnectionCauses {
                 client.leaders.push((partition.clone(), leader));
             }
             KafkaClientEvent::JoinGroupSent { to } => {
-                let coordinator = history.kafka.broker_by_id(to).map(|it| history.kafka.broker(it));
+                let coordinator =
+                    history.kafka.broker_by_id(to).map(|key| history.kafka.broker(key));
                 client.join = coordinator.map(|broker| (broker.node, broker.incarnation));
             }
             KafkaClientEvent::SendBufferFilled { to } => _ = client.full_buffers.insert(to),
@@ -183,7 +191,7 @@ impl ConnectionCauses {
         self.clients.remove(&node);
     }
 
-    /// The partitions of a client with their leaders, according to its metadata.
+    /// Returns a client's partitions and their leaders, according to the client's metadata.
     pub fn believed_leaders(&self, client: NodeId) -> &[(TopicPartition, BrokerId)] {
         self.clients.get(&client).map_or(&[], |client| &client.leaders)
     }
@@ -197,13 +205,13 @@ impl ConnectionCauses {
         Some(self.clients.get(&client)?.last_metadata.as_ref()?.from)
     }
 
-    /// Why a client can do nothing at all.
+    /// Returns the known issue that blocks a client completely, if any.
     pub fn explain_wait(
         &self,
         node: NodeId,
         history: &History,
         world: &dyn WorldQuery,
-    ) -> Option<KnownBehaviour> {
+    ) -> Option<KnownIssue> {
         let client = self.clients.get(&node)?;
         let now = history.now;
         if let Some((coordinator, incarnation)) = client.join
@@ -212,13 +220,14 @@ impl ConnectionCauses {
                 || !world.is_up(coordinator)
                 || !world.can_reach(coordinator, node))
         {
-            return Some(KnownBehaviour::JoinWaitsForDeadCoordinator);
+            return Some(KnownIssue::JoinWaitsForDeadCoordinator);
         }
-        // A member has a connection of its own to its coordinator, with an id that no broker has.
+        // A group member has a dedicated connection to its coordinator, with a node id that no
+        // broker uses.
         let mut attempts = client.attempts.iter();
         let to_coordinator =
             attempts.find(|(to, _)| to.0 >= 0 && history.kafka.broker_by_id(**to).is_none());
-        // Without a broker that it could reach, no other client would do better.
+        // If no broker is reachable, the wait is not the client's fault.
         let has_alternative = history.kafka.brokers.iter().any(|broker| {
             world.is_up(broker.node)
                 && world.can_reach(node, broker.node)
@@ -231,53 +240,57 @@ impl ConnectionCauses {
             .filter(|_| has_alternative)
     }
 
-    /// Whether a client has been opening any connection for long.
-    pub fn explain_attempt(&self, client: NodeId, now: Instant) -> Option<KnownBehaviour> {
+    /// Returns the known issue if any of a client's connection attempts is stalled.
+    pub fn explain_attempt(&self, client: NodeId, now: Instant) -> Option<KnownIssue> {
         self.clients.get(&client)?.attempts.values().find_map(|attempt| attempt.explain(now))
     }
 
-    /// The same for its connection to one broker.
+    /// Returns the known issue if a client's connection attempt to broker `to` is stalled.
     pub fn explain_attempt_to(
         &self,
         client: NodeId,
         to: BrokerId,
         now: Instant,
-    ) -> Option<KnownBehaviour> {
+    ) -> Option<KnownIssue> {
         self.clients.get(&client)?.attempts.get(&to)?.explain(now)
     }
 
-    /// Whether a client has been opening a connection for long, on which it wanted metadata.
-    pub fn explain_metadata_attempt(&self, client: NodeId, now: Instant) -> Option<KnownBehaviour> {
+    /// Returns the known issue if a client is stalled opening a connection that it needed for a
+    /// metadata request.
+    pub fn explain_metadata_attempt(&self, client: NodeId, now: Instant) -> Option<KnownIssue> {
         let attempts = self.clients.get(&client)?.attempts.values();
-        attempts.filter(|it| it.was_awaited_for_metadata).find_map(|attempt| attempt.explain(now))
+        attempts
+            .filter(|attempt| attempt.was_awaited_for_metadata)
+            .find_map(|attempt| attempt.explain(now))
     }
 
-    /// Whether a partition is beyond those in the client's metadata, which is not too old yet.
+    /// Returns the known issue if a partition is missing from the client's metadata, and the
+    /// metadata has not expired yet.
     pub fn explain_unknown_partition(
         &self,
         client: NodeId,
         name: &TopicPartition,
         now: Instant,
-    ) -> Option<KnownBehaviour> {
+    ) -> Option<KnownIssue> {
         let metadata = self.clients.get(&client)?.last_metadata.as_ref()?;
         let is_cause = (1..=name.partition.unsigned_abs()).contains(&metadata.partitions)
             && now <= metadata.at + METADATA_MAX_AGE;
-        is_cause.then_some(KnownBehaviour::NewPartitionsUnnoticed)
+        is_cause.then_some(KnownIssue::NewPartitionsUnnoticed)
     }
 
-    /// Why a client cannot use the broker that it takes for the leader of a partition, or the
-    /// follower to which that has sent it.
+    /// Returns the known issue that prevents a client from using the broker that it believes is the
+    /// partition's leader, or the follower that this broker redirected it to.
     pub fn explain_partition_wait(
         &self,
         node: NodeId,
         name: &TopicPartition,
         history: &History,
-    ) -> Option<KnownBehaviour> {
+    ) -> Option<KnownIssue> {
         let client = self.clients.get(&node)?;
         let broker = self.believed_leader(node, name)?;
         let is_replaced = history.kafka.leader(&name.topic, name.partition) != Some(broker);
         if is_replaced && client.full_buffers.contains(&broker) {
-            return Some(KnownBehaviour::AcksZeroMissesNewLeader);
+            return Some(KnownIssue::AcksZeroMissesNewLeader);
         }
         let key = history.kafka.find_partition_key(&name.topic, name.partition);
         let follower = || history.kafka.client_on(node)?.read_replica(key?, history.now);

@@ -1,4 +1,4 @@
-//! Known behaviours of the controller, most of them with ZooKeeper.
+//! Known controller issues, most of them in ZooKeeper mode.
 
 use std::sync::Arc;
 
@@ -8,35 +8,41 @@ use history::{KafkaState, MetadataOwner};
 use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition};
 use kraft::controller::ControllerEvent;
 use machine::{SortedMap, SortedSet};
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 
 use crate::anomaly::Anomaly;
 
 #[derive(Debug, Default)]
 pub(super) struct ControllerCauses {
-    /// New partitions, each with the controller that has given it up.
+    /// New partitions whose initialisation was abandoned, each with the epoch of the controller
+    /// that abandoned it.
     abandoned: SortedMap<TopicPartition, ControllerEpoch>,
-    /// The replicas that the last cancellation has removed.
+    /// The replicas that were removed when a reassignment was last cancelled.
     cancelled: SortedMap<TopicPartition, Vec<BrokerId>>,
-    /// The brokers whose start a controller has noticed last.
+    /// The brokers whose startup a controller detected most recently.
     started: Vec<BrokerId>,
-    /// Reassignments that this controller has not resumed when their partitions got a first ISR.
+    /// Reassignments that the controller with this epoch did not resume when their partitions got
+    /// an initial ISR.
     not_resumed: SortedMap<TopicPartition, ControllerEpoch>,
-    /// The leader epoch in which an ISR was stored and then refused, until the leader uses another.
-    refused_isrs: SortedMap<TopicPartition, LeaderEpoch>,
-    /// Leaders whose partitions were moved away, until they get another role or restart.
+    /// The leader epoch in which an ISR write was stored but then reported as a conflict. Cleared
+    /// when the leader updates its ISR.
+    rejected_isrs: SortedMap<TopicPartition, LeaderEpoch>,
+    /// Leaders whose partitions were reassigned to other brokers, until they get a new role or
+    /// restart.
     removed_leaders: SortedMap<(TopicPartition, BrokerId), RemovedLeader>,
     partition_increases: Vec<PartitionIncrease>,
-    /// The topics and keys of configs whose outdated values a broker has read.
+    /// The topic configs, by topic and key, for which a broker read a stale value.
     outdated_configs: SortedSet<(Arc<str>, String)>,
-    /// Partitions whose last reassignment has kept a list of the one that it replaced.
+    /// Partitions whose last reassignment kept a replica list from the reassignment that it
+    /// replaced.
     contradicted: SortedSet<TopicPartition>,
 }
 
 #[derive(Debug)]
 struct RemovedLeader {
     leader_epoch: LeaderEpoch,
-    /// The channel on which StopReplica was to reach it; `None` if it was not registered.
+    /// The channel on which StopReplica should have reached the leader, or `None` if the leader was
+    /// not registered.
     channel: Option<Channel>,
 }
 
@@ -51,7 +57,8 @@ struct PartitionIncrease {
 }
 
 impl PartitionIncrease {
-    /// Whether `now` is this write, and `was` another assignment than it has read.
+    /// Returns `true` if `now` is the result of this write and `was` differs from the assignment
+    /// that the writer had read.
     fn has_overwritten(&self, was: &Assignment, now: &Assignment) -> bool {
         now.len() == self.total
             && now.values().take(self.read.len()).eq(&*self.read)
@@ -94,10 +101,10 @@ impl ControllerCauses {
             BrokerEvent::IsrWriteConflicted { partition, isr } => {
                 let stored = find(partition, kafka).and_then(|found| found.state.as_ref());
                 if let Some(stored) = stored.filter(|stored| stored.isr == **isr) {
-                    self.refused_isrs.insert(partition.clone(), stored.leader_epoch);
+                    self.rejected_isrs.insert(partition.clone(), stored.leader_epoch);
                 }
             }
-            BrokerEvent::IsrUpdated { partition, .. } => _ = self.refused_isrs.remove(partition),
+            BrokerEvent::IsrUpdated { partition, .. } => _ = self.rejected_isrs.remove(partition),
             BrokerEvent::AddsPartitionsUnconditionally { topic, read, total } => {
                 let topic = topic.clone();
                 let read = read.clone();
@@ -146,7 +153,7 @@ impl ControllerCauses {
                 self.abandoned.retain(|name, _| name.topic != *topic);
                 self.cancelled.retain(|name, _| name.topic != *topic);
                 self.not_resumed.retain(|name, _| name.topic != *topic);
-                self.refused_isrs.retain(|name, _| name.topic != *topic);
+                self.rejected_isrs.retain(|name, _| name.topic != *topic);
                 self.partition_increases.retain(|increase| increase.topic != *topic);
                 self.outdated_configs.retain(|(of, _)| of != topic);
                 self.contradicted.retain(|name| name.topic != *topic);
@@ -162,15 +169,15 @@ impl ControllerCauses {
         }
     }
 
-    pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBehaviour> {
+    pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssue> {
         let controller = Some(&kafka.controller_epoch());
         match anomaly {
             Anomaly::NoLeader(name)
-            | Anomaly::TakesNoPart(_, name)
+            | Anomaly::NoCurrentRole(_, name)
             | Anomaly::NotInIsr(_, name)
                 if self.abandoned.get(name) == controller =>
             {
-                Some(KnownBehaviour::FirstStateAbandoned)
+                Some(KnownIssue::FirstStateAbandoned)
             }
             Anomaly::NoLeader(name) => {
                 let cancelled = self.cancelled.get(name)?;
@@ -178,72 +185,73 @@ impl ControllerCauses {
                 let is_cancelled =
                     |id| cancelled.contains(id) && !now.assigned_replicas.contains(id);
                 let is_cause = now.state.as_ref()?.isr.iter().all(is_cancelled);
-                is_cause.then_some(KnownBehaviour::CancellationRemovesLastReplica)
+                is_cause.then_some(KnownIssue::CancellationRemovesLastReplica)
             }
             Anomaly::ReassignmentUnfinished(name) if self.not_resumed.get(name) == controller => {
-                Some(KnownBehaviour::ReassignmentNotResumed)
+                Some(KnownIssue::ReassignmentNotResumed)
             }
             Anomaly::ReassignmentUnfinished(name) | Anomaly::ReplicationFactorDiffers(name) => {
-                self.contradicted.contains(name).then_some(KnownBehaviour::ReassignmentKeepsOldList)
+                self.contradicted.contains(name).then_some(KnownIssue::ReassignmentKeepsOldList)
             }
             Anomaly::AssignmentReplaced { topic, was, now }
                 if self.contradicted.iter().any(|name| {
                     name.topic == *topic && was.get(&name.partition) != now.get(&name.partition)
                 }) =>
             {
-                Some(KnownBehaviour::ReassignmentKeepsOldList)
+                Some(KnownIssue::ReassignmentKeepsOldList)
             }
             Anomaly::NotInIsr(_, name) | Anomaly::OutdatedMetadata(_, name) => {
-                self.has_refused_isr(name, kafka).then_some(KnownBehaviour::RepeatedIsrWrite)
+                self.has_rejected_isr(name, kafka).then_some(KnownIssue::RepeatedIsrWrite)
             }
             Anomaly::ConfigDiffers(topic, key) => {
                 let is_cause = self.outdated_configs.contains(&(topic.clone(), key.clone()));
-                is_cause.then_some(KnownBehaviour::ConfigChangeUndone)
+                is_cause.then_some(KnownIssue::ConfigChangeUndone)
             }
             Anomaly::AssignmentReplaced { topic, was, now } => {
                 let mut increases = self.partition_increases.iter();
-                let is_cause =
-                    increases.any(|it| it.topic == *topic && it.has_overwritten(was, now));
-                is_cause.then_some(KnownBehaviour::ConcurrentPartitionIncrease)
+                let is_cause = increases
+                    .any(|increase| increase.topic == *topic && increase.has_overwritten(was, now));
+                is_cause.then_some(KnownIssue::ConcurrentPartitionIncrease)
             }
             _ => None,
         }
     }
 
-    fn has_refused_isr(&self, name: &TopicPartition, kafka: &KafkaState) -> bool {
+    fn has_rejected_isr(&self, name: &TopicPartition, kafka: &KafkaState) -> bool {
         let epoch = kafka.leader_epoch(&name.topic, name.partition);
-        self.refused_isrs.get(name).is_some_and(|refused_in| Some(*refused_in) == epoch)
+        self.rejected_isrs.get(name).is_some_and(|rejected_in| Some(*rejected_in) == epoch)
     }
 
-    /// Why a leader commits nothing: the ISR that it cannot change is too small, or waits for a
-    /// replica that lacks records.
+    /// Returns the known issue if a leader cannot commit because it cannot update its ISR, and that
+    /// ISR is too small or includes a replica that lacks records.
     pub fn explain_uncommitted(
         &self,
         name: &TopicPartition,
         kafka: &KafkaState,
-    ) -> Option<KnownBehaviour> {
+    ) -> Option<KnownIssue> {
         let partition = find(name, kafka)?;
-        if !self.has_refused_isr(name, kafka) {
+        if !self.has_rejected_isr(name, kafka) {
             return None;
         }
         let leader = partition.leader_replica()?;
         let mut awaited = leader.isr_keys.iter().chain(&partition.isr);
         let is_cause = leader.isr_keys.len() < kafka.effective_min_isr(partition)
             || awaited.any(|member| !partition.has_all_of(*member, leader, leader.log.end()));
-        is_cause.then_some(KnownBehaviour::RepeatedIsrWrite)
+        is_cause.then_some(KnownIssue::RepeatedIsrWrite)
     }
 
-    /// Whether a broker still leads a partition because StopReplica could not reach it.
+    /// Returns the known issue if a broker still acts as a partition's leader because StopReplica
+    /// did not reach it.
     pub fn explain_stray_leader(
         &self,
         id: BrokerId,
         name: &TopicPartition,
         kafka: &KafkaState,
-    ) -> Option<KnownBehaviour> {
+    ) -> Option<KnownIssue> {
         let removed = self.removed_leaders.get(&(name.clone(), id))?;
         let is_cause = leads_in(id, name, kafka) == Some(removed.leader_epoch)
             && (removed.channel.is_none() || removed.channel != channel_to(id, kafka));
-        is_cause.then_some(KnownBehaviour::StrayLeader)
+        is_cause.then_some(KnownIssue::StrayLeader)
     }
 }
 
@@ -255,7 +263,7 @@ fn find<'a>(name: &TopicPartition, kafka: &'a KafkaState) -> Option<&'a Observed
     kafka.find_partition(&name.topic, name.partition)
 }
 
-/// The epoch in which a broker believes that it leads.
+/// Returns the epoch in which a broker considers itself the leader, if any.
 fn leads_in(id: BrokerId, name: &TopicPartition, kafka: &KafkaState) -> Option<LeaderEpoch> {
     let replica = find(name, kafka)?.replica(kafka.broker_by_id(id)?)?;
     (replica.role == ReplicaRole::Leading).then_some(replica.epoch)

@@ -1,4 +1,5 @@
-//! Group coordinators that have been replaced, and still answer because they have not heard of it.
+//! Known issues caused by group coordinators that keep responding because they have not learned
+//! that they were replaced.
 
 use std::sync::Arc;
 
@@ -7,11 +8,12 @@ use history::{History, KafkaState};
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::BrokerId;
 use machine::Instant;
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 
 #[derive(Debug, Default)]
 pub(super) struct CoordinatorCauses {
-    /// The group and the time of the last rejection, if an old coordinator did not know the member.
+    /// The group and time of the last rejection, if it came from a replaced coordinator that did
+    /// not know the member.
     outdated_rejection: Option<(Arc<str>, Instant)>,
 }
 
@@ -28,19 +30,22 @@ impl CoordinatorCauses {
         self.outdated_rejection = is_cause.then(|| (group.clone(), history.now));
     }
 
-    pub fn explain_rejection(&self, group: &Arc<str>, now: Instant) -> Option<KnownBehaviour> {
+    pub fn explain_rejection(&self, group: &Arc<str>, now: Instant) -> Option<KnownIssue> {
         let is_cause = self.outdated_rejection == Some((group.clone(), now));
-        is_cause.then_some(KnownBehaviour::OldCoordinatorRejectsMember)
+        is_cause.then_some(KnownIssue::OldCoordinatorRejectsMember)
     }
 }
 
-/// Whether a broker still leads the partition of a group, which the controller has taken from it.
+/// Returns `true` if a broker still acts as leader of a group's offsets partition although the
+/// controller has revoked its leadership.
 fn is_old_coordinator(id: BrokerId, group: &Arc<str>, kafka: &KafkaState) -> bool {
-    let Some(name) = kafka.offsets_partition(group).map(|it| &it.name) else { return false };
+    let Some(name) = kafka.offsets_partition(group).map(|partition| &partition.name) else {
+        return false;
+    };
     let replica = || {
         let partition = kafka.find_partition_key(&name.topic, name.partition)?;
         kafka.replica(ReplicaKey { broker: kafka.broker_by_id(id)?, partition })
     };
     kafka.leader(&name.topic, name.partition) != Some(id)
-        && replica().is_some_and(|it| it.role == ReplicaRole::Leading)
+        && replica().is_some_and(|replica| replica.role == ReplicaRole::Leading)
 }

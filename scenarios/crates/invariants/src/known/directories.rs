@@ -1,22 +1,25 @@
-//! Known behaviours of a broker with a new disk (KIP-858), read from the committed metadata.
+//! Known issues that affect a broker with a replaced disk (KIP-858), detected from the committed
+//! metadata.
 
 use history::KafkaState;
 use history::kafka::StateChange;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kraft::metadata::{MetadataDelta, MetadataImage, MetadataRecord, PartitionChangeRecord};
 use machine::{SortedMap, SortedSet};
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 
 use crate::anomaly::Anomaly;
 
 #[derive(Debug, Default)]
 pub(super) struct DirectoryCauses {
-    /// Follows record by record. The history already has all records of a commit.
+    /// A metadata image that is updated one record at a time. The history's image already includes
+    /// all records of a commit.
     image: MetadataImage,
-    /// Partitions whose ELR an assignment to a disk has erased, until the ISR grows.
+    /// Partitions whose ELR was cleared by a directory assignment. An entry is removed when the ISR
+    /// expands.
     erased: SortedSet<TopicPartition>,
-    /// Brokers that were active already when their replica was assigned to its disk, until the
-    /// partition changes again.
+    /// Brokers that were already active when their replica was assigned to a directory. An entry is
+    /// removed when the partition next changes.
     passed_over: SortedMap<TopicPartition, BrokerId>,
 }
 
@@ -58,10 +61,10 @@ impl DirectoryCauses {
         }
     }
 
-    pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBehaviour> {
+    pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssue> {
         match anomaly {
             Anomaly::EligibilityLost(name) | Anomaly::LeaderLacksRecords(_, name) => {
-                self.erased.contains(name).then_some(KnownBehaviour::ReplacedDiskErasesElr)
+                self.erased.contains(name).then_some(KnownIssue::ReplacedDiskErasesElr)
             }
             Anomaly::NoLeader(name) => {
                 let now = self.image.partition(name).filter(|now| !now.leader.is_some())?;
@@ -72,10 +75,10 @@ impl DirectoryCauses {
                         || kafka.allows_unclean_election(name)
                 };
                 if self.passed_over.get(name).is_some_and(may_lead) {
-                    return Some(KnownBehaviour::ReplacedDiskDelaysElection);
+                    return Some(KnownIssue::ReplacedDiskDelaysElection);
                 }
                 let is_erased = self.erased.contains(name) && now.isr.is_empty();
-                is_erased.then_some(KnownBehaviour::ReplacedDiskErasesElr)
+                is_erased.then_some(KnownIssue::ReplacedDiskErasesElr)
             }
             _ => None,
         }

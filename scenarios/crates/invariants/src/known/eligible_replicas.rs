@@ -1,21 +1,22 @@
-//! Known behaviours of eligible leader replicas (KIP-966), read from the committed metadata.
+//! Known issues with eligible leader replicas (KIP-966), detected from the committed metadata.
 
 use history::KafkaState;
 use history::kafka::StateChange;
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kraft::metadata::MetadataRecord;
 use machine::SortedMap;
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 
 use crate::anomaly::Anomaly;
 
 #[derive(Debug, Default)]
 pub(super) struct EligibleReplicaCauses {
-    /// Partitions without a last known leader, until they have a leader.
-    erased: SortedMap<TopicPartition, KnownBehaviour>,
-    /// Brokers that are eligible although they need not have the committed records, until they are
-    /// neither eligible nor elected for it.
-    incomplete: SortedMap<(TopicPartition, BrokerId), KnownBehaviour>,
+    /// Partitions that have lost their last known leader. An entry is removed when the partition
+    /// gets a leader.
+    erased: SortedMap<TopicPartition, KnownIssue>,
+    /// Brokers that are in the ELR although they may lack committed records. An entry is removed
+    /// when the broker leaves the ELR, unless it was elected from the ELR.
+    incomplete: SortedMap<(TopicPartition, BrokerId), KnownIssue>,
 }
 
 impl EligibleReplicaCauses {
@@ -27,10 +28,10 @@ impl EligibleReplicaCauses {
                 if now.leader.is_some() {
                     self.erased.remove(name);
                 } else if was.isr.is_empty() && changes_min_isr(&name.topic, kafka) {
-                    self.erased.insert(name.clone(), KnownBehaviour::MinIsrChangeErasesElr);
+                    self.erased.insert(name.clone(), KnownIssue::MinIsrChangeErasesElr);
                 } else if !was.leader.is_some() && !was.isr.is_empty() && now.isr.is_empty() {
-                    // Only a controller without ELR leaves an offline partition with an ISR.
-                    self.erased.insert(name.clone(), KnownBehaviour::ElrEnabledWhileLeaderless);
+                    // An offline partition keeps a non-empty ISR only while ELR is disabled.
+                    self.erased.insert(name.clone(), KnownIssue::ElrEnabledWhileLeaderless);
                 }
                 let was_elected =
                     |id| now.leader == id && (!was.isr.contains(&id) || was.isr == [id]);
@@ -38,8 +39,7 @@ impl EligibleReplicaCauses {
                     .retain(|(of, id), _| of != name || now.elr.contains(id) || was_elected(*id));
                 if now.isr.len() < kafka.min_insync_replicas(&name.topic) {
                     for id in now.elr.iter().filter(|id| !now.replicas.contains(id)) {
-                        self.incomplete
-                            .insert((name.clone(), *id), KnownBehaviour::EligibleWithoutLog);
+                        self.incomplete.insert((name.clone(), *id), KnownIssue::EligibleWithoutLog);
                     }
                 }
             }
@@ -51,8 +51,9 @@ impl EligibleReplicaCauses {
         }
     }
 
-    /// A leader uses a new ISR, and has this `min.insync.replicas`. Notes if the ISR is enough for
-    /// it, but not for the controller, whose change the leader has not read yet.
+    /// Called when a leader starts to use a new ISR; `min_isr` is the leader's
+    /// `min.insync.replicas`. Records a cause if the ISR meets the leader's minimum but not the
+    /// controller's, because the leader has not yet received a config change.
     pub fn isr_updated(&mut self, name: &TopicPartition, min_isr: usize, kafka: &KafkaState) {
         let Some(partition) = kafka.find_partition(&name.topic, name.partition) else { return };
         if let Some(leader) = partition.confirmed_leader
@@ -61,12 +62,12 @@ impl EligibleReplicaCauses {
         {
             for member in &partition.elr {
                 let entry = self.incomplete.entry((name.clone(), kafka.broker(*member).id));
-                entry.or_insert(KnownBehaviour::MinIsrRaisedBehindLeader);
+                entry.or_insert(KnownIssue::MinIsrRaisedBehindLeader);
             }
         }
     }
 
-    pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBehaviour> {
+    pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssue> {
         let cause = |name: &TopicPartition, id| self.incomplete.get(&(name.clone(), id)).copied();
         match anomaly {
             Anomaly::NoLeader(name) => {
@@ -81,7 +82,7 @@ impl EligibleReplicaCauses {
                 let is_removed =
                     |id: &BrokerId| !now.replicas.contains(id) && cause(name, *id).is_some();
                 let is_blocked = now.elr.iter().all(is_removed);
-                is_blocked.then_some(KnownBehaviour::RemovedReplicaBlocksElection)
+                is_blocked.then_some(KnownIssue::RemovedReplicaBlocksElection)
             }
             Anomaly::ElectableWithoutRecords(node, name) => cause(name, kafka.broker_on(*node)?.id),
             Anomaly::LeaderLacksRecords(id, name) => cause(name, *id),
@@ -90,8 +91,8 @@ impl EligibleReplicaCauses {
     }
 }
 
-/// Whether the records that were just committed set `min.insync.replicas` and clear the ELRs of
-/// this topic.
+/// Returns `true` if the records that were just committed set `min.insync.replicas` and clear this
+/// topic's ELRs.
 fn changes_min_isr(topic: &str, kafka: &KafkaState) -> bool {
     let mut sets = false;
     let mut clears = false;

@@ -1,14 +1,14 @@
-//! Known behaviours of the migration from ZooKeeper. They follow from its history alone.
+//! Known issues in the ZooKeeper-to-KRaft migration, detected from the migration's history alone.
 
 use history::kafka::{KafkaState, ObservedMigration};
 use kafka_wire::id::{BrokerId, TopicPartition, Uuid};
 use scenario::cluster_query::MigrationPhase;
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 use world::NodeId;
 
 use crate::anomaly::Anomaly;
 
-pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBehaviour> {
+pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssue> {
     let migration = kafka.migration.as_deref()?;
     let keeps_deleted_replica = |node, name: &TopicPartition| {
         has_missed_deletion(node, &name.topic, migration, kafka)
@@ -17,59 +17,59 @@ pub(super) fn explain(anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBeha
     let elected = |name: &TopicPartition| kafka.node_of(kafka.leader(&name.topic, name.partition)?);
     match anomaly {
         Anomaly::CopyDiffers => {
-            migration.has_skipped_copy.then_some(KnownBehaviour::StaleMigrationZnode)
+            migration.has_skipped_copy.then_some(KnownIssue::StaleMigrationZnode)
         }
         Anomaly::FinalizedEarly | Anomaly::DualWriteBehind => stopped_driver(migration, kafka),
         Anomaly::RollbackDiffers => {
             let is_behind = migration.unwritten.is_some() || migration.has_failed_event;
-            is_behind.then_some(KnownBehaviour::RollbackLosesChanges)
+            is_behind.then_some(KnownIssue::RollbackLosesChanges)
         }
         Anomaly::NotServing(node) | Anomaly::NotRegistered(node) | Anomaly::NotInIsr(node, _)
             if migration.formatted_brokers.contains(node)
                 && migration.zk_brokers.contains(node)
                 && kafka.broker_on(*node)?.startup_failure.is_some() =>
         {
-            Some(KnownBehaviour::RollbackMeetsNewDisk)
+            Some(KnownIssue::RollbackMeetsNewDisk)
         }
         Anomaly::DeletedTopicStays(node, topic) => {
             let is_cause = has_missed_deletion(*node, topic, migration, kafka);
-            is_cause.then_some(KnownBehaviour::HybridMissesDeletion)
+            is_cause.then_some(KnownIssue::HybridMissesDeletion)
         }
-        Anomaly::TakesNoPart(node, name)
+        Anomaly::NoCurrentRole(node, name)
         | Anomaly::NotInIsr(node, name)
-        | Anomaly::CopiesNothing(node, name)
+        | Anomaly::ReplicationStalled(node, name)
             if keeps_deleted_replica(*node, name) =>
         {
-            Some(KnownBehaviour::HybridMissesDeletion)
+            Some(KnownIssue::HybridMissesDeletion)
         }
         Anomaly::NoLeader(name) | Anomaly::NotInIsr(_, name)
             if elected(name).is_some_and(|node| keeps_deleted_replica(node, name)) =>
         {
-            Some(KnownBehaviour::HybridMissesDeletion)
+            Some(KnownIssue::HybridMissesDeletion)
         }
         Anomaly::NotHandedOver(name)
             if is_on_old_disk(kafka.replicas(&name.topic, name.partition).first(), name, kafka) =>
         {
-            Some(KnownBehaviour::HybridDiskNeverLeads)
+            Some(KnownIssue::HybridDiskNeverLeads)
         }
         Anomaly::NoLeader(name)
             if is_on_old_disk(kafka.isr(&name.topic, name.partition).first(), name, kafka) =>
         {
-            Some(KnownBehaviour::HybridDiskNeverLeads)
+            Some(KnownIssue::HybridDiskNeverLeads)
         }
         Anomaly::NoLeader(name)
         | Anomaly::DeadInIsr(name)
         | Anomaly::NotHandedOver(name)
         | Anomaly::NotInIsr(_, name)
-        | Anomaly::TakesNoPart(_, name)
-        | Anomaly::CopiesNothing(_, name)
+        | Anomaly::NoCurrentRole(_, name)
+        | Anomaly::ReplicationStalled(_, name)
         | Anomaly::OutdatedMetadata(_, name)
         | Anomaly::ReassignmentUnfinished(name) => stuck_partition(name, migration, kafka),
         _ => None,
     }
 }
 
-/// Whether a broker in ZooKeeper mode was away when KRaft deleted a topic.
+/// Returns `true` if a ZooKeeper-mode broker was offline when the KRaft controller deleted a topic.
 fn has_missed_deletion(
     node: NodeId,
     topic: &str,
@@ -88,24 +88,27 @@ fn has_deleted_replica(node: NodeId, name: &TopicPartition, kafka: &KafkaState) 
     Some(kafka.retired_replicas.contains_key(&(broker, partition)))
 }
 
-/// Whether the replica of a broker in ZooKeeper mode is assigned to a directory that it has lost.
+/// Returns `true` if a ZooKeeper-mode broker's replica is assigned to a log directory that the
+/// broker no longer has.
 fn is_on_old_disk(broker: Option<&BrokerId>, name: &TopicPartition, kafka: &KafkaState) -> bool {
     let Some(id) = broker else { return false };
     let Some(registration) = kafka.metadata.brokers.get(id) else { return false };
     let assigned = kafka.metadata.partition(name).and_then(|partition| partition.directory(*id));
     registration.is_migrating_zk_broker
-        && assigned.is_some_and(|it| it != Uuid::ZERO && !registration.log_dirs.contains(&it))
+        && assigned.is_some_and(|directory| {
+            directory != Uuid::ZERO && !registration.log_dirs.contains(&directory)
+        })
 }
 
-fn stopped_driver(migration: &ObservedMigration, kafka: &KafkaState) -> Option<KnownBehaviour> {
+fn stopped_driver(migration: &ObservedMigration, kafka: &KafkaState) -> Option<KnownIssue> {
     if migration.phase(&kafka.metadata) == MigrationPhase::Finalized {
-        Some(KnownBehaviour::FinalizedByAccident)
+        Some(KnownIssue::FinalizedByAccident)
     } else if migration.is_copy_unrecorded {
-        Some(KnownBehaviour::CopyUnrecorded)
+        Some(KnownIssue::CopyUnrecorded)
     } else if migration.has_skipped_copy {
-        Some(KnownBehaviour::StaleMigrationZnode)
+        Some(KnownIssue::StaleMigrationZnode)
     } else {
-        migration.has_failed_event.then_some(KnownBehaviour::DualWriteFails)
+        migration.has_failed_event.then_some(KnownIssue::DualWriteFails)
     }
 }
 
@@ -113,17 +116,17 @@ pub(super) fn stuck_partition(
     name: &TopicPartition,
     migration: &ObservedMigration,
     kafka: &KafkaState,
-) -> Option<KnownBehaviour> {
+) -> Option<KnownIssue> {
     if migration.is_claimed {
         migration.zk_brokers.first().and_then(|_| stopped_driver(migration, kafka))
     } else if migration.stored_state(name)?.controller_epoch > kafka.controller_epoch() {
-        Some(KnownBehaviour::RollbackEpochAhead)
+        Some(KnownIssue::RollbackEpochAhead)
     } else {
-        // A broker that has started since then has the epoch of the znode.
+        // A broker that started after the rollback has the epoch from the znode.
         let mut leaders =
             kafka.isr(&name.topic, name.partition).into_iter().filter_map(|id| kafka.node_of(id));
         let is_cause = migration.jumped_partitions.contains(name)
             && leaders.any(|node| migration.brokers_of_rollback.contains(&node));
-        is_cause.then_some(KnownBehaviour::RollbackPartitionEpoch)
+        is_cause.then_some(KnownIssue::RollbackPartitionEpoch)
     }
 }

@@ -1,15 +1,15 @@
-//! Recognises the known behaviours of Kafka and ZooKeeper by their causes.
+//! Recognises known Kafka and ZooKeeper issues by their causes.
 //!
 //! ```text
-//! event in which a known rule acts ─► a cause, on one partition, client or node
-//! violation with its anomaly ───────► a cause on the same subject that still holds, if any
+//! event that triggers a known issue ─► a cause, on one partition, client or node
+//! violation with its anomaly ────────► a cause on the same subject that still holds, if any
 //! ```
 //!
-//! A cause never excuses a check: the violation is reported in any case, with the name of the
-//! behaviour or without one. So another bug that breaks the same check elsewhere stays visible.
+//! A cause never suppresses a violation. The violation is always reported, with or without the name
+//! of a known issue, so a different bug that violates the same invariant elsewhere stays visible.
 //!
-//! Events come from the code under test, so they are not enough. The run must also have an affected
-//! release and a trigger of the issue, which the runner reports.
+//! Events come from the code under test, so they are not sufficient evidence. The run must also
+//! include an affected release and one of the issue's triggers, which the runner reports.
 
 mod connections;
 mod controller;
@@ -35,12 +35,12 @@ use kafka_wire::id::TopicPartition;
 use kafka_wire::release::KafkaRelease;
 use machine::{SortedMap, SortedSet};
 use report::run::Symptom;
-use scenario::known_behaviour::{IssueTrigger, KnownBehaviour};
+use scenario::known_issue::{IssueTrigger, KnownIssue};
 use world::NodeId;
 
 use crate::anomaly::Anomaly;
-use crate::check::CheckFailure;
 use crate::detection::Subject;
+use crate::invariant::InvariantFailure;
 use connections::ConnectionCauses;
 use controller::ControllerCauses;
 use coordinators::CoordinatorCauses;
@@ -51,7 +51,7 @@ use replicas::ReplicaCauses;
 use transactions::TransactionCauses;
 use zookeeper::ZooKeeperCauses;
 
-/// Where known rules have acted in a run.
+/// Tracks where known issues have been triggered in a run.
 #[derive(Debug, Default)]
 pub struct KnownCauses {
     /// The releases that nodes have run so far.
@@ -70,18 +70,21 @@ pub struct KnownCauses {
     /// The group and the transactional producer id of each client that has one.
     groups: SortedMap<NodeId, Arc<str>>,
     producer_ids: SortedMap<NodeId, i64>,
-    /// The member that was last given each partition in a group; `None` if it has exited since.
+    /// The member that was last assigned each partition in a group, or `None` if that member has
+    /// since exited.
     owners: SortedMap<(Arc<str>, TopicPartition), Option<NodeId>>,
-    /// The members that were told that their group's offsets are in an open transaction.
+    /// The members that received UNSTABLE_OFFSET_COMMIT because their group's offsets are in an
+    /// open transaction.
     awaiting_stable_offsets: SortedMap<NodeId, Arc<str>>,
     /// The processes that have initialised their transactions.
     initialized: SortedSet<NodeId>,
-    /// The producers whose transactional id has expired while a known issue held them up.
-    expired_producers: SortedMap<NodeId, KnownBehaviour>,
+    /// The producers whose transactional id expired while a known issue blocked them.
+    expired_producers: SortedMap<NodeId, KnownIssue>,
     /// The partitions that were added to existing topics.
     added_partitions: SortedSet<TopicPartition>,
-    /// The known issues that have left wrong data: in a partition, or else in the metadata.
-    corruptions: Vec<(KnownBehaviour, Option<PartitionKey>)>,
+    /// The known issues that have corrupted data, each with the affected partition, or `None` for
+    /// the metadata.
+    corruptions: Vec<(KnownIssue, Option<PartitionKey>)>,
 }
 
 impl KnownCauses {
@@ -89,7 +92,7 @@ impl KnownCauses {
         Self { zookeeper_releases, ..Self::default() }
     }
 
-    /// A broker or a controller starts with this release.
+    /// Records that a broker or controller started with this release.
     pub fn note_release(&mut self, release: &'static KafkaRelease) {
         self.kafka_releases.push(release);
     }
@@ -98,18 +101,19 @@ impl KnownCauses {
         self.triggers.extend(triggers.iter().copied());
     }
 
-    /// Whether the run has had an affected release and a trigger.
-    fn is_possible(&self, issue: KnownBehaviour) -> bool {
+    /// Returns `true` if the run has included an affected release and one of the issue's triggers.
+    fn is_possible(&self, issue: KnownIssue) -> bool {
         let description = issue.description();
         description.releases.include_any(&self.kafka_releases, &self.zookeeper_releases)
             && description.triggers.iter().any(|trigger| self.triggers.contains(trigger))
     }
 
-    /// Must be called for every event, after the history and before the checks.
+    /// Must be called for every event, after the history is updated and before the invariants are
+    /// evaluated.
     #[inline(always)]
     pub fn on_event(&mut self, node: NodeId, event: &NodeEvent, history: &History) {
         match event {
-            // Nearly all events are these.
+            // Fast path: these account for nearly all events.
             NodeEvent::Broker(
                 BrokerEvent::Appended { .. }
                 | BrokerEvent::HighWatermarkUpdated { .. }
@@ -173,7 +177,9 @@ impl KnownCauses {
             }
             NodeEvent::Broker(BrokerEvent::TransactionalIdExpired { transactional_id }) => {
                 let id = Some(transactional_id);
-                for client in kafka.clients.iter().filter(|it| it.transactional_id.as_ref() == id) {
+                for client in
+                    kafka.clients.iter().filter(|client| client.transactional_id.as_ref() == id)
+                {
                     let cause = self.connections.explain_attempt(client.node, history.now);
                     self.expired_producers.extend(cause.map(|cause| (client.node, cause)));
                 }
@@ -213,23 +219,26 @@ impl KnownCauses {
         }
     }
 
-    /// A client's next process begins with other connections and batches.
+    /// Clears a client's state when it exits, because its next process starts with new connections
+    /// and batches.
     pub fn process_exited(&mut self, node: NodeId, history: &History) {
         self.connections.process_exited(node);
         self.awaiting_stable_offsets.remove(&node);
         self.initialized.remove(&node);
-        self.owners.values_mut().for_each(|owner| _ = owner.take_if(|it| *it == node));
+        self.owners.values_mut().for_each(|owner| _ = owner.take_if(|member| *member == node));
         self.producers.process_exited(node, &history.kafka);
     }
 
-    /// A known issue explains this violation. Remembers where it has left wrong data, if anywhere.
+    /// Records that a known issue explains this violation, and where the issue corrupted data, if
+    /// anywhere.
     pub fn note_violation(
         &mut self,
-        cause: KnownBehaviour,
-        failure: &CheckFailure,
+        cause: KnownIssue,
+        failure: &InvariantFailure,
         history: &History,
     ) {
-        let Some(anomaly) = failure.anomaly.as_ref().filter(|it| it.corrupts_data()) else {
+        let Some(anomaly) = failure.anomaly.as_ref().filter(|anomaly| anomaly.corrupts_data())
+        else {
             return;
         };
         let kafka = &history.kafka;
@@ -246,17 +255,20 @@ impl KnownCauses {
         }
     }
 
-    /// The known issue whose wrong data accounts for a violation with these subjects. A consumer
-    /// reads its partitions independently, so each one for which it waits must have wrong data.
+    /// Returns the known issue whose data corruption explains a violation involving these subjects
+    /// (nodes, partitions or records). A consumer reads its partitions independently, so every
+    /// partition that it is waiting for must be corrupted.
     pub fn consequence_of(
         &self,
         anomaly: Option<&Anomaly>,
         subjects: &[Subject],
         history: &History,
-    ) -> Option<KnownBehaviour> {
+    ) -> Option<KnownIssue> {
         let kafka = &history.kafka;
-        if let Some(Anomaly::Interrupted(node)) = anomaly
-            && kafka.client_on(*node).is_some_and(|it| it.is_consumer() && !it.has_output)
+        if let Some(Anomaly::Unavailable(node)) = anomaly
+            && kafka
+                .client_on(*node)
+                .is_some_and(|client| client.is_consumer() && !client.has_output)
         {
             let waits = history.open_waits(*node, Service::Operations).into_iter();
             for wait in waits.filter(|wait| wait.is_overdue(history.now)) {
@@ -269,9 +281,9 @@ impl KnownCauses {
         self.corruption_of(subjects)
     }
 
-    /// The known issue that has left wrong data on which these subjects depend. Everything depends
-    /// on the metadata.
-    fn corruption_of(&self, subjects: &[Subject]) -> Option<KnownBehaviour> {
+    /// Returns the known issue that corrupted data that these subjects depend on. Every subject
+    /// depends on the metadata.
+    fn corruption_of(&self, subjects: &[Subject]) -> Option<KnownIssue> {
         let mut corruptions = self.corruptions.iter();
         let found = corruptions.find(|(_, place)| {
             place.is_none() || subjects.iter().any(|subject| subject.partition() == *place)
@@ -285,36 +297,37 @@ impl KnownCauses {
         self.connections.believed_leader(client, &partition.name) == leader
     }
 
-    /// The known behaviour that has led to an anomaly which is seen now.
+    /// Returns the known issue that caused a currently observed anomaly, if any.
     pub fn explain(
         &self,
         anomaly: &Anomaly,
         history: &History,
         world: &dyn WorldQuery,
-    ) -> Option<KnownBehaviour> {
-        Inquiry { causes: self, history, world }.explain(anomaly)
+    ) -> Option<KnownIssue> {
+        CauseSearch { causes: self, history, world }.explain(anomaly)
     }
 }
 
-/// Follows an anomaly back to a cause: from a client to the partitions that it needs, and from
-/// those to their replicas and the controller.
+/// Traces an anomaly back to its cause: from a client to the partitions that it needs, and from
+/// those partitions to their replicas and the controller. Each method returns the known issue
+/// responsible, if any.
 #[derive(Clone, Copy)]
-struct Inquiry<'a> {
+struct CauseSearch<'a> {
     causes: &'a KnownCauses,
     history: &'a History,
     world: &'a dyn WorldQuery,
 }
 
-impl Inquiry<'_> {
-    fn explain(&self, anomaly: &Anomaly) -> Option<KnownBehaviour> {
+impl CauseSearch<'_> {
+    fn explain(&self, anomaly: &Anomaly) -> Option<KnownIssue> {
         self.recognise(anomaly).filter(|issue| self.causes.is_possible(*issue))
     }
 
-    fn recognise(&self, anomaly: &Anomaly) -> Option<KnownBehaviour> {
+    fn recognise(&self, anomaly: &Anomaly) -> Option<KnownIssue> {
         let Self { causes, history, world } = *self;
         let kafka = &self.history.kafka;
         match anomaly {
-            Anomaly::Interrupted(client) => self
+            Anomaly::Unavailable(client) => self
                 .stopped_client(*client)
                 .or_else(|| self.every_wait(*client))
                 .or_else(|| self.blocked_pipeline(*client))
@@ -328,15 +341,12 @@ impl Inquiry<'_> {
             }
             Anomaly::AckedWithoutAppend(client, _) => {
                 let id = kafka.client_on(*client)?.transactional_id.as_ref()?;
-                causes
-                    .transactions
-                    .has_reused_epoch(id)
-                    .then_some(KnownBehaviour::ProducerEpochReused)
+                causes.transactions.has_reused_epoch(id).then_some(KnownIssue::ProducerEpochReused)
             }
             Anomaly::ProducerFailed(client) => {
                 let is_cause = causes.transactions.is_forgotten(*causes.producer_ids.get(client)?);
                 let expired = causes.expired_producers.get(client).copied();
-                is_cause.then_some(KnownBehaviour::HangingTransaction).or(expired)
+                is_cause.then_some(KnownIssue::HangingTransaction).or(expired)
             }
             Anomaly::MemberRejected(group) => {
                 causes.coordinators.explain_rejection(group, history.now)
@@ -355,9 +365,9 @@ impl Inquiry<'_> {
         }
     }
 
-    /// Why a client can do nothing at all: it has no connection, or its group or transaction needs
-    /// a partition that does not work.
-    fn stopped_client(&self, client: NodeId) -> Option<KnownBehaviour> {
+    /// Explains why a client is completely blocked: it has no connection, or its group or
+    /// transaction depends on an unavailable partition.
+    fn stopped_client(&self, client: NodeId) -> Option<KnownIssue> {
         let Self { causes, history, world } = *self;
         let offsets = || history.kafka.offsets_partition(causes.groups.get(&client)?);
         causes
@@ -378,22 +388,24 @@ impl Inquiry<'_> {
             })
     }
 
-    /// Why a member of a group waits for its committed offsets, if one does.
-    fn unstable_offsets(&self, group: &Arc<str>) -> Option<KnownBehaviour> {
+    /// Explains why a group member is waiting for its committed offsets, if any member is.
+    fn unstable_offsets(&self, group: &Arc<str>) -> Option<KnownIssue> {
         self.causes.awaiting_stable_offsets.values().find(|awaited| *awaited == group)?;
         self.causes.transactions.explain_unstable_offsets(group, &self.history.kafka)
     }
 
-    /// Why a process has not initialised its transactions. A pipeline reads nothing until then.
-    fn uninitialized_producer(&self, client: NodeId) -> Option<KnownBehaviour> {
+    /// Explains why a process has not initialised its transactions. Until it does, a
+    /// consume-transform-produce client consumes nothing.
+    fn uninitialized_producer(&self, client: NodeId) -> Option<KnownIssue> {
         self.history.kafka.client_on(client)?.transactional_id.as_ref()?;
         let cause = self.causes.connections.explain_metadata_attempt(client, self.history.now);
         cause.filter(|_| !self.causes.initialized.contains(&client))
     }
 
-    /// A member reads nothing while a batch of its output is not acknowledged. Its producer may
-    /// wait for metadata although its consumer gets some.
-    fn blocked_pipeline(&self, client: NodeId) -> Option<KnownBehaviour> {
+    /// Explains why a consume-transform-produce client is blocked. Such a client consumes nothing
+    /// while an output batch is unacknowledged. Its producer may be waiting for metadata even
+    /// though its consumer receives metadata.
+    fn blocked_pipeline(&self, client: NodeId) -> Option<KnownIssue> {
         self.causes.groups.get(&client)?;
         let kafka = &self.history.kafka;
         let mut pending = kafka.client_on(client)?.pending_batches();
@@ -404,8 +416,8 @@ impl Inquiry<'_> {
         })
     }
 
-    /// The first cause, if there is one for every partition for which a client waits.
-    fn every_wait(&self, client: NodeId) -> Option<KnownBehaviour> {
+    /// If known issues explain all of the client's waits, returns the first of those issues.
+    fn every_wait(&self, client: NodeId) -> Option<KnownIssue> {
         let kafka = &self.history.kafka;
         let mut first = None;
         let waits = self.history.open_waits(client, Service::Operations);
@@ -414,7 +426,7 @@ impl Inquiry<'_> {
                 (Some(index), Symptom::NoMemberReads)
                     if self.is_left_out(client, &kafka.partitions[index].name) =>
                 {
-                    first.get_or_insert(KnownBehaviour::NewPartitionsUnnoticed);
+                    first.get_or_insert(KnownIssue::NewPartitionsUnnoticed);
                 }
                 (Some(index), Symptom::NoMemberReads) => {
                     let name = &kafka.partitions[index].name;
@@ -425,9 +437,9 @@ impl Inquiry<'_> {
                 (Some(index), _) => {
                     first.get_or_insert(self.wait(client, &kafka.partitions[index].name)?);
                 }
-                // `send` and the end of a transaction wait for the batches before them.
-                (None, Symptom::SendBlocks | Symptom::NoAnswer) => {}
-                // A consumer that has started has not reached any partition yet.
+                // `send` and transaction completion wait for the preceding batches.
+                (None, Symptom::SendBlocks | Symptom::NoResponse) => {}
+                // A newly started consumer has not reached any partition yet.
                 (None, Symptom::CannotRead) => {
                     let mut partitions = self.causes.connections.believed_leaders(client).iter();
                     first.get_or_insert(partitions.find_map(|(name, _)| self.wait(client, name))?);
@@ -435,12 +447,12 @@ impl Inquiry<'_> {
                 (None, _) => return None,
             }
         }
-        // Without a batch, a transactional producer waits for its coordinator.
+        // A transactional producer with no pending batch is waiting for its coordinator.
         first.or_else(|| self.causes.connections.explain_attempt(client, self.history.now))
     }
 
-    /// Why the member of a client's group that has a partition does not read it.
-    fn owner_wait(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
+    /// Explains why the group member that owns a partition is not consuming it.
+    fn owner_wait(&self, client: NodeId, name: &TopicPartition) -> Option<KnownIssue> {
         let group = self.history.kafka.client_on(client)?.group.as_ref()?;
         if let Some(cause) = self.unstable_offsets(group) {
             return Some(cause);
@@ -449,18 +461,20 @@ impl Inquiry<'_> {
         self.stopped_client(owner).or_else(|| self.wait(owner, name))
     }
 
-    /// Why the records of a producer with acks=0 are not stored, although it waits for nothing.
-    fn records_to_former_leader(&self, client: NodeId) -> Option<KnownBehaviour> {
+    /// Explains why an acks=0 producer's records are not stored although the producer is not
+    /// blocked.
+    fn records_to_former_leader(&self, client: NodeId) -> Option<KnownIssue> {
         let History { kafka, now, .. } = self.history;
         let producer = kafka.client_on(client)?;
         let losing = kafka.partitions_losing_records(producer, producer.started_at, *now);
         let is_outdated = |key: &_| !self.causes.knows_leader(client, kafka.partition(*key));
         (!losing.is_empty() && losing.iter().all(is_outdated))
-            .then_some(KnownBehaviour::AcksZeroMissesNewLeader)
+            .then_some(KnownIssue::AcksZeroMissesNewLeader)
     }
 
-    /// Why a client knows no partition of its topic: none of them has a leader.
-    fn unknown_topic(&self, client: NodeId) -> Option<KnownBehaviour> {
+    /// Explains why a client's metadata lists no partitions for its topic: none of the partitions
+    /// has a leader.
+    fn unknown_topic(&self, client: NodeId) -> Option<KnownIssue> {
         let kafka = &self.history.kafka;
         let topic = kafka.client_on(client)?.topic.as_ref()?;
         let known = self.causes.connections.believed_leaders(client);
@@ -473,7 +487,8 @@ impl Inquiry<'_> {
         causes.collect::<Option<Vec<_>>>()?.first().copied()
     }
 
-    /// Whether a static member may have been given an assignment from before a partition was added.
+    /// Returns `true` if a static member may have received an assignment that predates an added
+    /// partition.
     fn is_left_out(&self, client: NodeId, name: &TopicPartition) -> bool {
         let group = self.causes.groups.get(&client);
         let key = group.map(|group| (group.clone(), name.clone()));
@@ -482,8 +497,8 @@ impl Inquiry<'_> {
             && self.history.kafka.client_on(client).is_some_and(|client| client.is_static)
     }
 
-    /// Why a client waits for a partition.
-    fn wait(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
+    /// Explains why a client is waiting for a partition.
+    fn wait(&self, client: NodeId, name: &TopicPartition) -> Option<KnownIssue> {
         let Self { causes, history, .. } = *self;
         let kafka = &self.history.kafka;
         let believed_leader = causes.connections.believed_leader(client, name);
@@ -498,15 +513,18 @@ impl Inquiry<'_> {
             .or_else(|| causes.connections.explain_partition_wait(client, name, history))
             .or_else(|| causes.controller.explain_stray_leader(believed_leader?, name, kafka))
             .or_else(|| {
-                self.explain(&Anomaly::TakesNoPart(kafka.node_of(believed_leader?)?, name.clone()))
+                self.explain(&Anomaly::NoCurrentRole(
+                    kafka.node_of(believed_leader?)?,
+                    name.clone(),
+                ))
             })
             .or_else(|| self.outdated_leader(client, name))
             .or_else(|| causes.connections.explain_unknown_partition(client, name, history.now))
     }
 
-    /// Why a client takes another broker for the leader: that one, or the one that has told it, no
-    /// longer gets any metadata.
-    fn outdated_leader(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
+    /// Explains why a client has a stale leader: that broker, or the broker that supplied the
+    /// client's metadata, no longer receives metadata updates.
+    fn outdated_leader(&self, client: NodeId, name: &TopicPartition) -> Option<KnownIssue> {
         let Self { causes, history, world } = *self;
         let kafka = &self.history.kafka;
         let believed = causes.connections.believed_leader(client, name);
@@ -514,21 +532,23 @@ impl Inquiry<'_> {
         let mut nodes = involved.filter_map(|id| kafka.node_of(id));
         let is_cause = believed != kafka.leader(&name.topic, name.partition)
             && nodes.any(|node| quorum::is_ahead(node, history, world));
-        is_cause.then_some(KnownBehaviour::BrokerAheadOfQuorum)
+        is_cause.then_some(KnownIssue::BrokerAheadOfQuorum)
     }
 
-    /// Why a leader does not answer a producer. A broker handles the requests of a connection one
-    /// after the other, so a batch for any partition that it leads can hold up all others.
-    fn silent_leader(&self, client: NodeId, name: &TopicPartition) -> Option<KnownBehaviour> {
+    /// Explains why a leader does not respond to a producer. A broker handles the requests on a
+    /// connection in order, so a batch for any partition that it leads can block all others.
+    fn silent_leader(&self, client: NodeId, name: &TopicPartition) -> Option<KnownIssue> {
         let kafka = &self.history.kafka;
         let leader_of = |name: &TopicPartition| kafka.leader(&name.topic, name.partition);
         let leader = leader_of(name)?;
         let pending = kafka.client_on(client)?.pending_batches();
         let names = pending.map(|batch| &kafka.partition(batch.partition).name);
-        names.filter(|it| leader_of(it) == Some(leader)).find_map(|it| self.uncommitted(it))
+        names
+            .filter(|pending| leader_of(pending) == Some(leader))
+            .find_map(|pending| self.uncommitted(pending))
     }
 
-    fn blocked_transaction(&self, producer: i64) -> Option<KnownBehaviour> {
+    fn blocked_transaction(&self, producer: i64) -> Option<KnownIssue> {
         let needed = self.causes.transactions.needed_partitions(producer, &self.history.kafka);
         let unavailable = needed.iter().find_map(|name| self.unavailable(name));
         unavailable.or_else(|| {
@@ -536,16 +556,16 @@ impl Inquiry<'_> {
         })
     }
 
-    /// Why a partition does not work for any client.
-    fn unavailable(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
+    /// Explains why a partition is unavailable to all clients.
+    fn unavailable(&self, name: &TopicPartition) -> Option<KnownIssue> {
         self.explain(&Anomaly::NoLeader(name.clone()))
             .or_else(|| self.uncommitted(name))
             .or_else(|| self.too_few_in_sync(name))
     }
 
-    /// The first cause, if the replicas that known behaviours keep out of the ISR leave fewer than
-    /// `min.insync.replicas`.
-    fn too_few_in_sync(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
+    /// If known issues keep so many replicas out of the ISR that fewer than `min.insync.replicas`
+    /// remain, returns the first of those issues.
+    fn too_few_in_sync(&self, name: &TopicPartition) -> Option<KnownIssue> {
         let kafka = &self.history.kafka;
         let partition = kafka.find_partition(&name.topic, name.partition)?;
         let isr = &partition.state.as_ref()?.isr;
@@ -557,14 +577,14 @@ impl Inquiry<'_> {
         if is_cause { causes.first().copied() } else { None }
     }
 
-    /// Why the leader of a partition commits nothing.
-    fn uncommitted(&self, name: &TopicPartition) -> Option<KnownBehaviour> {
+    /// Explains why a partition's leader cannot commit records.
+    fn uncommitted(&self, name: &TopicPartition) -> Option<KnownIssue> {
         let causes = self.causes;
         let kafka = &self.history.kafka;
-        let of_controller = causes
+        let controller_cause = causes
             .controller
             .explain_uncommitted(name, kafka)
             .or_else(|| migration::stuck_partition(name, kafka.migration.as_deref()?, kafka));
-        of_controller.or_else(|| causes.replicas.explain_uncommitted(name, kafka))
+        controller_cause.or_else(|| causes.replicas.explain_uncommitted(name, kafka))
     }
 }

@@ -1,5 +1,5 @@
-//! Known behaviours of idempotent producers. Each cause is on the batches that were pending when
-//! its rule acted.
+//! Known issues with idempotent producers. Each cause is attached to the batches that were pending
+//! when the issue was triggered.
 
 use broker::event::BrokerEvent;
 use history::KafkaState;
@@ -8,17 +8,17 @@ use history::kafka::{ClientBatchId, PartitionKey, StateChange};
 use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::{SortedMap, SortedSet};
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 use world::NodeId;
 
 use crate::anomaly::Anomaly;
 
 #[derive(Debug, Default)]
 pub(super) struct ProducerCauses {
-    /// The snapshot from which each replica has loaded its producers last.
+    /// The offset of the snapshot from which each replica last loaded its producer state.
     snapshots: SortedMap<(PartitionKey, NodeId), Offset>,
-    /// Batches that are in a log whose broker will not recognise their retry.
-    forgotten: SortedMap<ClientBatchId, KnownBehaviour>,
+    /// Batches that are in a log, but whose retries the broker will not recognise as duplicates.
+    forgotten: SortedMap<ClientBatchId, KnownIssue>,
     /// Batches that a leader lacked when it accepted a later one.
     overtaken: SortedSet<ClientBatchId>,
 }
@@ -36,20 +36,20 @@ impl ProducerCauses {
                     self.snapshots.insert((key, node), *offset);
                 } else {
                     self.snapshots.remove(&(key, node));
-                    let behaviour = KnownBehaviour::ProducerForgottenInRestart;
-                    self.forget_before(*log_start, behaviour, key, log, kafka);
+                    let issue = KnownIssue::ProducerForgottenInRestart;
+                    self.forget_before(*log_start, issue, key, log, kafka);
                 }
             }
             BrokerEvent::ProducersForgotten { partition, log_start } => {
                 let Some((key, log)) = replica(partition) else { return };
-                let behaviour = KnownBehaviour::ProducerForgottenWithRecords;
-                self.forget_before(*log_start, behaviour, key, log, kafka);
+                let issue = KnownIssue::ProducerForgottenWithRecords;
+                self.forget_before(*log_start, issue, key, log, kafka);
             }
             BrokerEvent::UnknownProducerAccepted { partition, crc } => {
                 let Some((key, log)) = replica(partition) else { return };
                 for (client, observed) in kafka.keyed_clients() {
                     let pending = || observed.pending_batches_of(key);
-                    let Some(earlier) = pending().position(|(_, it)| it.crc == *crc) else {
+                    let Some(earlier) = pending().position(|(_, batch)| batch.crc == *crc) else {
                         continue;
                     };
                     for (number, batch) in pending().take(earlier) {
@@ -63,11 +63,12 @@ impl ProducerCauses {
         }
     }
 
-    /// A replica has forgotten the batches before its log start.
+    /// Records that a replica has lost the producer state for the batches before its log start
+    /// offset.
     fn forget_before(
         &mut self,
         log_start: Offset,
-        behaviour: KnownBehaviour,
+        issue: KnownIssue,
         partition: PartitionKey,
         log: &Batches,
         kafka: &KafkaState,
@@ -77,15 +78,15 @@ impl ProducerCauses {
                 if batch.first_sent_at.is_some()
                     && offset_of(batch.crc, log).is_some_and(|offset| offset < log_start)
                 {
-                    self.forgotten.insert((client, partition, number), behaviour);
+                    self.forgotten.insert((client, partition, number), issue);
                 }
             }
         }
     }
 
-    /// Notes if a leader refuses the retry of a batch that it has, but only before its snapshot.
-    /// Or one that was overtaken. The producer then gives new sequence numbers to all batches that
-    /// it has sent.
+    /// Records a cause if a leader rejects the retry of a batch that precedes its producer
+    /// snapshot, or of a batch that was overtaken. The producer then assigns new sequence numbers
+    /// to all batches that it has sent.
     pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) {
         let StateChange::BatchRefused { client, by, batch, error, .. } = change else { return };
         if *error != ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {
@@ -93,21 +94,21 @@ impl ProducerCauses {
         }
         let pending = || kafka.client(*client).pending_batches_of(by.partition);
         let id = |number| (*client, by.partition, number);
-        let behaviour = if let Some(snapshot) =
+        let issue = if let Some(snapshot) =
             self.snapshots.get(&(by.partition, kafka.broker(by.broker).node))
             && let Some(leader) = kafka.replica(*by)
             && offset_of(batch.crc, &leader.log).is_some_and(|offset| offset < *snapshot)
         {
-            KnownBehaviour::SnapshotHasOnlyLastBatch
+            KnownIssue::SnapshotHasOnlyLastBatch
         } else if pending()
-            .any(|(number, it)| it.crc == batch.crc && self.overtaken.contains(&id(number)))
+            .any(|(number, other)| other.crc == batch.crc && self.overtaken.contains(&id(number)))
         {
-            KnownBehaviour::FirstBatchOvertaken
+            KnownIssue::FirstBatchOvertaken
         } else {
             return;
         };
         for (number, _) in pending().filter(|(_, batch)| batch.first_sent_at.is_some()) {
-            self.forgotten.insert(id(number), behaviour);
+            self.forgotten.insert(id(number), issue);
         }
     }
 
@@ -116,32 +117,33 @@ impl ProducerCauses {
         self.overtaken.retain(|(client, ..)| kafka.client(*client).node != node);
     }
 
-    pub fn explain(&self, anomaly: &Anomaly) -> Option<KnownBehaviour> {
+    pub fn explain(&self, anomaly: &Anomaly) -> Option<KnownIssue> {
         match anomaly {
             Anomaly::Duplicate(batch) => self.forgotten.get(batch).copied(),
             Anomaly::OutOfOrder(batch) if self.overtaken.contains(batch) => {
-                Some(KnownBehaviour::FirstBatchOvertaken)
+                Some(KnownIssue::FirstBatchOvertaken)
             }
             _ => None,
         }
     }
 
-    /// Whether the oldest batch for which a producer waits was overtaken.
+    /// Returns the known issue if a producer's oldest pending batch was overtaken by a later batch.
     pub fn explain_wait(
         &self,
         node: NodeId,
         name: &TopicPartition,
         kafka: &KafkaState,
-    ) -> Option<KnownBehaviour> {
+    ) -> Option<KnownIssue> {
         let partition = kafka.find_partition_key(&name.topic, name.partition)?;
         let (client, observed) = kafka.keyed_clients().find(|(_, client)| client.node == node)?;
         let (oldest, _) = observed.pending_batches_of(partition).next()?;
         let is_cause = self.overtaken.contains(&(client, partition, oldest));
-        is_cause.then_some(KnownBehaviour::FirstBatchOvertaken)
+        is_cause.then_some(KnownIssue::FirstBatchOvertaken)
     }
 }
 
-/// The base offset of the first batch with this checksum, also if retention has deleted it.
+/// Returns the base offset of the first batch with this checksum, even if retention has deleted the
+/// batch.
 fn offset_of(crc: u32, log: &Batches) -> Option<Offset> {
     log.from_index(0).iter().find(|batch| batch.crc == crc).map(|batch| batch.base_offset)
 }

@@ -1,8 +1,8 @@
-//! Known behaviours of the KRaft quorum. They follow from the states of its replicas alone.
+//! Known issues in the KRaft quorum, detected from replica state alone.
 
 use history::{History, WorldQuery};
 use kafka_wire::id::TopicPartition;
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 use world::NodeId;
 
 use crate::anomaly::Anomaly;
@@ -11,26 +11,26 @@ pub(super) fn explain(
     anomaly: &Anomaly,
     history: &History,
     world: &dyn WorldQuery,
-) -> Option<KnownBehaviour> {
+) -> Option<KnownIssue> {
     let is_cause = match anomaly {
-        Anomaly::UnflushedCommitLost => return Some(KnownBehaviour::OnlyVoterCommitsBeforeFlush),
+        Anomaly::UnflushedCommitLost => return Some(KnownIssue::OnlyVoterCommitsBeforeFlush),
         Anomaly::NotRegistered(node)
         | Anomaly::NotServing(node)
         | Anomaly::NotInIsr(node, _)
-        | Anomaly::TakesNoPart(node, _) => is_ahead(*node, history, world),
+        | Anomaly::NoCurrentRole(node, _) => is_ahead(*node, history, world),
         Anomaly::NoLeader(name) => has_only_candidates_ahead(name, history, world),
-        // A controller starts the timer that fences brokers when the first of them reaches it.
+        // A controller starts its broker fencing timer only when the first broker reaches it.
         Anomaly::DeadInIsr(_) => {
             let nodes = history.kafka.brokers.iter().map(|broker| broker.node);
             are_all_ahead(nodes, history, world)
         }
         _ => false,
     };
-    is_cause.then_some(KnownBehaviour::BrokerAheadOfQuorum)
+    is_cause.then_some(KnownIssue::BrokerAheadOfQuorum)
 }
 
-/// Whether a broker is in a later epoch than the quorum's leader, as a controller is that this
-/// leader does not hear.
+/// Returns `true` if a broker is in a later epoch than the quorum leader, and so is a controller
+/// that is down or cannot reach that leader.
 pub(super) fn is_ahead(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool {
     let raft = &history.raft;
     let (Some(broker), Some(leader)) = (raft.replica(node), raft.leader(world)) else {
@@ -38,10 +38,13 @@ pub(super) fn is_ahead(node: NodeId, history: &History, world: &dyn WorldQuery) 
     };
     let is_lost = |other| !world.is_up(other) || !world.can_reach(other, leader);
     raft.replica(leader).is_some_and(|leader| leader.epoch < broker.epoch)
-        && raft.controllers().any(|(other, it)| it.epoch >= broker.epoch && is_lost(other))
+        && raft
+            .controllers()
+            .any(|(other, replica)| replica.epoch >= broker.epoch && is_lost(other))
 }
 
-/// Whether a partition has candidates that are up, and all of them are ahead of the quorum.
+/// Returns `true` if a partition has running leader candidates and all of them are ahead of the
+/// quorum.
 fn has_only_candidates_ahead(
     name: &TopicPartition,
     history: &History,
@@ -53,7 +56,8 @@ fn has_only_candidates_ahead(
     are_all_ahead(candidates, history, world)
 }
 
-/// Whether some of these brokers are up, and all of those are ahead of the quorum.
+/// Returns `true` if at least one of these brokers is running and all running ones are ahead of the
+/// quorum.
 fn are_all_ahead(
     brokers: impl Iterator<Item = NodeId>,
     history: &History,

@@ -1,4 +1,4 @@
-//! Known behaviours of leaders and followers.
+//! Known issues in partition leaders and followers.
 
 use std::ops::Range;
 
@@ -7,7 +7,7 @@ use history::kafka::{ObservedReplica, ReplicaRole};
 use history::{KafkaState, MetadataOwner};
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use machine::SortedMap;
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 use world::NodeId;
 
 use crate::anomaly::Anomaly;
@@ -17,37 +17,39 @@ type Replica = (TopicPartition, NodeId);
 
 #[derive(Debug, Default)]
 pub(super) struct ReplicaCauses {
-    /// The last epoch that each replica has led, and in which incarnation.
+    /// The last epoch in which each replica was leader, and its broker's incarnation at the time.
     led: SortedMap<Replica, (LeaderEpoch, u64)>,
-    /// The last controller of which each broker has heard, and that in its previous incarnation.
+    /// The last controller epoch that each broker has seen. `previous_controllers` holds the value
+    /// from the broker's previous incarnation.
     controllers: SortedMap<NodeId, ControllerEpoch>,
     previous_controllers: SortedMap<NodeId, ControllerEpoch>,
-    /// Epochs that their leaders have continued at this offset, after losing what followed it.
+    /// Epochs whose leader lost the records from this offset onwards and then continued in the same
+    /// epoch.
     reused_epochs: SortedMap<(TopicPartition, LeaderEpoch), Offset>,
     min_isrs: SortedMap<Replica, usize>,
-    /// The epoch and the high watermark of leaders when their ISRs became large enough by a lower
-    /// `min.insync.replicas`.
+    /// Each leader's epoch and high watermark when lowering `min.insync.replicas` made its ISR
+    /// large enough.
     lowered: SortedMap<Replica, (LeaderEpoch, Offset)>,
-    /// The epoch, the high watermark and the log end of leaders when they last waited for a
-    /// follower outside the ISR.
+    /// Each leader's epoch, high watermark and log end offset when it last waited for a follower
+    /// outside the ISR.
     awaited: SortedMap<Replica, (LeaderEpoch, Offset, Offset)>,
-    /// Followers whose fetches of an earlier epoch the leader of this one has accepted.
+    /// Followers whose fetches from an earlier epoch were accepted by the leader of this epoch.
     outdated_fetches: SortedMap<Replica, LeaderEpoch>,
-    /// The epoch and the log end of followers that have kept an empty epoch.
+    /// The epoch and log end offset of followers that kept an empty epoch.
     empty_epochs: SortedMap<Replica, (LeaderEpoch, Offset)>,
-    /// The leader epoch of each partition when a broker rejected a request for its own
-    /// registration, and the incarnation of that broker.
+    /// Each partition's leader epoch when a broker rejected a control request addressed to its own
+    /// registration, and that broker's incarnation.
     rejected: SortedMap<Replica, (LeaderEpoch, u64)>,
-    /// The ISRs that leaders have asked for and not used since.
+    /// The ISRs that leaders have proposed but not yet applied.
     proposed_isrs: SortedMap<Replica, ProposedIsr>,
     /// The leader epoch and the incarnation in which each follower was last proposed for the ISR.
     proposed_members: SortedMap<Replica, (LeaderEpoch, u64)>,
-    /// The epoch and the log end of followers when their own quota last held them back.
+    /// Each follower's epoch and log end offset when it was last throttled by its own quota.
     self_throttled: SortedMap<Replica, (LeaderEpoch, Offset)>,
-    /// The offsets that a broker has compacted before another replica had them.
+    /// The offset ranges that a broker compacted before another replica had fetched them.
     compacted_unseen: SortedMap<(TopicPartition, Offset), Offset>,
-    /// Offsets that a leader has counted to the epoch before theirs, since they were compacted away
-    /// when it copied the log.
+    /// Offset ranges that a leader attributes to the preceding epoch, because they had been
+    /// compacted away when it replicated the log.
     hidden_epoch_starts: Vec<(TopicPartition, Range<Offset>)>,
 }
 
@@ -56,7 +58,7 @@ struct ProposedIsr {
     epoch: LeaderEpoch,
     isr: Vec<BrokerId>,
     /// Whether the leader has stopped waiting for ZooKeeper's reply.
-    is_given_up: bool,
+    is_abandoned: bool,
 }
 
 impl ReplicaCauses {
@@ -92,7 +94,7 @@ impl ReplicaCauses {
             BrokerEvent::IsrUpdateRequested { partition, isr, .. } => {
                 if let Some(leader) = find(&here(partition), kafka) {
                     let proposed =
-                        ProposedIsr { epoch: leader.epoch, isr: isr.to_vec(), is_given_up: false };
+                        ProposedIsr { epoch: leader.epoch, isr: isr.to_vec(), is_abandoned: false };
                     self.proposed_isrs.insert(here(partition), proposed);
                     let stored = kafka.isr(&partition.topic, partition.partition);
                     let added = isr.iter().filter(|id| !stored.contains(id));
@@ -104,7 +106,7 @@ impl ReplicaCauses {
             }
             BrokerEvent::IsrUpdateDone { partition } => {
                 if let Some(proposed) = self.proposed_isrs.get_mut(&here(partition)) {
-                    proposed.is_given_up = true;
+                    proposed.is_abandoned = true;
                 }
             }
             BrokerEvent::IsrUpdated { partition, .. } => {
@@ -113,7 +115,8 @@ impl ReplicaCauses {
             BrokerEvent::LogCleaned { partition, end, .. } => {
                 let found = kafka.find_partition(&partition.topic, partition.partition);
                 let replicas = found.into_iter().flat_map(|found| &found.replicas);
-                for replica in replicas.filter(|it| it.exists && it.log.end() < *end) {
+                for replica in replicas.filter(|replica| replica.exists && replica.log.end() < *end)
+                {
                     let to = self
                         .compacted_unseen
                         .entry((partition.clone(), replica.log.end()))
@@ -138,7 +141,11 @@ impl ReplicaCauses {
                 ..
             } => {
                 for (_, partition) in kafka.active_partitions() {
-                    let epoch = partition.state.as_ref().expect("it is active").leader_epoch;
+                    let epoch = partition
+                        .state
+                        .as_ref()
+                        .expect("an active partition has a state")
+                        .leader_epoch;
                     self.rejected.insert(here(&partition.name), (epoch, incarnation(node, kafka)));
                 }
             }
@@ -146,8 +153,8 @@ impl ReplicaCauses {
         }
     }
 
-    /// Notes if a new controller lets a leader go on in its epoch, although it has lost records,
-    /// and where the leader does not know the start of an epoch.
+    /// Records a cause if a new controller lets a leader that has lost records continue in the same
+    /// epoch. Also records the ranges in which the leader does not know where an epoch starts.
     fn became_leader(&mut self, at: Replica, epoch: LeaderEpoch, kafka: &KafkaState) {
         let (name, node) = at.clone();
         let incarnation = incarnation(node, kafka);
@@ -168,7 +175,8 @@ impl ReplicaCauses {
 
     fn min_isr_set(&mut self, at: Replica, min_isr: usize, kafka: &KafkaState) {
         if let Some(was) = self.min_isrs.insert(at.clone(), min_isr)
-            && let Some(leader) = find(&at, kafka).filter(|it| it.role == ReplicaRole::Leading)
+            && let Some(leader) =
+                find(&at, kafka).filter(|replica| replica.role == ReplicaRole::Leading)
             && (min_isr..was).contains(&leader.isr_keys.len())
             && leader.high_watermark < leader.log.end()
             && kafka.limits.is_min_isr_capped
@@ -199,67 +207,68 @@ impl ReplicaCauses {
         unseen.any(|((of, from), to)| of == name && (*from..*to).contains(&offset))
     }
 
-    pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownBehaviour> {
+    pub fn explain(&self, anomaly: &Anomaly, kafka: &KafkaState) -> Option<KnownIssue> {
         match anomaly {
             Anomaly::RecordsDiffer(name, offset) if self.is_kept_in_gap(name, *offset, kafka) => {
-                Some(KnownBehaviour::EpochStartCompacted)
+                Some(KnownIssue::EpochStartCompacted)
             }
             Anomaly::RecordsDiffer(name, offset) => self
                 .is_in_reused_epoch(name, *offset, kafka)
-                .then_some(KnownBehaviour::EpochReusedAfterPowerLoss),
+                .then_some(KnownIssue::EpochReusedAfterPowerLoss),
             Anomaly::TombstoneMissing(name, offset) => self
                 .was_compacted_unseen(name, *offset)
-                .then_some(KnownBehaviour::FollowerMissesTombstone),
-            Anomaly::MarkerIgnored(name, offset) => self
-                .was_compacted_unseen(name, *offset)
-                .then_some(KnownBehaviour::FollowerMissesMarker),
+                .then_some(KnownIssue::FollowerMissesTombstone),
+            Anomaly::MarkerIgnored(name, offset) => {
+                self.was_compacted_unseen(name, *offset).then_some(KnownIssue::FollowerMissesMarker)
+            }
             Anomaly::ElectableWithoutRecords(node, name)
                 if self.has_joined_unnoticed(*node, name, kafka) =>
             {
-                Some(KnownBehaviour::IsrExpansionUnnoticed)
+                Some(KnownIssue::IsrExpansionUnnoticed)
             }
             Anomaly::ElectableWithoutRecords(node, name)
                 if self.was_proposed_before_loss(&(name.clone(), *node), kafka) =>
             {
-                Some(KnownBehaviour::DelayedIsrExpansion)
+                Some(KnownIssue::DelayedIsrExpansion)
             }
-            // In its old epoch, the follower has not truncated what the leader does not have.
+            // While it is in the old epoch, the follower has not truncated the records that the
+            // leader lacks.
             Anomaly::JoinsInOldEpoch(node, name) | Anomaly::ElectableWithoutRecords(node, name) => {
                 let at = (name.clone(), *node);
                 let epoch = find(&leader_of(name, kafka)?, kafka)?.epoch;
                 let is_cause = self.outdated_fetches.get(&at) == Some(&epoch)
                     && find(&at, kafka)?.epoch < epoch;
-                is_cause.then_some(KnownBehaviour::FollowerJoinsInOldEpoch)
+                is_cause.then_some(KnownIssue::FollowerJoinsInOldEpoch)
             }
-            Anomaly::CopiesNothing(node, name) | Anomaly::NotInIsr(node, name) => {
+            Anomaly::ReplicationStalled(node, name) | Anomaly::NotInIsr(node, name) => {
                 let at = (name.clone(), *node);
                 let now = find(&at, kafka).map(|follower| (follower.epoch, follower.log.end()));
                 if self.empty_epochs.get(&at).is_some_and(|kept| Some(*kept) == now) {
-                    return Some(KnownBehaviour::EmptyEpochStallsFollower);
+                    return Some(KnownIssue::EmptyEpochStallsFollower);
                 }
                 self.explain_missed_role(&at, kafka)
             }
-            Anomaly::TakesNoPart(node, name) => {
+            Anomaly::NoCurrentRole(node, name) => {
                 self.explain_missed_role(&(name.clone(), *node), kafka)
             }
             Anomaly::NoLeader(name) => self.explain_missed_role(&leader_of(name, kafka)?, kafka),
             Anomaly::OutdatedMetadata(node, name) => self
                 .has_rejected_state(&(name.clone(), *node), kafka)
-                .then_some(KnownBehaviour::NewerBrokerEpochRejected),
+                .then_some(KnownIssue::NewerBrokerEpochRejected),
             _ => None,
         }
     }
 
-    /// Why a leader does not advance its high watermark.
+    /// Returns the known issue that prevents a leader from advancing its high watermark, if any.
     pub fn explain_uncommitted(
         &self,
         name: &TopicPartition,
         kafka: &KafkaState,
-    ) -> Option<KnownBehaviour> {
+    ) -> Option<KnownIssue> {
         let at = leader_of(name, kafka)?;
         let ObservedReplica { epoch, high_watermark, log, .. } = find(&at, kafka)?;
         if self.lowered.get(&at) == Some(&(*epoch, *high_watermark)) {
-            return Some(KnownBehaviour::MinIsrLoweredTooLate);
+            return Some(KnownIssue::MinIsrLoweredTooLate);
         }
         let mut isr = kafka.find_partition(&name.topic, name.partition)?.isr.iter();
         if isr.any(|member| {
@@ -267,10 +276,10 @@ impl ReplicaCauses {
             let end = find(&follower, kafka).map_or(log.end(), |replica| replica.log.end());
             end < log.end() && self.self_throttled.get(&follower) == Some(&(*epoch, end))
         }) {
-            return Some(KnownBehaviour::FollowerThrottlesItself);
+            return Some(KnownIssue::FollowerThrottlesItself);
         }
         let is_cause = self.awaited.get(&at) == Some(&(*epoch, *high_watermark, log.end()));
-        is_cause.then_some(KnownBehaviour::HighWatermarkAwaitsLostFollower)
+        is_cause.then_some(KnownIssue::HighWatermarkAwaitsLostFollower)
     }
 
     /// The `min.insync.replicas` that a broker uses for a partition.
@@ -278,7 +287,8 @@ impl ReplicaCauses {
         self.min_isrs.get(&(name.clone(), node)).copied()
     }
 
-    /// Whether a follower is in the stored ISR only by a write that its leader has given up.
+    /// Returns `true` if a follower is in the stored ISR only because of a write that its leader
+    /// has abandoned.
     fn has_joined_unnoticed(
         &self,
         follower: NodeId,
@@ -289,7 +299,7 @@ impl ReplicaCauses {
         let (Some(leader), Some(proposed)) = (find(&at, kafka), self.proposed_isrs.get(&at)) else {
             return false;
         };
-        proposed.is_given_up
+        proposed.is_abandoned
             && proposed.epoch == leader.epoch
             && proposed.isr.iter().any(|id| kafka.node_of(*id) == Some(follower))
             && leader.isr_keys.iter().all(|key| kafka.broker(*key).node != follower)
@@ -305,19 +315,21 @@ impl ReplicaCauses {
             && find(at, kafka).is_some_and(|replica| replica.lost_range.is_some())
     }
 
-    /// Whether some replica keeps a batch of an earlier epoch where a leader has not known that a
-    /// later one had begun.
+    /// Returns `true` if some replica keeps a batch from an earlier epoch at an offset where
+    /// compaction had hidden the start of a later epoch from the leader.
     fn is_kept_in_gap(&self, name: &TopicPartition, at: Offset, kafka: &KafkaState) -> bool {
         let Some(partition) = kafka.find_partition(&name.topic, name.partition) else {
             return false;
         };
         let Some(committed) = partition.committed.containing(at) else { return false };
-        let mut batches = partition.replicas.iter().filter_map(|it| it.log.containing(at));
+        let mut batches =
+            partition.replicas.iter().filter_map(|replica| replica.log.containing(at));
         self.hidden_epoch_starts.iter().any(|(of, gap)| of == name && gap.contains(&at))
             && batches.any(|batch| batch.epoch < committed.epoch)
     }
 
-    /// Whether some replica has a batch at this offset whose epoch was written twice there.
+    /// Returns `true` if some replica's batch at this offset belongs to an epoch in which the
+    /// offset was written twice.
     fn is_in_reused_epoch(&self, name: &TopicPartition, at: Offset, kafka: &KafkaState) -> bool {
         let partition = kafka.find_partition(&name.topic, name.partition);
         let replicas = partition.into_iter().flat_map(|partition| &partition.replicas);
@@ -326,7 +338,8 @@ impl ReplicaCauses {
         })
     }
 
-    /// Whether the partition is still in the epoch in which this process has rejected a request.
+    /// Returns `true` if the partition is still in the leader epoch in which this broker process
+    /// rejected a control request.
     fn has_rejected_state(&self, at: &Replica, kafka: &KafkaState) -> bool {
         let (name, node) = at;
         let epoch = kafka.leader_epoch(&name.topic, name.partition);
@@ -334,12 +347,12 @@ impl ReplicaCauses {
             .is_some_and(|epoch| self.rejected.get(at) == Some(&(epoch, incarnation(*node, kafka))))
     }
 
-    fn explain_missed_role(&self, at: &Replica, kafka: &KafkaState) -> Option<KnownBehaviour> {
+    fn explain_missed_role(&self, at: &Replica, kafka: &KafkaState) -> Option<KnownIssue> {
         let epoch = kafka.leader_epoch(&at.0.topic, at.0.partition)?;
-        let has_role =
-            find(at, kafka).is_some_and(|it| it.role != ReplicaRole::None && it.epoch >= epoch);
+        let has_role = find(at, kafka)
+            .is_some_and(|replica| replica.role != ReplicaRole::None && replica.epoch >= epoch);
         let is_cause = !has_role && self.has_rejected_state(at, kafka);
-        is_cause.then_some(KnownBehaviour::NewerBrokerEpochRejected)
+        is_cause.then_some(KnownIssue::NewerBrokerEpochRejected)
     }
 }
 

@@ -1,5 +1,6 @@
-//! Transactions that hang because a log has lost a marker or the coordinator's record of them,
-//! those that a late request ends, and the partitions that an open transaction needs to end.
+//! Known transaction issues: transactions that hang because a marker or the coordinator's record
+//! was lost, and transactions that are ended by a delayed request. Also determines which partitions
+//! an open transaction needs in order to complete.
 
 use std::sync::Arc;
 
@@ -9,34 +10,38 @@ use history::KafkaState;
 use history::kafka::{PartitionKey, StateChange};
 use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use machine::{SortedMap, SortedSet};
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 use world::NodeId;
 
-/// A producer id, and a partition of its transaction.
+/// A producer id and one partition in its transaction.
 type Participant = (i64, PartitionKey);
 
 #[derive(Debug, Default)]
 pub(super) struct TransactionCauses {
-    /// What coordinators have stored and not completed.
+    /// The participants of transactions that coordinators have stored but not completed.
     unfinished: SortedSet<Participant>,
-    /// What of that they have only loaded, from the end of a log that may not be committed.
+    /// The unfinished participants that a coordinator has only loaded, from a log tail that may not
+    /// be committed.
     only_loaded: SortedSet<Participant>,
-    /// What was unfinished when `__transaction_state` lost records, or what was only loaded and
-    /// then not found by the next coordinator. It stays until a coordinator has it again.
+    /// The participants that were unfinished when `__transaction_state` lost records, or that one
+    /// coordinator loaded from an uncommitted log tail and the next did not find. An entry is
+    /// removed when a coordinator again has the participant in an ongoing transaction.
     forgotten: SortedSet<Participant>,
-    /// What a coordinator has ended without a marker, since it was forgotten.
+    /// The forgotten participants whose transaction a coordinator completed without writing a
+    /// marker to them.
     left_open: SortedSet<Participant>,
-    /// The EndTxn requests that producers have given up, and that may still be on their way.
+    /// The EndTxn requests that producers have abandoned and that may still be in flight.
     abandoned_ends: Vec<(ProducerIdAndEpoch, TransactionResult)>,
-    /// The producers that have sent EndTxn since they last added to a transaction.
+    /// The producers that have sent EndTxn since they last added a partition to a transaction.
     ending: SortedSet<i64>,
-    /// The indices of the transactions that an abandoned request has ended.
-    ended_by_copy: SortedSet<usize>,
+    /// The indices of the transactions that were ended by an abandoned request.
+    ended_by_duplicate: SortedSet<usize>,
     /// The transactional id of each producer id.
     ids: SortedMap<i64, Arc<str>>,
-    /// By transactional id: what its coordinator has last stored or loaded.
+    /// The producer id and epoch that the coordinator last stored or loaded, keyed by transactional
+    /// id.
     producers: SortedMap<Arc<str>, ProducerIdAndEpoch>,
-    /// The same before `__transaction_state` last lost records.
+    /// The value of `producers` before `__transaction_state` last lost records.
     producers_before_loss: SortedMap<Arc<str>, ProducerIdAndEpoch>,
 }
 
@@ -52,8 +57,8 @@ impl TransactionCauses {
         both.is_some_and(|(now, before)| now.id == before.id && now.epoch <= before.epoch)
     }
 
-    /// Whether the coordinator has forgotten the open transaction of a producer id. It then refuses
-    /// to end it.
+    /// Returns `true` if the coordinator has lost track of a producer id's open transaction. It
+    /// then rejects requests to end the transaction.
     pub fn is_forgotten(&self, producer: i64) -> bool {
         self.forgotten.iter().any(|(id, _)| *id == producer)
     }
@@ -79,7 +84,7 @@ impl TransactionCauses {
                         if !self.ending.contains(&producer)
                             && self.abandoned_ends.contains(&(stored.producer, result)) =>
                     {
-                        self.ended_by_copy.extend(kafka.transactions.current(stored.producer));
+                        self.ended_by_duplicate.extend(kafka.transactions.current(stored.producer));
                     }
                     _ => {}
                 }
@@ -87,11 +92,13 @@ impl TransactionCauses {
                 if stored.is_loaded {
                     self.forgotten.extend(self.only_loaded.iter().copied().filter(is_own));
                     let loaded = stored.partitions.iter().map(|partition| (producer, *partition));
-                    self.only_loaded.extend(loaded.filter(|it| !self.unfinished.contains(it)));
+                    self.only_loaded.extend(
+                        loaded.filter(|participant| !self.unfinished.contains(participant)),
+                    );
                 } else {
-                    self.only_loaded.retain(|it| !is_own(it));
+                    self.only_loaded.retain(|participant| !is_own(participant));
                 }
-                self.unfinished.retain(|it| !is_own(it));
+                self.unfinished.retain(|participant| !is_own(participant));
                 if matches!(stored.state, TransactionState::Ongoing | TransactionState::Prepare(_))
                 {
                     for partition in &stored.partitions {
@@ -115,25 +122,22 @@ impl TransactionCauses {
         }
     }
 
-    /// Whether a consumer has reached a transaction that hangs.
+    /// Returns the known issue if a consumer is blocked by a hanging transaction.
     pub fn explain_wait(
         &self,
         client: NodeId,
         name: &TopicPartition,
         kafka: &KafkaState,
-    ) -> Option<KnownBehaviour> {
+    ) -> Option<KnownIssue> {
         let is_cause = reached_transactions(client, name, kafka).any(|(participant, first)| {
             self.forgotten.contains(&participant) || has_lost_marker(participant, first, kafka)
         });
-        is_cause.then_some(KnownBehaviour::HangingTransaction)
+        is_cause.then_some(KnownIssue::HangingTransaction)
     }
 
-    /// Whether a transaction with offsets hangs in the partition of a group.
-    pub fn explain_unstable_offsets(
-        &self,
-        group: &str,
-        kafka: &KafkaState,
-    ) -> Option<KnownBehaviour> {
+    /// Returns the known issue if a transaction that commits offsets is hanging in a group's
+    /// offsets partition.
+    pub fn explain_unstable_offsets(&self, group: &str, kafka: &KafkaState) -> Option<KnownIssue> {
         let partition = kafka.offsets_partition(group)?;
         let key = kafka.find_partition_key(&partition.name.topic, partition.name.partition)?;
         let mut open =
@@ -142,55 +146,52 @@ impl TransactionCauses {
             self.forgotten.contains(&(producer, key))
                 || has_lost_marker((producer, key), first, kafka)
         });
-        is_cause.then_some(KnownBehaviour::HangingTransaction)
+        is_cause.then_some(KnownIssue::HangingTransaction)
     }
 
-    /// Whether a transaction was ended in its middle, or records that were left open in a partition
-    /// have ended with the next one.
+    /// Returns the known issue if a transaction was ended partway through, or if records that were
+    /// left open in a partition took on the outcome of the next transaction.
     pub fn explain_split(
         &self,
         transaction: usize,
         producer: i64,
         kafka: &KafkaState,
-    ) -> Option<KnownBehaviour> {
-        if self.ended_by_copy.contains(&transaction) {
-            return Some(KnownBehaviour::LateEndOfTransaction);
+    ) -> Option<KnownIssue> {
+        if self.ended_by_duplicate.contains(&transaction) {
+            return Some(KnownIssue::LateEndOfTransaction);
         }
         let split = &kafka.transactions.transactions[transaction];
         let mut batches = split.committed.into_iter().chain(split.aborted);
         let is_cause =
             batches.any(|(partition, ..)| self.left_open.contains(&(producer, partition)));
-        is_cause.then_some(KnownBehaviour::HangingTransaction)
+        is_cause.then_some(KnownIssue::HangingTransaction)
     }
 
-    /// Whether the coordinator has lost the epoch with which it has fenced a producer. Partitions
-    /// then refuse its markers, and it gives them up
+    /// Returns the known issue if the coordinator has lost the epoch with which it fenced a
+    /// producer. Partitions then reject its markers, and it stops sending them
     /// (`TransactionMarkerRequestCompletionHandler`).
-    pub fn explain_refused_marker(
-        &self,
-        producer: i64,
-        kafka: &KafkaState,
-    ) -> Option<KnownBehaviour> {
+    pub fn explain_refused_marker(&self, producer: i64, kafka: &KafkaState) -> Option<KnownIssue> {
         let stored = self.producer_of(self.ids.get(&producer)?)?;
         let state_log = self.state_partition(producer, kafka)?;
         let state_log = kafka.find_partition(&state_log.topic, state_log.partition)?;
-        let state = kafka.transactions.ids.get(self.ids.get(&producer)?).map(|it| it.state);
+        let state = kafka.transactions.ids.get(self.ids.get(&producer)?).map(|known| known.state);
         let is_ending = matches!(state, Some(TransactionState::Prepare(_)));
         let previous = ProducerIdAndEpoch { epoch: stored.epoch - 1, ..stored };
         let mut own = self.unfinished.iter().filter(|(id, _)| *id == producer);
-        let is_refused = own.any(|&(_, key)| {
+        let is_rejected = own.any(|&(_, key)| {
             let Some(leader) = kafka.partition(key).leader_replica() else { return false };
             let transactions = &kafka.transactions;
-            let is_fenced = |it| transactions.fencing_marker(it, key, &leader.log).is_some();
-            // A repeated marker is refused once the next transaction has begun (KIP-1228).
+            let is_fenced =
+                |candidate| transactions.fencing_marker(candidate, key, &leader.log).is_some();
+            // A retried marker is rejected once the next transaction has started (KIP-1228).
             let has_next = || transactions.open_in(key, &leader.log).contains_key(&producer);
             is_fenced(stored) || is_ending && is_fenced(previous) && has_next()
         });
-        let is_cause = is_refused && !state_log.loss_events.is_empty();
-        is_cause.then_some(KnownBehaviour::HangingTransaction)
+        let is_cause = is_rejected && !state_log.loss_events.is_empty();
+        is_cause.then_some(KnownIssue::HangingTransaction)
     }
 
-    /// The partitions without which the transaction of a producer cannot end.
+    /// Returns the partitions that must be available for a producer's transaction to complete.
     pub fn needed_partitions(&self, producer: i64, kafka: &KafkaState) -> Vec<TopicPartition> {
         let own = self.unfinished.iter().filter(|(id, _)| *id == producer);
         let mut needed: Vec<_> = own.map(|(_, key)| kafka.partition(*key).name.clone()).collect();
@@ -206,7 +207,7 @@ impl TransactionCauses {
     }
 }
 
-/// The open transactions that hold up a consumer with `read_committed`, with their first offsets.
+/// Returns the open transactions that block a `read_committed` consumer, with their first offsets.
 pub(super) fn reached_transactions(
     client: NodeId,
     name: &TopicPartition,
@@ -223,8 +224,8 @@ pub(super) fn reached_transactions(
     find().into_iter().flatten()
 }
 
-/// Whether the transaction that is open from `first` on had a marker, which a leader has lost in a
-/// way that Kafka allows.
+/// Returns `true` if the open transaction that starts at `first` had a marker that a leader lost in
+/// a way that Kafka's design permits.
 fn has_lost_marker(participant: Participant, first: Offset, kafka: &KafkaState) -> bool {
     let (producer, key) = participant;
     let Some(marker) = kafka.transactions.next_marker(producer, key, first) else { return false };

@@ -1,8 +1,9 @@
-//! Known behaviours of ZooKeeper's releases: what they leave unsynced, and what they cannot read.
+//! Known issues in ZooKeeper releases: data that they leave unsynced, and files that they cannot
+//! read.
 
 use history::History;
 use machine::{SortedMap, SortedSet};
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 use world::NodeId;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, Zxid};
@@ -16,17 +17,17 @@ pub(super) struct ZooKeeperCauses {
 
 #[derive(Debug, Default)]
 struct ServerCauses {
-    /// Whether its last attempt to start has found an empty log.
+    /// Whether the server's last startup attempt found an empty transaction log.
     has_empty_log: bool,
-    /// The last snapshot that it did not sync.
+    /// The last snapshot that the server did not sync.
     unsynced_snapshot: Zxid,
-    /// The snapshot from which it has recovered last.
+    /// The snapshot from which the server last recovered.
     recovered_snapshot: Zxid,
-    /// The epochs that it has entered before their history was on its disk.
+    /// The epochs that the server entered before their history was on its disk.
     early_epochs: SortedSet<Epoch>,
-    /// Its log is on disk up to here.
+    /// The last zxid up to which the server's log is synced.
     synced_to: Zxid,
-    /// The epochs of files that it has renamed without syncing their directory.
+    /// The epochs whose files the server renamed without syncing the directory.
     renamed_epochs: SortedSet<Epoch>,
 }
 
@@ -49,28 +50,29 @@ impl ZooKeeperCauses {
         }
     }
 
-    pub fn explain(&self, anomaly: &Anomaly, history: &History) -> Option<KnownBehaviour> {
-        let has_lost_power = |node| history.servers.get(&node).is_some_and(|it| it.has_lost_power);
+    pub fn explain(&self, anomaly: &Anomaly, history: &History) -> Option<KnownIssue> {
+        let has_lost_power =
+            |node| history.servers.get(&node).is_some_and(|server| server.has_lost_power);
         match *anomaly {
             Anomaly::NotServing(node) => {
                 let is_cause = self.servers.get(&node)?.has_empty_log;
-                is_cause.then_some(KnownBehaviour::EmptyLogStopsZookeeper)
+                is_cause.then_some(KnownIssue::EmptyLogStopsZookeeper)
             }
             Anomaly::HistoryGap(node, missing) => {
                 let is_lost = self.servers.get(&node)?.was_in_lost_snapshot(missing);
-                (is_lost && has_lost_power(node)).then_some(KnownBehaviour::UnsyncedSnapshotLost)
+                (is_lost && has_lost_power(node)).then_some(KnownIssue::UnsyncedSnapshotLost)
             }
             Anomaly::EpochWithoutHistory(node, epoch, first) => {
                 let server = self.servers.get(&node)?;
                 if has_lost_power(node) && server.was_in_lost_snapshot(first) {
-                    return Some(KnownBehaviour::UnsyncedSnapshotLost);
+                    return Some(KnownIssue::UnsyncedSnapshotLost);
                 }
                 let is_cause = server.early_epochs.contains(&epoch) && server.synced_to < first;
-                is_cause.then_some(KnownBehaviour::EpochEnteredBeforeHistory)
+                is_cause.then_some(KnownIssue::EpochEnteredBeforeHistory)
             }
             Anomaly::EpochForgotten(node, epoch) => {
                 let is_renamed = self.servers.get(&node)?.renamed_epochs.contains(&epoch);
-                (is_renamed && has_lost_power(node)).then_some(KnownBehaviour::EpochRenameUndone)
+                (is_renamed && has_lost_power(node)).then_some(KnownIssue::EpochRenameUndone)
             }
             _ => None,
         }

@@ -1,4 +1,4 @@
-//! Checks of epochs, votes and voter sets.
+//! Invariants for epochs, votes and voter sets.
 
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset};
 use kraft::mechanism::PreVote;
@@ -6,23 +6,23 @@ use kraft::raft::{OffsetAndEpoch, RaftEvent, RaftRole, ReplicaKey};
 use locales::{Message, message};
 use machine::{SortedMap, SortedSet};
 
-use crate::check::{CheckContext, RaftCheck, RaftReplicaEvent, declare_check};
+use crate::invariant::{InvariantContext, RaftInvariant, RaftReplicaEvent, declare_invariant};
 use crate::skip::SkipReason;
 
-/// Each with its epoch, its candidate and its voter.
+/// Granted votes, as (epoch, candidate, voter).
 type GrantedVotes = SortedSet<(LeaderEpoch, BrokerId, BrokerId)>;
 
-declare_check! {
-    /// An epoch is led once, by a candidate for which a majority has voted (SingleLeader,
-    /// ElectionSafety, ValidVotesRecv). Otherwise an offset and an epoch would not identify a
-    /// record.
+declare_invariant! {
+    /// A leader is established at most once per epoch, and only if a majority voted for it
+    /// (SingleLeader, ElectionSafety, ValidVotesRecv). Otherwise an offset and an epoch would not
+    /// uniquely identify a record.
     ///
-    /// To break it: let a leader go on after a restart.
+    /// Example bug: a leader resumes its leadership after a restart.
     SingleQuorumLeader {
         name: "one-quorum-leader-per-epoch",
-        rule: "An epoch of the quorum has one leader, elected by a majority.",
+        rule: "Each epoch of the controller quorum has at most one leader, elected by a majority.",
         subscription: Raft,
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
@@ -32,11 +32,11 @@ pub struct SingleQuorumLeader {
     votes: GrantedVotes,
 }
 
-impl RaftCheck for SingleQuorumLeader {
+impl RaftInvariant for SingleQuorumLeader {
     fn violation(
         &mut self,
         event: RaftReplicaEvent<'_>,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let RaftEvent::Transitioned { .. } = event.kind else { return None };
         let replica = event.replica;
@@ -50,48 +50,50 @@ impl RaftCheck for SingleQuorumLeader {
         if let Some(first) = self.leaders.insert(epoch, id) {
             return Some(message!(
                 "raft-two-leaders",
-                "leads epoch {epoch}, which node {first} has led before"
+                "becomes leader in epoch {epoch}, but that epoch has already had a leader (node \
+                 {first})"
             ));
         }
         let raft = &cx.state.raft;
-        (!raft.is_majority(&replica.voters, &|_, it| self.votes.contains(&(epoch, id, it.id))))
-            .then(|| {
-                message!(
-                    "raft-leader-without-votes",
-                    "leads epoch {epoch} without the votes of a majority"
-                )
-            })
+        (!raft
+            .is_majority(&replica.voters, &|_, voter| self.votes.contains(&(epoch, id, voter.id))))
+        .then(|| {
+            message!(
+                "raft-leader-without-votes",
+                "leads epoch {epoch} without the votes of a majority"
+            )
+        })
     }
 }
 
-declare_check! {
-    /// The epoch of a replica never decreases and it votes once in each, also across restarts
-    /// (MonotonicEpoch). Observers do not stand for election (ValidRolesAndStates).
+declare_invariant! {
+    /// A replica's epoch never decreases, and the replica votes at most once per epoch, even across
+    /// restarts (MonotonicEpoch). Observers never become candidates (ValidRolesAndStates).
     ///
-    /// To break it: do not write votes to `quorum-state`.
+    /// Example bug: votes are not persisted to `quorum-state`.
     DurableElectionState {
         name: "one-vote-per-epoch",
-        rule: "Epochs never decrease, and a controller votes once in each.",
+        rule: "Epochs never decrease, and a controller votes at most once per epoch.",
         subscription: Raft,
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct DurableElectionState;
 
-impl RaftCheck for DurableElectionState {
+impl RaftInvariant for DurableElectionState {
     fn violation(
         &mut self,
         event: RaftReplicaEvent<'_>,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let RaftReplicaEvent { before, replica, kind } = event;
         if let RaftEvent::VoteGranted { candidate, epoch } = *kind {
             return ((replica.epoch, replica.voted) != (epoch, Some(candidate))).then(|| {
                 message!(
                     "raft-vote-not-stored",
-                    "grants {candidate} a vote in epoch {epoch} that is not stored"
+                    "votes for {candidate} in epoch {epoch} without persisting the vote"
                 )
             });
         }
@@ -99,8 +101,8 @@ impl RaftCheck for DurableElectionState {
         cx.mark_evaluated();
         // Once the leader of an epoch is known, a vote in it may be dropped.
         let has_found_leader = replica.voted.is_none() && replica.leader != before.leader;
-        let stands = matches!(role, RaftRole::Prospective | RaftRole::Candidate);
-        if stands && !replica.is_one_of(&replica.voters) {
+        let is_candidate = matches!(role, RaftRole::Prospective | RaftRole::Candidate);
+        if is_candidate && !replica.is_one_of(&replica.voters) {
             return Some(message!(
                 "raft-candidate-not-voter",
                 "becomes a candidate although it is not a voter"
@@ -109,7 +111,7 @@ impl RaftCheck for DurableElectionState {
         let violation = if replica.epoch < before.epoch {
             message!(
                 "raft-epoch-decreased",
-                "went back from epoch {old} to {new}",
+                "reverts from epoch {old} to {new}",
                 old = before.epoch,
                 new = replica.epoch
             )
@@ -130,33 +132,33 @@ impl RaftCheck for DurableElectionState {
     }
 }
 
-declare_check! {
-    /// A leader adds or removes one voter at a time, and only when it has committed the last
-    /// change and a record of its own epoch. So the majorities of consecutive sets overlap
-    /// (KIP-853). It acknowledges a change when that is committed. Every replica uses the last
-    /// voters in its log.
+declare_invariant! {
+    /// A leader adds or removes one voter at a time, and only after it has committed both the
+    /// previous change and a record in its own epoch. This ensures that the majorities of
+    /// consecutive voter sets overlap (KIP-853). The leader acknowledges a change only once it is
+    /// committed. Every replica uses the latest voter set in its log.
     ///
-    /// To break it: accept a second change while the first one waits.
+    /// Example bug: the leader accepts a second change while the first is still pending.
     SingleVoterChanges {
         name: "one-voter-change-at-a-time",
-        rule: "The voters change one at a time, and through the log.",
+        rule: "Voters are added or removed one at a time, through the metadata log.",
         subscription: Raft,
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct SingleVoterChanges {
     last_changes: SortedMap<LeaderEpoch, Offset>,
-    /// The voters of each change, by the end of its batch.
+    /// The voter set of each change, with the end offset and epoch of its batch.
     written: Vec<(OffsetAndEpoch, Box<[ReplicaKey]>)>,
 }
 
-impl RaftCheck for SingleVoterChanges {
+impl RaftInvariant for SingleVoterChanges {
     fn violation(
         &mut self,
         event: RaftReplicaEvent<'_>,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let replica = event.replica;
         match event.kind {
@@ -170,7 +172,10 @@ impl RaftCheck for SingleVoterChanges {
                 let log = replica.end();
                 let (end, last) = self.written.iter().rfind(|(end, _)| raft.contains(log, *end))?;
                 (voters != last).then(|| {
-                    message!("raft-voters-ignored", "does not use the voters in its log at {end}")
+                    message!(
+                        "raft-voters-ignored",
+                        "uses a stale voter set: its log has a newer one at {end}"
+                    )
                 })
             }
             RaftEvent::VoterChangeAcknowledged => {
@@ -205,26 +210,26 @@ impl SingleVoterChanges {
     }
 }
 
-/// Whether a replica has just begun an election, and all its voters have pre-vote.
-fn stands_after_pre_vote(event: RaftReplicaEvent<'_>, cx: &CheckContext<'_>) -> bool {
+/// Returns `true` if a replica has just started an election and all voters have pre-vote enabled.
+fn is_candidate_after_pre_vote(event: RaftReplicaEvent<'_>, cx: &InvariantContext<'_>) -> bool {
     let raft = &cx.state.raft;
     matches!(event.kind, RaftEvent::Transitioned { role: RaftRole::Candidate, .. })
         && event.before.state.is_some()
         && event.replica.config.mechanisms.pre_vote == PreVote::On
         && (raft.voters().into_iter().filter_map(|node| raft.replica(node)))
-            .all(|it| it.config.mechanisms.pre_vote == PreVote::On)
+            .all(|replica| replica.config.mechanisms.pre_vote == PreVote::On)
 }
 
-declare_check! {
-    /// With pre-vote, only a voter with the pre-votes of a majority begins an election. So the
-    /// epoch stands still while no majority is connected (KIP-996).
+declare_invariant! {
+    /// With pre-vote, a voter starts an election only after it has received pre-votes from a
+    /// majority. The epoch therefore does not increase while no majority is connected (KIP-996).
     ///
-    /// To break it: become a candidate when the pre-vote times out.
+    /// Example bug: a voter becomes a candidate when its pre-vote times out.
     PreVoteMajority {
         name: "pre-vote-majority",
-        rule: "With pre-vote, no election begins without a majority.",
+        rule: "With pre-vote, no election starts without a majority.",
         subscription: Raft,
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
@@ -233,21 +238,22 @@ pub struct PreVoteMajority {
     pre_votes: GrantedVotes,
 }
 
-impl RaftCheck for PreVoteMajority {
+impl RaftInvariant for PreVoteMajority {
     fn violation(
         &mut self,
         event: RaftReplicaEvent<'_>,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let RaftReplicaEvent { before, replica, kind } = event;
         if let RaftEvent::PreVoteGranted { candidate, epoch } = kind {
             self.pre_votes.insert((*epoch, *candidate, replica.id));
         }
-        let stands = stands_after_pre_vote(event, cx);
-        cx.mark_evaluated_if(stands);
-        let is_premature = stands
-            && !cx.state.raft.is_majority(&replica.voters, &|_, it| {
-                it.id == replica.id || self.pre_votes.contains(&(before.epoch, replica.id, it.id))
+        let is_candidate = is_candidate_after_pre_vote(event, cx);
+        cx.mark_evaluated_if(is_candidate);
+        let is_premature = is_candidate
+            && !cx.state.raft.is_majority(&replica.voters, &|_, voter| {
+                voter.id == replica.id
+                    || self.pre_votes.contains(&(before.epoch, replica.id, voter.id))
             });
         is_premature.then(|| {
             message!(
@@ -259,39 +265,40 @@ impl RaftCheck for PreVoteMajority {
     }
 }
 
-declare_check! {
-    /// With pre-vote, nobody begins an election if the leader and its fetching followers have
-    /// been a majority ever since it asked for pre-votes (StableLeadership, here in every run).
+declare_invariant! {
+    /// With pre-vote, a voter does not start an election if the leader and its fetching followers
+    /// have formed a majority ever since the voter requested pre-votes. This corresponds to the
+    /// StableLeadership property, but is evaluated in every run.
     ///
-    /// To break it: let followers grant pre-votes.
+    /// Example bug: active followers grant pre-votes.
     StableLeadership {
         name: "stable-quorum-leader",
-        rule: "With pre-vote, a leader stays while a majority fetches from it.",
+        rule: "With pre-vote, a leader keeps its leadership while a majority fetches from it.",
         subscription: Raft,
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct StableLeadership;
 
-impl RaftCheck for StableLeadership {
+impl RaftInvariant for StableLeadership {
     fn violation(
         &mut self,
         event: RaftReplicaEvent<'_>,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let before = event.before;
-        let stands = stands_after_pre_vote(event, cx);
-        cx.mark_evaluated_if(stands && before.epoch > LeaderEpoch(0));
-        let is_disruptive = stands
-            && cx.state.raft.is_majority(&before.voters, &|_, it| {
-                it.appends_since.is_some_and(|since| since < before.state_since)
+        let is_candidate = is_candidate_after_pre_vote(event, cx);
+        cx.mark_evaluated_if(is_candidate && before.epoch > LeaderEpoch(0));
+        let is_disruptive = is_candidate
+            && cx.state.raft.is_majority(&before.voters, &|_, voter| {
+                voter.appends_since.is_some_and(|since| since < before.state_since)
             });
         is_disruptive.then(|| {
             message!(
                 "raft-leader-disrupted",
-                "ends epoch {epoch}, whose leader still has a majority",
+                "starts an election, although the leader of epoch {epoch} still has a majority",
                 epoch = before.epoch
             )
         })

@@ -1,8 +1,9 @@
-//! Checks of the KRaft quorum. Where one has a name in Kafka's `RaftEventSimulationTest` or in Jack
-//! Vanlightly's TLA+ models of KIP-853 and KIP-996, its documentation gives that name.
+//! KRaft quorum invariants. If an invariant has a counterpart in Kafka's `RaftEventSimulationTest`
+//! or in Jack Vanlightly's TLA+ models of KIP-853 and KIP-996, its documentation names the
+//! counterpart.
 //!
-//! They end when committed metadata is lost, which `committed-metadata-lost` reports unless an
-//! operator has forced it or the disks of a majority were damaged.
+//! Evaluation stops once committed metadata is lost. `committed-metadata-lost` reports that loss,
+//! unless an operator forced it or a majority of the disks were damaged.
 
 pub mod elections;
 pub mod quorum_liveness;

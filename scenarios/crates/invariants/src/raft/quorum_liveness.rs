@@ -1,13 +1,13 @@
-//! Checks that the quorum makes progress within time limits that follow from its settings. None
-//! applies to a controller whose timer stands still because its clock was set back.
+//! Liveness invariants for the controller quorum, with time limits derived from its configuration.
+//! They do not apply to a controller whose timer is stalled because its clock was set back.
 
 use history::raft::RaftReplica;
 use kraft::raft::RaftRole;
 use locales::message;
 use machine::Duration;
 
-use crate::check::{Check, CheckContext, declare_check};
-use crate::suspension::is_too_slow_to_vote;
+use crate::exempt_period::is_too_slow_to_vote;
+use crate::invariant::{Invariant, InvariantContext, declare_invariant};
 
 /// The longest time from the loss of a leader to the end of the first election.
 fn election_round(replica: &RaftReplica) -> Duration {
@@ -18,29 +18,29 @@ fn election_round(replica: &RaftReplica) -> Duration {
         + config.election_backoff_max
 }
 
-declare_check! {
-    /// A leader that no majority can reach resigns (KAFKA-15489). Otherwise brokers on its side
-    /// of a network partition never look for its successor.
+declare_invariant! {
+    /// A leader that a majority of the voters cannot reach resigns (KAFKA-15489). Otherwise brokers
+    /// on its side of a network partition never look for its successor.
     ///
-    /// To break it: leave out check-quorum.
+    /// Example bug: the leader does not implement check-quorum.
     ///
-    /// The limit: twice the timeout of check-quorum, and 5 s for fetches that were on their way.
+    /// The time limit is twice the check-quorum timeout, plus 5 s for fetches that were in flight.
     IsolatedQuorumLeader {
         name: "isolated-quorum-leader-resigns",
-        rule: "A leader of the quorum without a majority resigns in time.",
+        rule: "A quorum leader that loses its majority resigns within a time limit.",
         subscription: Ticks,
-        suspended_by: [Disturbed],
+        exempt_during: [Faulted],
     }
 }
 
 #[derive(Default)]
 pub struct IsolatedQuorumLeader;
 
-impl Check for IsolatedQuorumLeader {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for IsolatedQuorumLeader {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let raft = &cx.state.raft;
         let world = cx.world;
-        for (node, leader) in raft.controllers().filter(|(_, it)| it.leads()) {
+        for (node, leader) in raft.controllers().filter(|(_, replica)| replica.leads()) {
             let has_majority = raft.is_majority(&leader.voters, &|other, _| {
                 other == node || (world.is_up(other) && world.can_reach(other, node))
             });
@@ -61,44 +61,47 @@ impl Check for IsolatedQuorumLeader {
     }
 }
 
-declare_check! {
-    /// If the running controllers are healthy, connected and a majority, they elect a leader
-    /// (EventuallyLeaderElected), which commits what it appends (ValuesEventuallyAcked,
-    /// ReconfigurationNotStuck).
+declare_invariant! {
+    /// If the running controllers are healthy, connected and form a majority, they elect a leader
+    /// (EventuallyLeaderElected), and the leader commits the records that it appends
+    /// (ValuesEventuallyAcked, ReconfigurationNotStuck).
     ///
-    /// To break it: never repeat an election.
+    /// Example bug: a failed election is never retried.
     ///
-    /// The limit is five rounds. Controllers that have never had any metadata do not count: their
-    /// configuration may keep them apart.
+    /// The time limit is five election rounds. Controllers that have never had any metadata do not
+    /// count, because their configuration may prevent them from forming a quorum.
     QuorumProgress {
         name: "quorum-makes-progress",
-        rule: "A connected majority of the voters elects a leader and commits in time.",
+        rule: "A connected majority of voters elects a leader and commits within a time limit.",
         subscription: Ticks,
-        suspended_by: [Disturbed, SlowQuorum, LostMetadata],
+        exempt_during: [Faulted, SlowQuorum, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct QuorumProgress {
-    /// How often controllers had started at the last tick.
+    /// The total number of controller starts as of the last tick.
     starts: u64,
 }
 
-impl Check for QuorumProgress {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for QuorumProgress {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let raft = &cx.state.raft;
         let world = cx.world;
         let running = || raft.controllers().filter(|(node, _)| world.is_up(*node));
-        let Some(round) = running().map(|(_, it)| election_round(it)).max() else { return };
+        let Some(round) = running().map(|(_, replica)| election_round(replica)).max() else {
+            return;
+        };
         let leader = raft.leader(world).and_then(|node| raft.replica(node));
         cx.mark_evaluated_if(raft.high_watermark().0 > 0);
         let progress = (0, raft.high_watermark().0 as usize);
-        let starts = cx.state.kafka.controllers.iter().map(|it| it.incarnation).sum();
+        let starts =
+            cx.state.kafka.controllers.iter().map(|controller| controller.incarnation).sum();
         if std::mem::replace(&mut self.starts, starts) != starts {
             let now = cx.state.now;
             cx.timers().process_restarted(progress, now);
         }
-        if leader.is_some_and(|it| it.log_end <= raft.high_watermark()) {
+        if leader.is_some_and(|leader| leader.log_end <= raft.high_watermark()) {
             return;
         }
         let can_progress = running().all(|(a, replica)| {
@@ -107,7 +110,7 @@ impl Check for QuorumProgress {
                 && replica.state.is_some()
                 && replica.log_end.0 > 0
                 && running().all(|(b, _)| a == b || world.has_healthy_link(a, b))
-        }) && raft.election_obstacle(&|node| world.is_up(node)).is_none();
+        }) && raft.election_blocker(&|node| world.is_up(node)).is_none();
         let limit = round.saturating_mul(5);
         if !can_progress {
             cx.pause(progress, &"the quorum");
@@ -120,29 +123,30 @@ impl Check for QuorumProgress {
     }
 }
 
-declare_check! {
-    /// A healthy voter that is connected to the leader gets the committed records
-    /// (NotStuckInProspective). With the leader's log, it has the leader's voters (KIP-853).
+declare_invariant! {
+    /// A healthy voter that is connected to the leader receives the committed records
+    /// (NotStuckInProspective). Once it has the leader's log, it also has the leader's voter set
+    /// (KIP-853).
     ///
-    /// To break it: let a voter stay prospective when it has lost its pre-vote.
+    /// Example bug: a voter stays in the prospective state after it loses its pre-vote.
     ///
-    /// The limit is two rounds of an election.
+    /// The time limit is two election rounds.
     VoterCatchUp {
         name: "voter-catches-up",
-        rule: "A voter that reaches the leader catches up in time.",
+        rule: "A voter that can reach the leader catches up within a time limit.",
         subscription: Ticks,
-        suspended_by: [Disturbed, SlowQuorum, LostMetadata],
+        exempt_during: [Faulted, SlowQuorum, LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct VoterCatchUp;
 
-impl Check for VoterCatchUp {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for VoterCatchUp {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         let raft = &cx.state.raft;
         let world = cx.world;
-        let is_fast = |node, cx: &CheckContext<'_>| {
+        let is_fast = |node, cx: &InvariantContext<'_>| {
             world.is_healthy(node) && !is_too_slow_to_vote(node, cx.state)
         };
         let leader = raft.leader(world).filter(|leader| is_fast(*leader, cx));
@@ -166,13 +170,13 @@ impl Check for VoterCatchUp {
             if !lags {
                 continue;
             }
-            let can_copy = !voter.is_timer_stalled
+            let can_replicate = !voter.is_timer_stalled
                 && is_fast(node, cx)
                 && leader.is_some_and(|leader| world.has_healthy_connection(node, leader));
             let progress = (node.0 as usize, voter.log_end.0 as usize);
             let limit = election_round(voter).saturating_mul(2);
             let who = format_args!("node {}", voter.id);
-            if !can_copy {
+            if !can_replicate {
                 cx.pause(progress, &who);
             } else if cx.has_exceeded(progress, &who, limit, true) {
                 cx.fail(message!(

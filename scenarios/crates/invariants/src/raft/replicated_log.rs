@@ -1,4 +1,4 @@
-//! Checks of the metadata log: what is committed, and that it stays.
+//! Metadata log invariants: records are committed safely and are never lost afterwards.
 
 use history::kafka::StateChange;
 use history::raft::RaftReplica;
@@ -10,18 +10,20 @@ use locales::{Message, message};
 use machine::{SortedMap, SortedSet};
 
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, RaftCheck, RaftReplicaEvent, declare_check};
+use crate::invariant::{
+    Invariant, InvariantContext, RaftInvariant, RaftReplicaEvent, declare_invariant,
+};
 use crate::skip::SkipReason;
 
-declare_check! {
+declare_invariant! {
     /// A new leader has all committed records (LeaderCompleteness, Durability).
     ///
-    /// To break it: vote without comparing logs. Kafka itself breaks it if a voter of a static
-    /// quorum returns with an empty disk, and votes before it has caught up, or if an only voter
-    /// loses power.
+    /// Example bug: voters grant votes without comparing logs. Kafka itself violates this invariant
+    /// if a voter in a static quorum restarts with an empty disk and votes before it has caught up,
+    /// or if the only voter loses power.
     QuorumLeaderCompleteness {
         name: "committed-metadata-lost",
-        rule: "A new leader of the quorum has all committed metadata.",
+        rule: "A new quorum leader has all committed metadata.",
         subscription: Raft,
     }
 }
@@ -29,8 +31,8 @@ declare_check! {
 #[derive(Default)]
 pub struct QuorumLeaderCompleteness;
 
-impl Check for QuorumLeaderCompleteness {
-    fn on_raft_event(&mut self, event: RaftReplicaEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for QuorumLeaderCompleteness {
+    fn on_raft_event(&mut self, event: RaftReplicaEvent<'_>, cx: &mut InvariantContext<'_>) {
         let raft = &cx.state.raft;
         let leader = event.replica;
         let committed = raft.committed();
@@ -45,7 +47,8 @@ impl Check for QuorumLeaderCompleteness {
             {
                 message!(
                     "raft-leader-incomplete",
-                    "leads epoch {epoch} with a log up to {end}, but {committed} is committed"
+                    "leads epoch {epoch} with a log that ends at {end}, although {committed} is \
+                     committed"
                 )
             }
             RaftEvent::HighWatermarkMoved(_) if raft.has_lost_metadata() => {
@@ -55,13 +58,14 @@ impl Check for QuorumLeaderCompleteness {
                 let id = leader.id;
                 let message = message!(
                     "raft-committed-not-recovered",
-                    "node {id} recovers up to {end}, but had committed {committed}"
+                    "node {id} recovers its log only up to {end}, but had committed up to \
+                     {committed}"
                 );
                 return cx.fail_with(Anomaly::UnflushedCommitLost, message);
             }
             _ => return,
         };
-        if let Some((_, damaged)) = raft.controllers().find(|(_, it)| it.is_damaged) {
+        if let Some((_, damaged)) = raft.controllers().find(|(_, replica)| replica.is_damaged) {
             message = message!(
                 "raft-after-disk-loss",
                 "{@message}; node {id} had lost data from its disk",
@@ -72,27 +76,28 @@ impl Check for QuorumLeaderCompleteness {
     }
 }
 
-declare_check! {
-    /// A majority of the leader's current voters has flushed what it commits
-    /// (MajorityReachedHighWatermark). Kafka makes one exception: an only voter commits first.
+declare_invariant! {
+    /// The leader commits a record only after a majority of its current voters has flushed it
+    /// (MajorityReachedHighWatermark). Kafka makes one exception: the only voter of a single-node
+    /// quorum commits before it flushes.
     ///
-    /// To break it: fetch before the flush.
+    /// Example bug: a follower sends its next fetch before it flushes.
     MajorityReachedHighWatermark {
         name: "metadata-on-a-majority",
         rule: "Committed metadata is on the disks of a majority of the voters.",
         subscription: Raft,
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct MajorityReachedHighWatermark;
 
-impl RaftCheck for MajorityReachedHighWatermark {
+impl RaftInvariant for MajorityReachedHighWatermark {
     fn violation(
         &mut self,
         event: RaftReplicaEvent<'_>,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let raft = &cx.state.raft;
         let leader = event.replica;
@@ -113,33 +118,34 @@ impl RaftCheck for MajorityReachedHighWatermark {
         (!cx.skips(&"the quorum", &[(may_have_been_durable, SkipReason::LostData)])).then(|| {
             message!(
                 "raft-commit-not-flushed",
-                "commits {committed}, which no majority has flushed"
+                "commits metadata up to {committed} before a majority has flushed it"
             )
         })
     }
 }
 
-declare_check! {
-    /// A high watermark only rises, inside the log (MonotonicHighWatermark). A leader's is in its
-    /// own epoch, and so above that of all earlier leaders.
+declare_invariant! {
+    /// The high watermark only increases and stays within the log (MonotonicHighWatermark). A
+    /// leader's high watermark covers a record from its own epoch, so it exceeds the high
+    /// watermarks of all earlier leaders.
     ///
-    /// To break it: commit records of earlier epochs by counting their replicas.
+    /// Example bug: the leader commits records from earlier epochs by counting their replicas.
     MonotonicHighWatermark {
         name: "metadata-high-watermark",
-        rule: "The high watermark of the metadata only rises, in the leader's own epoch.",
+        rule: "The metadata high watermark only increases, and only in the leader's own epoch.",
         subscription: Raft,
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct MonotonicHighWatermark;
 
-impl RaftCheck for MonotonicHighWatermark {
+impl RaftInvariant for MonotonicHighWatermark {
     fn violation(
         &mut self,
         event: RaftReplicaEvent<'_>,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let RaftEvent::HighWatermarkMoved(offset) = *event.kind else { return None };
         let replica = event.replica;
@@ -150,53 +156,61 @@ impl RaftCheck for MonotonicHighWatermark {
         if !(old..=end.offset).contains(&offset) {
             return Some(message!(
                 "raft-watermark-invalid",
-                "moves its high watermark from {old} to {offset}, with a log up to {end}"
+                "moves its high watermark from {old} to the invalid offset {offset} (its log \
+                 ends at {end})"
             ));
         }
         (replica.leads() && cx.state.raft.prefix(end, offset).epoch != epoch).then(|| {
             message!(
                 "raft-commit-of-old-epoch",
-                "commits offset {offset} without a record of its epoch {epoch}"
+                "commits offset {offset} without a record from its own epoch {epoch}"
             )
         })
     }
 }
 
-declare_check! {
-    /// A follower appends a batch as its leader wrote it, and after the same records
-    /// (LogMatching). What it takes for committed is committed (ConsistentCommittedData).
+declare_invariant! {
+    /// A follower appends each batch exactly as the leader wrote it, after the same preceding
+    /// records (LogMatching). Every record that a follower considers committed is actually
+    /// committed (ConsistentCommittedData).
     ///
-    /// To break it: ignore the last epoch in fetches.
+    /// Example bug: the leader ignores the last fetched epoch in fetch requests.
     MetadataLogMatching {
         name: "metadata-log-matching",
-        rule: "Metadata logs with the same record are the same up to that record.",
+        rule: "Metadata logs that contain the same record are identical up to that record.",
         subscription: Raft,
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct MetadataLogMatching;
 
-impl RaftCheck for MetadataLogMatching {
+impl RaftInvariant for MetadataLogMatching {
     fn violation(
         &mut self,
         event: RaftReplicaEvent<'_>,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let raft = &cx.state.raft;
         let before = event.before.end();
         cx.mark_evaluated_if(matches!(event.kind, RaftEvent::AppendedAsFollower { .. }));
         match *event.kind {
-            RaftEvent::AppendedAsFollower { end, crc } => (raft.written_batch(end)
-                != Some((before, crc)))
-            .then(|| {
-                message!("raft-log-diverged", "diverges from its leader: {end} follows {before}")
-            }),
+            RaftEvent::AppendedAsFollower { end, crc } => {
+                (raft.written_batch(end) != Some((before, crc))).then(|| {
+                    message!(
+                        "raft-log-diverged",
+                        "diverges from its leader's log between {before} and {end}"
+                    )
+                })
+            }
             RaftEvent::HighWatermarkMoved(offset) => {
                 let applied = raft.prefix(before, offset);
                 (!raft.is_committed(applied)).then(|| {
-                    message!("raft-uncommitted-applied", "applies the uncommitted {applied}")
+                    message!(
+                        "raft-uncommitted-applied",
+                        "applies metadata up to {applied}, which is not committed"
+                    )
                 })
             }
             _ => None,
@@ -204,27 +218,27 @@ impl RaftCheck for MetadataLogMatching {
     }
 }
 
-declare_check! {
-    /// A replica never truncates below its high watermark (KAFKA-12460), and finds what it had
-    /// flushed of that after a restart.
+declare_invariant! {
+    /// A replica never truncates below its high watermark (KAFKA-12460). After a restart, it
+    /// recovers all committed records that it had flushed.
     ///
-    /// To break it: empty the log when it has diverged.
+    /// Example bug: a replica clears its entire log when the log diverges.
     CommittedMetadataStays {
         name: "committed-metadata-truncated",
         rule: "No node removes metadata that it knows to be committed.",
         subscription: Raft,
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct CommittedMetadataStays;
 
-impl RaftCheck for CommittedMetadataStays {
+impl RaftInvariant for CommittedMetadataStays {
     fn violation(
         &mut self,
         event: RaftReplicaEvent<'_>,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let before = event.before;
         let end = event.replica.log_end;
@@ -239,37 +253,39 @@ impl RaftCheck for CommittedMetadataStays {
         (end < kept && !cx.skips(&node, &[(has_lost_data, SkipReason::LostData)])).then(|| {
             message!(
                 "raft-committed-truncated",
-                "has lost the committed offsets from {end} to {kept}"
+                "has lost committed metadata records from offset {end} to {kept}"
             )
         })
     }
 }
 
-declare_check! {
-    /// Snapshots are committed, and a log starts at one (SnapshotAtLogStart). A leader whose
-    /// controller is active loads none (LeaderNeverLoadSnapshot).
+declare_invariant! {
+    /// Snapshots contain only committed records, and there is a snapshot at the log start offset
+    /// (SnapshotAtLogStart). A leader never loads a snapshot while its controller is active
+    /// (LeaderNeverLoadSnapshot).
     ///
-    /// To break it: let retention delete records that no snapshot contains.
+    /// Example bug: retention deletes records that no snapshot contains.
     SnapshotAtLogStart {
         name: "metadata-snapshot-at-log-start",
         rule: "A metadata log starts at a snapshot of committed records.",
         subscription: Raft,
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct SnapshotAtLogStart {
     snapshots: SortedSet<(BrokerId, Offset)>,
-    /// Whether the last commit of a replica was a leader's, and not its first one.
+    /// Whether each replica was the leader and already had a high watermark when its high watermark
+    /// last moved.
     is_active: SortedMap<BrokerId, bool>,
 }
 
-impl RaftCheck for SnapshotAtLogStart {
+impl RaftInvariant for SnapshotAtLogStart {
     fn violation(
         &mut self,
         event: RaftReplicaEvent<'_>,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) -> Option<Message> {
         let before = event.before;
         let node = event.replica.id;
@@ -286,42 +302,53 @@ impl RaftCheck for SnapshotAtLogStart {
                 cx.mark_evaluated();
                 self.snapshots.insert((node, id.offset));
                 (!cx.state.raft.is_committed(*id)).then(|| {
-                    message!("raft-snapshot-uncommitted", "has a snapshot at the uncommitted {id}")
+                    message!(
+                        "raft-snapshot-uncommitted",
+                        "has a snapshot at {id}, which is not committed"
+                    )
                 })
             }
-            RaftEvent::SnapshotLoaded(id) if self.is_active.get(&node) == Some(&true) => Some(
-                message!("raft-leader-loads-snapshot", "loads the snapshot at {id} while it leads"),
-            ),
+            RaftEvent::SnapshotLoaded(id) if self.is_active.get(&node) == Some(&true) => {
+                Some(message!(
+                    "raft-leader-loads-snapshot",
+                    "loads the snapshot at {id} while it is the leader"
+                ))
+            }
             RaftEvent::LogStartMoved(start) if !self.snapshots.contains(&(node, *start)) => {
-                Some(message!("raft-snapshot-missing", "has no snapshot at its log start {start}"))
+                Some(message!(
+                    "raft-snapshot-missing",
+                    "has no snapshot at its log start offset {start}"
+                ))
             }
             _ => None,
         }
     }
 }
 
-declare_check! {
-    /// The image of a node is the result of all committed records up to its offset, whichever
-    /// snapshots it has loaded (State Machine Safety in the Raft paper). That of a new active
-    /// controller has all records of earlier epochs (`RaftClient.Listener.handleLeaderChange`).
+declare_invariant! {
+    /// A node's metadata image is the result of replaying all committed records up to its offset,
+    /// regardless of which snapshots it loaded (State Machine Safety in the Raft paper). The image
+    /// of a newly active controller includes all records from earlier epochs
+    /// (`RaftClient.Listener.handleLeaderChange`).
     ///
-    /// To break it: skip a record after a snapshot. Images are compared when a node writes a
-    /// snapshot, activates its controller, or starts its broker.
+    /// Example bug: a node skips a record after it loads a snapshot. Images are compared when a
+    /// node writes a snapshot, activates its controller, or starts its broker.
     StateMachineSafety {
         name: "metadata-image-matches-log",
-        rule: "The metadata of every node is the result of the committed records.",
+        rule: "Every node's metadata image matches the committed records.",
         subscription: Kafka(RecordCommitted(..) | ImageUsed { .. } | ControllerActed { .. }),
-        suspended_by: [LostMetadata],
+        exempt_during: [LostMetadata],
     }
 }
 
 #[derive(Default)]
 pub struct StateMachineSafety {
     records: Vec<(Offset, MetadataRecord)>,
-    /// The result of the first `replayed` records.
+    /// The image after replaying the first `replayed` records.
     image: MetadataImage,
     replayed: usize,
-    /// The end of the last image that was used. An activation follows it at once.
+    /// The end offset of the last image that was used. A controller activation immediately follows
+    /// the use of its image.
     last_end: Offset,
 }
 
@@ -340,8 +367,8 @@ impl StateMachineSafety {
     }
 }
 
-impl Check for StateMachineSafety {
-    fn on_change(&mut self, change: &StateChange, cx: &mut CheckContext<'_>) {
+impl Invariant for StateMachineSafety {
+    fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
         let raft = &cx.state.raft;
         match change {
             StateChange::RecordCommitted(offset, record) => {

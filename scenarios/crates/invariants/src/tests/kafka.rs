@@ -1,4 +1,4 @@
-//! Checks of leaders, committed records, the controller and clients.
+//! Tests for the leader, committed record, controller and client invariants.
 
 use broker::event::{BrokerEvent, GroupEvent};
 use broker::zk::znode;
@@ -8,14 +8,14 @@ use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, Offset};
 use machine::Duration;
 use scenario::expect::LossCause;
 
-use super::{CheckHarness, KAFKA_CLIENT, broker, orders};
-use crate::check_set::CheckSet;
+use super::{InvariantHarness, KAFKA_CLIENT, broker, orders};
 use crate::exemption::Exemption;
-use crate::registry::ALL_CHECKS;
+use crate::invariant_set::InvariantSet;
+use crate::registry::ALL_INVARIANTS;
 
 #[test]
 fn a_clean_failover_loses_nothing() {
-    let mut kafka = CheckHarness::kafka_with_records(3);
+    let mut kafka = InvariantHarness::kafka_with_records(3);
     kafka.kill_broker(1);
     kafka.elect(2, 1, &[2, 3]);
     kafka.replicate(2, &[3], 1, 10);
@@ -34,7 +34,7 @@ fn records_that_only_the_old_leader_had_are_lost() {
         (-1, &["acknowledged-before-committed"][..], &["committed-record-lost"][..], &[][..]),
         (1, &[], &[], &[("acks-one-record-lost", LossCause::AcksOne, 1)]),
     ] {
-        let mut kafka = CheckHarness::kafka_with_records(3);
+        let mut kafka = InvariantHarness::kafka_with_records(3);
         kafka.append(1, 0, 10, true);
         kafka.acknowledge(1, 0, 3, acks, 3);
         kafka.expect(too_early);
@@ -48,7 +48,7 @@ fn records_that_only_the_old_leader_had_are_lost() {
 #[test]
 fn an_unclean_election_explains_only_earlier_losses_and_only_where_it_is_allowed() {
     let unclean_election = |allowed| {
-        let mut kafka = CheckHarness::kafka_with_records(3);
+        let mut kafka = InvariantHarness::kafka_with_records(3);
         kafka.change_isr(1, 0, &[1]);
         kafka.replicate(1, &[], 0, 10);
         kafka.kill_broker(1);
@@ -80,8 +80,8 @@ fn an_unclean_election_explains_only_earlier_losses_and_only_where_it_is_allowed
 }
 
 #[test]
-fn the_last_in_sync_replica_may_lose_what_its_disk_lost() {
-    let mut kafka = CheckHarness::kafka_with_records(3);
+fn disk_loss_on_the_last_in_sync_replica_is_a_permitted_loss() {
+    let mut kafka = InvariantHarness::kafka_with_records(3);
     kafka.change_isr(1, 0, &[1]);
     kafka.replicate(1, &[], 0, 10);
     kafka.replicate(1, &[], 0, 11);
@@ -96,8 +96,8 @@ fn the_last_in_sync_replica_may_lose_what_its_disk_lost() {
 }
 
 #[test]
-fn a_replica_that_rejoined_the_isr_must_have_what_it_lost() {
-    let mut kafka = CheckHarness::kafka_with_records(3);
+fn a_replica_must_recover_lost_records_before_rejoining_the_isr() {
+    let mut kafka = InvariantHarness::kafka_with_records(3);
     kafka.state.disk_damaged(broker(2), DiskDamage::PowerLoss, "");
     kafka.kill_broker(2);
     kafka.restart_broker(2, 1);
@@ -112,10 +112,11 @@ fn a_replica_that_rejoined_the_isr_must_have_what_it_lost() {
 }
 
 #[test]
-fn revived_records_exempt_only_themselves() {
-    // Broker 1 leads without the last record, broker 3 follows it, and broker 2 hears nothing.
+fn the_revived_records_exemption_covers_only_the_revived_records() {
+    // Broker 1 leads without the last record, broker 3 follows it, and broker 2 receives no
+    // updates.
     let revive = |kept_by_follower| {
-        let mut kafka = CheckHarness::kafka_with_records(3);
+        let mut kafka = InvariantHarness::kafka_with_records(3);
         kafka.state.disk_damaged(broker(1), DiskDamage::PowerLoss, "");
         kafka.kill_broker(1);
         kafka.restart_broker(1, 2);
@@ -129,7 +130,7 @@ fn revived_records_exempt_only_themselves() {
     let both = ["isr-has-committed-records", "leader-isr-has-committed-records"];
     let mut kafka = revive(2);
     kafka.expect(&[]);
-    assert_eq!(kafka.checks.used_exemptions()[0].exemption, Exemption::RevivedRecords);
+    assert_eq!(kafka.invariants.used_exemptions()[0].exemption, Exemption::RevivedRecords);
     kafka.append(2, 2, 10, true);
     kafka.set_high_watermark(2, 4, true);
     kafka.expect(&both);
@@ -139,7 +140,7 @@ fn revived_records_exempt_only_themselves() {
 
 #[test]
 fn only_the_leader_of_an_epoch_appends_in_it() {
-    let mut kafka = CheckHarness::kafka_with_records(3);
+    let mut kafka = InvariantHarness::kafka_with_records(3);
     kafka.set_partition_state(2, 1, &[1, 2, 3]);
     kafka.append(1, 0, 10, true);
     kafka.expect(&[]);
@@ -150,8 +151,8 @@ fn only_the_leader_of_an_epoch_appends_in_it() {
 }
 
 #[test]
-fn the_high_watermark_goes_back_only_with_a_new_leader() {
-    let mut kafka = CheckHarness::kafka_with_records(3);
+fn the_high_watermark_decreases_only_after_a_leader_change() {
+    let mut kafka = InvariantHarness::kafka_with_records(3);
     kafka.elect(2, 1, &[1, 2, 3]);
     kafka.set_high_watermark(2, 3, true);
     kafka.expect(&[]);
@@ -160,8 +161,8 @@ fn the_high_watermark_goes_back_only_with_a_new_leader() {
 }
 
 #[test]
-fn a_replaced_leader_may_acknowledge_what_the_new_one_has() {
-    let mut kafka = CheckHarness::kafka_with_records(3);
+fn a_replaced_leader_may_acknowledge_records_that_the_new_leader_has() {
+    let mut kafka = InvariantHarness::kafka_with_records(3);
     kafka.append(1, 0, 10, true);
     kafka.append(2, 0, 10, false);
     kafka.append(3, 0, 10, false);
@@ -178,8 +179,8 @@ fn a_replaced_leader_may_acknowledge_what_the_new_one_has() {
 }
 
 #[test]
-fn controllers_take_a_new_epoch_and_only_the_newest_decides() {
-    let mut kafka = CheckHarness::kafka();
+fn new_controllers_bump_the_epoch_and_stale_controllers_cannot_write() {
+    let mut kafka = InvariantHarness::kafka();
     kafka.set_znode("/controller_epoch", b"0");
     kafka.elect(1, 0, &[1, 2, 3]);
     kafka.elect_controller(1, "1");
@@ -197,7 +198,7 @@ fn controllers_take_a_new_epoch_and_only_the_newest_decides() {
 
 #[test]
 fn control_requests_of_one_epoch_come_from_one_broker() {
-    let mut kafka = CheckHarness::kafka();
+    let mut kafka = InvariantHarness::kafka();
     let sent = |epoch| BrokerEvent::ControlRequestSent {
         to: BrokerId(3),
         controller_epoch: ControllerEpoch(epoch),
@@ -215,7 +216,7 @@ fn control_requests_of_one_epoch_come_from_one_broker() {
 fn leaders_come_from_the_isr() {
     // A new leader with an unchanged epoch also counts as an election.
     for epoch in [2, 1] {
-        let mut kafka = CheckHarness::kafka();
+        let mut kafka = InvariantHarness::kafka();
         kafka.elect(1, 0, &[1, 2]);
         kafka.elect(2, 1, &[2]);
         kafka.expect(&[]);
@@ -226,7 +227,7 @@ fn leaders_come_from_the_isr() {
 
 #[test]
 fn replicas_are_distributed_over_all_brokers() {
-    let mut kafka = CheckHarness::kafka();
+    let mut kafka = InvariantHarness::kafka();
     kafka.create_topic("even", &[&[2, 3, 1], &[3, 1, 2], &[1, 2, 3], &[2, 1, 3]]);
     kafka.create_topic("shifted", &[&[3, 2], &[1, 3]]);
     kafka.state.kafka.manually_assigned_topics.insert("manual".into());
@@ -239,7 +240,7 @@ fn replicas_are_distributed_over_all_brokers() {
 
 #[test]
 fn replicas_are_distributed_over_all_racks() {
-    let mut kafka = CheckHarness::kafka();
+    let mut kafka = InvariantHarness::kafka();
     kafka.elect(1, 0, &[1, 2, 3]);
     for (id, rack) in [(1, "north"), (2, "north"), (3, "south")] {
         let path = znode::broker_path(BrokerId(id));
@@ -255,8 +256,8 @@ fn replicas_are_distributed_over_all_racks() {
 }
 
 #[test]
-fn topics_only_grow_and_disappear_completely() {
-    let mut kafka = CheckHarness::kafka();
+fn topics_keep_their_partitions_and_are_deleted_completely() {
+    let mut kafka = InvariantHarness::kafka();
     kafka.create_topic("orders", &[&[1, 2, 3], &[2, 3, 1]]);
     kafka.expect(&[]);
     kafka.create_topic("orders", &[&[2, 1, 3], &[2, 3, 1]]);
@@ -264,7 +265,7 @@ fn topics_only_grow_and_disappear_completely() {
     kafka.create_topic("orders", &[&[2, 1, 3]]);
     kafka.expect(&["partitions-keep-replicas"]);
 
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.set_znode("/admin/delete_topics/orders", b"");
     for id in [1, 2] {
         kafka.broker_event(id, BrokerEvent::ReplicaStopped { partition: orders(), deleted: true });
@@ -276,7 +277,7 @@ fn topics_only_grow_and_disappear_completely() {
     kafka.expect(&["topic-stays-deleted"]);
 }
 
-fn send(kafka: &mut CheckHarness, batch: u64, crc: u32) {
+fn send(kafka: &mut InvariantHarness, batch: u64, crc: u32) {
     kafka.client_event(KafkaClientEvent::Offered { partition: orders(), batch, records: 1 });
     kafka.client_event(KafkaClientEvent::Produced {
         partition: orders(),
@@ -288,7 +289,7 @@ fn send(kafka: &mut CheckHarness, batch: u64, crc: u32) {
     kafka.client_event(KafkaClientEvent::Sent { partition: orders(), batch, to: BrokerId(1) });
 }
 
-fn consume(kafka: &mut CheckHarness, base: i64, crc: u32) {
+fn consume(kafka: &mut InvariantHarness, base: i64, crc: u32) {
     let partition = orders();
     let base = Offset(base);
     kafka.client_event(KafkaClientEvent::Consumed {
@@ -301,16 +302,16 @@ fn consume(kafka: &mut CheckHarness, base: i64, crc: u32) {
     });
 }
 
-fn seek(kafka: &mut CheckHarness, offset: i64) {
+fn seek(kafka: &mut InvariantHarness, offset: i64) {
     let partition = orders();
     let offset = Offset(offset);
     kafka.client_event(KafkaClientEvent::PositionSet { partition, offset, reset: false });
 }
 
 #[test]
-fn acknowledged_records_are_at_the_offset_given() {
+fn acknowledged_records_are_at_the_returned_offset() {
     for (base, failures) in [(0, &[][..]), (1, &["acknowledged-offset"])] {
-        let mut kafka = CheckHarness::kafka_with_records(0);
+        let mut kafka = InvariantHarness::kafka_with_records(0);
         send(&mut kafka, 1, 7);
         kafka.replicate(1, &[2, 3], 0, 7);
         let partition = orders();
@@ -325,7 +326,8 @@ fn acknowledged_records_are_at_the_offset_given() {
             idempotent: false,
         });
         kafka.expect(failures);
-        let client = kafka.state.kafka.client_on(KAFKA_CLIENT).expect("it was added");
+        let client =
+            kafka.state.kafka.client_on(KAFKA_CLIENT).expect("the harness adds this client");
         assert_eq!((client.counts.acknowledged, client.pending_batches().count()), (1, 0));
     }
 }
@@ -333,7 +335,7 @@ fn acknowledged_records_are_at_the_offset_given() {
 #[test]
 fn a_batch_with_new_sequence_numbers_is_still_the_same_batch() {
     for (was_appended, failures) in [(false, &[][..]), (true, &["idempotent-once-in-order"])] {
-        let mut kafka = CheckHarness::kafka_with_records(0);
+        let mut kafka = InvariantHarness::kafka_with_records(0);
         send(&mut kafka, 1, 7);
         if was_appended {
             kafka.replicate(1, &[2, 3], 0, 7);
@@ -354,37 +356,37 @@ fn a_batch_with_new_sequence_numbers_is_still_the_same_batch() {
 }
 
 #[test]
-fn refused_batches_are_not_in_the_log() {
-    let refuse = |kafka: &mut CheckHarness, reason| {
+fn rejected_batches_are_not_in_the_log() {
+    let reject = |kafka: &mut InvariantHarness, reason| {
         kafka.client_event(KafkaClientEvent::Retrying { partition: orders(), batch: 2, reason });
     };
     let refused = RequestFailure::Error(kafka_wire::error::ErrorCode::NOT_ENOUGH_REPLICAS);
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     send(&mut kafka, 2, 8);
-    refuse(&mut kafka, refused);
+    reject(&mut kafka, refused);
     send(&mut kafka, 3, 9);
     kafka.append(1, 0, 9, true);
     kafka.expect(&[]);
 
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     send(&mut kafka, 2, 8);
     kafka.append(1, 0, 8, true);
-    refuse(&mut kafka, refused);
+    reject(&mut kafka, refused);
     kafka.expect(&["refused-batch-appended"]);
 
-    // An earlier attempt may have appended it.
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    // An earlier attempt may have appended the batch.
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     send(&mut kafka, 2, 8);
     kafka.append(1, 0, 8, true);
-    refuse(&mut kafka, RequestFailure::TimedOut);
+    reject(&mut kafka, RequestFailure::TimedOut);
     kafka.client_event(KafkaClientEvent::Sent { partition: orders(), batch: 2, to: BrokerId(1) });
-    refuse(&mut kafka, refused);
+    reject(&mut kafka, refused);
     kafka.expect(&[]);
 }
 
 #[test]
 fn consumers_get_committed_records_once_and_unchanged() {
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     consume(&mut kafka, 0, 0);
     seek(&mut kafka, 0);
     consume(&mut kafka, 0, 0);
@@ -401,7 +403,7 @@ fn consumers_get_committed_records_once_and_unchanged() {
 
 #[test]
 fn an_unclean_election_may_change_consumed_records() {
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.change_isr(1, 0, &[1]);
     kafka.replicate(1, &[], 0, 8);
     consume(&mut kafka, 0, 0);
@@ -421,11 +423,13 @@ fn an_unclean_election_may_change_consumed_records() {
 }
 
 #[test]
-fn offsets_stay_for_their_retention_after_the_last_member() {
+fn offsets_are_retained_after_the_last_member_leaves() {
     for (seconds, failures) in [(59, &["active-offsets-expired"][..]), (60, &[])] {
-        let mut kafka = CheckHarness::kafka();
-        let only = ALL_CHECKS.iter().filter(|it| it.description.name == "active-offsets-expired");
-        kafka.checks = CheckSet::new(only);
+        let mut kafka = InvariantHarness::kafka();
+        let only = ALL_INVARIANTS
+            .iter()
+            .filter(|definition| definition.description.name == "active-offsets-expired");
+        kafka.invariants = InvariantSet::new(only);
         kafka.state.kafka.limits.offsets_retention = Duration::from_secs(60);
         let emptied = GroupEvent::GenerationStarted { generation: 2, members: 0 };
         kafka.broker_event(1, BrokerEvent::Group("g".into(), emptied));

@@ -1,14 +1,14 @@
-//! Checks of replica logs and checkpoints.
+//! Tests for the replica log and checkpoint invariants.
 
 use broker::event::{BrokerEvent, CheckpointKind};
 use history::DiskDamage;
 use kafka_wire::id::Offset;
 
-use super::{CheckHarness, broker, orders};
+use super::{InvariantHarness, broker, orders};
 
 #[test]
 fn batches_of_one_epoch_at_one_offset_are_equal() {
-    let mut kafka = CheckHarness::kafka_with_records(3);
+    let mut kafka = InvariantHarness::kafka_with_records(3);
     kafka.append(1, 0, 10, true);
     kafka.append(2, 0, 11, false);
     kafka.expect(&["log-matching"]);
@@ -16,7 +16,7 @@ fn batches_of_one_epoch_at_one_offset_are_equal() {
 
 #[test]
 fn only_a_corrupt_disk_may_change_the_epoch_of_a_batch() {
-    let mut kafka = CheckHarness::kafka_with_records(3);
+    let mut kafka = InvariantHarness::kafka_with_records(3);
     kafka.append(1, 0, 10, true);
     kafka.state.disk_damaged(broker(1), DiskDamage::Corrupted, "");
     kafka.append(2, 0, 10, false);
@@ -30,14 +30,14 @@ fn only_a_corrupt_disk_may_change_the_epoch_of_a_batch() {
     kafka.expect_losses(&[]);
 
     // No other replica has these records.
-    let mut kafka = CheckHarness::kafka_with_records(3);
+    let mut kafka = InvariantHarness::kafka_with_records(3);
     kafka.state.disk_damaged(broker(1), DiskDamage::Corrupted, "");
     kafka.append(3, 2, 10, false);
     kafka.append(3, 0, 11, false);
     kafka.expect(&["leader-epoch-cache"]);
 }
 
-fn checkpoint(kafka: &mut CheckHarness, id: i32, kind: CheckpointKind, offset: i64) {
+fn checkpoint(kafka: &mut InvariantHarness, id: i32, kind: CheckpointKind, offset: i64) {
     let offsets = [(orders(), Offset(offset))].into();
     kafka.broker_event(id, BrokerEvent::Checkpointed { kind, offsets });
 }
@@ -45,7 +45,7 @@ fn checkpoint(kafka: &mut CheckHarness, id: i32, kind: CheckpointKind, offset: i
 #[test]
 fn checkpoints_are_never_ahead_of_the_log() {
     for kind in [CheckpointKind::HighWatermark, CheckpointKind::RecoveryPoint] {
-        let mut kafka = CheckHarness::kafka_with_records(2);
+        let mut kafka = InvariantHarness::kafka_with_records(2);
         for offset in [1, 1, 2, 1, 2] {
             checkpoint(&mut kafka, 1, kind, offset);
         }
@@ -59,14 +59,14 @@ fn checkpoints_are_never_ahead_of_the_log() {
 }
 
 #[test]
-fn a_new_replica_has_new_limits_for_checkpoints() {
-    let mut kafka = CheckHarness::kafka_with_records(2);
+fn recreating_a_replica_resets_its_checkpoint_bounds() {
+    let mut kafka = InvariantHarness::kafka_with_records(2);
     checkpoint(&mut kafka, 3, CheckpointKind::HighWatermark, 2);
     kafka.expect(&[]);
     kafka.broker_event(3, BrokerEvent::ReplicaStopped { partition: orders(), deleted: true });
     kafka.expect(&["assigned-log-deleted"]);
     kafka.become_follower(3, 1, 0);
-    // The first one may have been begun before the deletion.
+    // The first checkpoint may have started before the deletion.
     checkpoint(&mut kafka, 3, CheckpointKind::HighWatermark, 2);
     kafka.expect(&[]);
     checkpoint(&mut kafka, 3, CheckpointKind::HighWatermark, 2);
@@ -74,8 +74,8 @@ fn a_new_replica_has_new_limits_for_checkpoints() {
 }
 
 #[test]
-fn the_log_start_may_go_back() {
-    let mut kafka = CheckHarness::kafka_with_records(2);
+fn the_log_start_offset_may_decrease() {
+    let mut kafka = InvariantHarness::kafka_with_records(2);
     for (start, failures) in [(2, &[][..]), (1, &["checkpoint-ahead-of-log"])] {
         let partition = orders();
         let offset = Offset(start);

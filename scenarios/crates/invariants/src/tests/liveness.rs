@@ -1,19 +1,19 @@
-//! Checks with time limits.
+//! Tests for the liveness invariants.
 
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::BrokerId;
 
-use super::{CheckHarness, broker, orders};
+use super::{InvariantHarness, broker, orders};
 
 /// Broker 1 leads `orders-0` and is the controller.
-fn with_controller() -> CheckHarness {
-    let mut kafka = CheckHarness::kafka_with_records(1);
+fn with_controller() -> InvariantHarness {
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.set_znode("/controller_epoch", b"0");
     kafka.elect_controller(1, "1");
     kafka
 }
 
-fn send_to(kafka: &mut CheckHarness, to: i32) {
+fn send_to(kafka: &mut InvariantHarness, to: i32) {
     let batch = 1;
     let crc = 8;
     let to = BrokerId(to);
@@ -28,19 +28,19 @@ fn send_to(kafka: &mut CheckHarness, to: i32) {
     kafka.client_event(KafkaClientEvent::Sent { partition: orders(), batch, to });
 }
 
-/// Asserts that no check fails within `seconds`, and that this one fails once within `more`
-/// seconds.
+/// Asserts that no invariant fails within `seconds`, and that `invariant` fails exactly once within
+/// the next `more` seconds.
 #[track_caller]
-fn fails_between(kafka: &mut CheckHarness, seconds: u64, more: u64, check: &str) {
+fn fails_between(kafka: &mut InvariantHarness, seconds: u64, more: u64, invariant: &str) {
     kafka.advance_seconds(seconds);
     kafka.expect(&[]);
     kafka.advance_seconds(more);
-    kafka.expect(&[check]);
+    kafka.expect(&[invariant]);
 }
 
 #[test]
 fn a_partition_gets_a_new_leader() {
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.advance_seconds(600);
     kafka.kill_broker(1);
     kafka.advance_seconds(40);
@@ -48,13 +48,13 @@ fn a_partition_gets_a_new_leader() {
     kafka.advance_seconds(300);
     kafka.expect(&[]);
 
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.kill_broker(1);
     kafka.advance_seconds(300);
     kafka.expect(&["partition-gets-leader"]);
 
     // Without a live in-sync replica no leader can be elected.
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.change_isr(1, 0, &[1]);
     kafka.kill_broker(1);
     kafka.set_partition_state(-1, 1, &[1]);
@@ -63,8 +63,8 @@ fn a_partition_gets_a_new_leader() {
 }
 
 #[test]
-fn another_failure_extends_the_limit_but_is_no_excuse() {
-    let mut kafka = CheckHarness::kafka_with_records(1);
+fn a_second_failure_extends_the_time_limit_but_does_not_waive_it() {
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.advance_seconds(100);
     kafka.kill_broker(1);
     kafka.advance_seconds(50);
@@ -74,18 +74,18 @@ fn another_failure_extends_the_limit_but_is_no_excuse() {
 
 #[test]
 fn followers_join_the_isr_when_they_have_caught_up() {
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.advance_seconds(5);
     kafka.change_isr(1, 0, &[1, 2]);
     fails_between(&mut kafka, 20, 100, "isr-follows-replicas");
 
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.change_isr(1, 0, &[1, 2]);
     kafka.replicate(1, &[2], 0, 9);
     fails_between(&mut kafka, 30, 100, "isr-follows-replicas");
 
-    // The time limit restarts for a replica that was in the ISR in the meantime.
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    // The timer resets for a replica that was in the ISR in the meantime.
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     for _ in 0..2 {
         kafka.advance_seconds(5);
         kafka.change_isr(1, 0, &[1, 2]);
@@ -105,14 +105,14 @@ fn paused_brokers_leave_the_isr() {
 }
 
 #[test]
-fn a_healthy_leader_answers_at_once() {
-    let mut kafka = CheckHarness::kafka_with_records(1);
+fn a_healthy_leader_responds_promptly() {
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.advance_seconds(100);
     send_to(&mut kafka, 1);
     fails_between(&mut kafka, 4, 10, "leader-answers-producer");
 
     // The request may wait while an in-sync replica is down and until the others have recovered.
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.advance_seconds(100);
     kafka.kill_broker(3);
     send_to(&mut kafka, 1);
@@ -123,7 +123,7 @@ fn a_healthy_leader_answers_at_once() {
 
 #[test]
 fn restarted_brokers_register() {
-    let mut kafka = CheckHarness::kafka_with_records(1);
+    let mut kafka = InvariantHarness::kafka_with_records(1);
     kafka.advance_seconds(100);
     kafka.kill_broker(3);
     kafka.advance_seconds(1);
@@ -133,7 +133,7 @@ fn restarted_brokers_register() {
 }
 
 #[test]
-fn preferred_replicas_lead_again() {
+fn preferred_replicas_regain_leadership() {
     let mut kafka = with_controller();
     kafka.elect(2, 1, &[1, 2, 3]);
     fails_between(&mut kafka, 314, 3, "preferred-leader-returns");

@@ -1,5 +1,5 @@
-//! Tests each check with a few hand-written events that are valid or violate it.
-//! `scenarios/failing` shows that each check also fails in runs of real servers and brokers.
+//! Tests the invariants with short, hand-written event sequences that satisfy or violate them.
+//! `scenarios/failing` shows that each invariant can also fail in a full simulation.
 
 mod kafka;
 mod kafka_logs;
@@ -25,8 +25,8 @@ use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 use zookeeper::id::{Epoch, ServerId, SessionId, Zxid};
 use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};
 
-use crate::registry::ALL_CHECKS;
-use crate::{CheckFailure, CheckSet};
+use crate::registry::ALL_INVARIANTS;
+use crate::{InvariantFailure, InvariantSet};
 
 /// A world in which all nodes are healthy and connected, except for `down`.
 #[derive(Default)]
@@ -48,18 +48,18 @@ impl WorldQuery for TestWorld {
     }
 }
 
-/// Feeds hand-written events of nodes to the checks.
-struct CheckHarness {
+/// Feeds hand-written node events to the invariants.
+struct InvariantHarness {
     state: History,
     world: TestWorld,
     now: Instant,
-    checks: CheckSet,
-    failures: Vec<CheckFailure>,
+    invariants: InvariantSet,
+    failures: Vec<InvariantFailure>,
     zxid: u32,
     znode_versions: SortedMap<String, i32>,
 }
 
-/// A standalone ZooKeeper server, where one is enough.
+/// The standalone ZooKeeper server, for tests that need only one.
 const ZOOKEEPER: NodeId = NodeId(0);
 const KAFKA_CLIENT: NodeId = NodeId(9);
 
@@ -72,18 +72,20 @@ fn ids(ids: &[i32]) -> Arc<[BrokerId]> {
 }
 
 fn broker(id: i32) -> NodeId {
-    NodeId(u32::try_from(id).expect("small"))
+    NodeId(u32::try_from(id).expect("broker ids are not negative"))
 }
 
-impl CheckHarness {
-    /// Enables the checks from `first` to `last` in the order of [`ALL_CHECKS`], for each such
-    /// pair, and adds these servers.
+impl InvariantHarness {
+    /// Adds `servers` and, for each `(first, last)` pair, enables that range of [`ALL_INVARIANTS`].
     fn new(families: &[(&str, &str)], servers: std::ops::RangeInclusive<u32>) -> Self {
         let index = |name: &str| {
-            ALL_CHECKS.iter().position(|check| check.description.name == name).expect("it exists")
+            ALL_INVARIANTS
+                .iter()
+                .position(|invariant| invariant.description.name == name)
+                .expect("the invariant exists")
         };
-        let checks =
-            families.iter().flat_map(|(first, last)| &ALL_CHECKS[index(first)..=index(last)]);
+        let invariants =
+            families.iter().flat_map(|(first, last)| &ALL_INVARIANTS[index(first)..=index(last)]);
         let mut state =
             History { ensembles: vec![CommittedState::default()], ..History::default() };
         for id in servers {
@@ -94,7 +96,7 @@ impl CheckHarness {
             state,
             world: TestWorld::default(),
             now: Instant::ZERO,
-            checks: CheckSet::new(checks),
+            invariants: InvariantSet::new(invariants),
             failures: Vec::new(),
             zxid: 0,
             znode_versions: SortedMap::new(),
@@ -103,31 +105,32 @@ impl CheckHarness {
 
     fn emit(&mut self, node: NodeId, event: NodeEvent) {
         self.state.apply_event(self.now, node, &event);
-        self.failures.extend(self.checks.on_event(node, &event, &self.state, &self.world));
+        self.failures.extend(self.invariants.on_event(node, &event, &self.state, &self.world));
     }
 
     fn advance_seconds(&mut self, seconds: u64) {
         for _ in 0..seconds {
             self.now += Duration::from_secs(1);
             self.state.now = self.now;
-            self.failures.extend(self.checks.on_time_advanced(&self.state, &self.world));
+            self.failures.extend(self.invariants.on_time_advanced(&self.state, &self.world));
         }
     }
 
-    /// Asserts that exactly these checks have failed since the last call.
+    /// Asserts that exactly these invariants have failed since the last call.
     #[track_caller]
-    fn expect(&mut self, checks: &[&str]) {
+    fn expect(&mut self, invariants: &[&str]) {
         let failures = std::mem::take(&mut self.failures);
-        let ids: Vec<_> = failures.iter().map(|failure| failure.check.name).collect();
-        assert_eq!(ids, checks, "{failures:#?}");
+        let ids: Vec<_> = failures.iter().map(|failure| failure.invariant.name).collect();
+        assert_eq!(ids, invariants, "{failures:#?}");
     }
 
     /// Asserts that these records are lost for causes that a scenario may allow.
     #[track_caller]
     fn expect_losses(&mut self, expected: &[(&str, LossCause, u64)]) {
-        let losses = self.checks.permissible_losses();
-        let losses =
-            losses.iter().map(|(check, loss)| (check.check.name, loss.cause, loss.records));
+        let losses = self.invariants.permissible_losses();
+        let losses = losses
+            .iter()
+            .map(|(invariant, loss)| (invariant.invariant.name, loss.cause, loss.records));
         assert_eq!(losses.collect::<Vec<_>>(), expected);
     }
 
@@ -179,7 +182,8 @@ impl CheckHarness {
 
     /// Three registered brokers, and `orders-0` on all of them without a leader.
     fn kafka() -> Self {
-        // These tests store ISRs without the requests of leaders, which `leader-epoch-bump` needs.
+        // `leader-epoch-bump` is disabled, because these tests store ISRs without the leader
+        // requests that it expects.
         let families = [
             ("acknowledged-offset", "fetch-answered-in-time"),
             ("committed-record-lost", "replica-lag-time"),
@@ -221,7 +225,7 @@ impl CheckHarness {
             release: table::V2_5,
             start_delay: Duration::ZERO,
             kind: ClientKind::Producer(producer),
-            injected_defects: Default::default(),
+            injected_bugs: Default::default(),
         };
         harness.state.kafka.add_client(KAFKA_CLIENT, &config);
         harness.state.process_started(KAFKA_CLIENT);
@@ -253,12 +257,13 @@ impl CheckHarness {
     }
 
     fn create_topic(&mut self, name: &str, assignment: &[&[i32]]) {
-        let partitions = (0..).zip(assignment).map(|(number, one)| (number, ids(one).to_vec()));
+        let partitions =
+            (0..).zip(assignment).map(|(number, replicas)| (number, ids(replicas).to_vec()));
         let json = znode::topic_json(&partitions.collect(), table::V2_5);
         self.set_znode(&format!("/brokers/topics/{name}"), &json);
     }
 
-    /// A broker creates `/controller` and increments `/controller_epoch`.
+    /// Makes a broker the controller by creating `/controller` and setting `/controller_epoch`.
     fn elect_controller(&mut self, id: i32, epoch: &str) {
         let controller = znode::controller_json(BrokerId(id), 0);
         let txns = vec![
@@ -290,7 +295,7 @@ impl CheckHarness {
         }
     }
 
-    /// The leader changes the ISR of `orders-0`.
+    /// Changes the ISR of `orders-0` as its leader would.
     fn change_isr(&mut self, leader: i32, epoch: i32, isr: &[i32]) {
         self.set_partition_state(leader, epoch, isr);
         let partition = orders();
@@ -331,13 +336,13 @@ impl CheckHarness {
         self.broker_event(id, event);
     }
 
-    /// Sets the log end offset and the high watermark of a replica.
+    /// Returns a replica's log end offset and high watermark.
     fn offsets(&self, id: i32) -> (Offset, Offset) {
         let replica = self.state.kafka.replica_on(broker(id), "orders", 0);
-        replica.map_or_else(Default::default, |one| (one.log.end(), one.high_watermark))
+        replica.map_or_else(Default::default, |replica| (replica.log.end(), replica.high_watermark))
     }
 
-    /// A batch of one record at the end of a log.
+    /// Appends a single-record batch to a replica's log.
     fn append(&mut self, id: i32, epoch: i32, crc: u32, as_leader: bool) {
         let partition = orders();
         let base = self.offsets(id).0;
@@ -362,7 +367,7 @@ impl CheckHarness {
         self.broker_event(id, event);
     }
 
-    /// One record is replicated, committed and acknowledged.
+    /// Replicates, commits and acknowledges one record.
     fn replicate(&mut self, leader: i32, followers: &[i32], epoch: i32, crc: u32) {
         let base = self.offsets(leader).0.0;
         self.append(leader, epoch, crc, true);
@@ -393,7 +398,7 @@ impl CheckHarness {
         self.world.down.push(broker(id));
     }
 
-    /// A broker restarts and recovers this part of `orders-0`.
+    /// Restarts a broker, which recovers `orders-0` up to offset `end`.
     fn restart_broker(&mut self, id: i32, end: i64) {
         self.world.down.retain(|down| *down != broker(id));
         self.state.process_started(broker(id));

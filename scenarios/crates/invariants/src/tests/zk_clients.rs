@@ -1,4 +1,4 @@
-//! Checks of ZooKeeper's guarantees to clients.
+//! Tests for ZooKeeper's guarantees to clients.
 
 use std::sync::Arc;
 
@@ -9,10 +9,10 @@ use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerE
 use zookeeper::id::{Epoch, SessionId, Zxid};
 use zookeeper::txn::{Acl, Txn, TxnHeader, TxnLogEntry};
 
-use super::{CheckHarness, create, zk_client};
+use super::{InvariantHarness, create, zk_client};
 
 /// A standalone server, and clients 1 and 2 with one session each.
-struct Clients(CheckHarness);
+struct Clients(InvariantHarness);
 
 const NO_NODE: OperationOutcome = OperationOutcome::ServerError(error_code::NO_NODE);
 
@@ -38,8 +38,10 @@ fn data(version: i32, mzxid: Zxid) -> OperationOutcome {
 
 impl Clients {
     fn new() -> Self {
-        let mut clients =
-            Self(CheckHarness::new(&[("linearizable-writes", "one-client-per-session")], 0..=0));
+        let mut clients = Self(InvariantHarness::new(
+            &[("linearizable-writes", "one-client-per-session")],
+            0..=0,
+        ));
         clients.0.state.clients.extend([1, 2].map(zk_client));
         clients.connect(1, true);
         clients.connect(2, true);
@@ -72,13 +74,13 @@ impl Clients {
         self.0.zk_client_event(client, event);
     }
 
-    fn answer(&mut self, client: u32, op_id: u64, zxid: Zxid, outcome: OperationOutcome) {
+    fn reply(&mut self, client: u32, op_id: u64, zxid: Zxid, outcome: OperationOutcome) {
         self.0.zk_client_event(client, ClientCnxnEvent::Completed { op_id, zxid, outcome });
     }
 
     fn call(&mut self, client: u32, id: u64, what: Operation, at: Zxid, result: OperationOutcome) {
         self.invoke(client, id, what);
-        self.answer(client, id, at, result);
+        self.reply(client, id, at, result);
     }
 
     fn notify(&mut self, client: u32, event_type: i32, path: &str) {
@@ -158,7 +160,7 @@ fn a_deletion_may_fire_both_watches_of_a_znode() {
 }
 
 #[test]
-fn reads_may_be_stale_but_not_false() {
+fn reads_may_be_stale_but_must_be_consistent() {
     let mut zk = Clients::with_watch();
     zk.call(2, 1, get("/a"), z(1), data(0, z(1)));
     zk.0.expect(&[]);
@@ -180,15 +182,15 @@ fn writes_are_ordered_as_they_were_requested() {
     zk.invoke(2, 1, write(2));
     zk.commit(1, z(3), set("/a", 2));
     zk.commit(2, z(4), set("/a", 3));
-    zk.answer(2, 1, z(4), done(3));
-    zk.answer(1, 2, z(3), done(2));
+    zk.reply(2, 1, z(4), done(3));
+    zk.reply(1, 2, z(3), done(2));
     zk.0.expect(&[]);
     zk.call(1, 3, write(1), z(3), done(2));
     zk.0.expect(&["linearizable-writes"]);
 }
 
 #[test]
-fn an_answer_matches_its_transaction() {
+fn a_reply_matches_its_transaction() {
     let path = "/n-".into();
     let data = Arc::new([]);
     let acl = Acl::open_acl_unsafe();
@@ -200,12 +202,12 @@ fn an_answer_matches_its_transaction() {
         // The znode existed before, and its sequence number was used before.
         ("/n-0000000001", "/n-0000000001", &["linearizable-writes", "sequential-znodes-increase"]),
     ];
-    for ((created, answered, failures), number) in cases.into_iter().zip(1..) {
+    for ((created, returned, failures), number) in cases.into_iter().zip(1..) {
         zk.invoke(1, number.into(), operation.clone());
         zk.commit(1, z(number), create(created, b""));
-        let path = Some(answered.into());
+        let path = Some(returned.into());
         let outcome = OperationOutcome::Succeeded { path, version: None };
-        zk.answer(1, number.into(), z(number), outcome);
+        zk.reply(1, number.into(), z(number), outcome);
         zk.0.expect(failures);
     }
 }

@@ -1,4 +1,4 @@
-//! Checks of the replication between ZooKeeper servers.
+//! Tests for the ZooKeeper replication invariants.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, ServerId, SessionId, Zxid};
 use zookeeper::txn::{Txn, TxnHeader, TxnLogEntry};
 
-use super::CheckHarness;
+use super::InvariantHarness;
 
 fn z(epoch: u32, counter: u32) -> Zxid {
     Zxid::new(Epoch(epoch), counter)
@@ -20,13 +20,13 @@ fn record(zxid: Zxid) -> Arc<TxnLogEntry> {
 }
 
 /// Three servers of one ensemble; each transaction takes ten bytes of a log.
-struct Ensemble(CheckHarness);
+struct Ensemble(InvariantHarness);
 
 impl Ensemble {
-    /// The servers, and the synced lengths of their logs.
+    /// Creates three servers whose logs are synced up to these lengths.
     fn new(durable: [u64; 3]) -> Self {
         let mut harness =
-            CheckHarness::new(&[("committed-write-lost", "zookeeper-epoch-promise")], 1..=3);
+            InvariantHarness::new(&[("committed-write-lost", "zookeeper-epoch-promise")], 1..=3);
         harness.world.durable = (1..).map(NodeId).zip(durable).collect();
         Self(harness)
     }
@@ -36,8 +36,8 @@ impl Ensemble {
     }
 
     #[track_caller]
-    fn expect(&mut self, checks: &[&str]) {
-        self.0.expect(checks);
+    fn expect(&mut self, invariants: &[&str]) {
+        self.0.expect(invariants);
     }
 
     fn log(&mut self, server: u32, zxids: &[Zxid]) {
@@ -101,7 +101,7 @@ impl Ensemble {
 }
 
 #[test]
-fn a_power_loss_takes_only_what_was_not_on_disk() {
+fn a_power_loss_loses_only_unsynced_transactions() {
     let mut zk = Ensemble::new([20, 0, 0]);
     zk.log(1, &[z(1, 1), z(1, 2), z(1, 3), z(1, 4)]);
     zk.recover(1, Zxid::ZERO, &[z(1, 1), z(1, 2), z(1, 3)], 0, 1);
@@ -124,12 +124,12 @@ fn epochs_are_lost_only_with_the_whole_disk() {
     zk.expect(&[]);
     zk.enter_epoch(1, 5);
     zk.recover(1, Zxid::ZERO, &[], 0, 4);
-    // The accepted and the current epoch.
+    // One violation each for the accepted epoch and the current epoch.
     zk.expect(&["zookeeper-epoch-order", "zookeeper-epoch-order"]);
 }
 
 #[test]
-fn truncated_transactions_do_not_come_back_from_a_snapshot() {
+fn truncated_transactions_do_not_reappear_from_a_snapshot() {
     let mut zk = Ensemble::new([0; 3]);
     zk.log(2, &[z(1, 1), z(1, 2), z(1, 3)]);
     zk.event(2, QuorumPeerEvent::SnapshotTaken { zxid: z(1, 3), file: "snapshot".into() });
@@ -168,7 +168,7 @@ fn an_installed_snapshot_counts_once_it_is_on_disk() {
 }
 
 #[test]
-fn commits_need_the_disks_of_a_quorum() {
+fn a_commit_must_be_durable_on_a_quorum() {
     let mut zk = Ensemble::new([20, 10, 0]);
     zk.lead(1, 1);
     zk.commit(z(1, 1), &[1, 2]);
@@ -185,7 +185,7 @@ fn only_serving_servers_must_not_apply_uncommitted_transactions() {
     zk.event(1, QuorumPeerEvent::Proposed(record(z(1, 2))));
     zk.log(1, &[z(1, 2)]);
     // Server 3 synchronises and applies everything that its leader has. The next leader need not
-    // have it.
+    // have those transactions.
     zk.deliver(3, z(1, 1), 0);
     zk.deliver(3, z(1, 2), 0);
     zk.lead(2, 2);
@@ -198,7 +198,7 @@ fn only_serving_servers_must_not_apply_uncommitted_transactions() {
 }
 
 #[test]
-fn an_epoch_needs_its_initial_history_unless_that_is_being_replaced() {
+fn an_epoch_requires_its_initial_history_except_during_resynchronisation() {
     let mut zk = Ensemble::new([0; 3]);
     zk.log(1, &[z(1, 1), z(1, 2)]);
     zk.log(2, &[z(1, 1), z(1, 2)]);

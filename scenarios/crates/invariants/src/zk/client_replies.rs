@@ -16,20 +16,22 @@ use zookeeper::txn::{Txn, TxnHeader, TxnLogEntry};
 
 use super::session_expiry::shows_closed_ephemeral;
 use super::txn_error;
-use crate::check::{Check, CheckContext, ClientEvent, ClientReply, ServerEvent, declare_check};
 use crate::detection::Detection;
+use crate::invariant::{
+    ClientEvent, ClientReply, Invariant, InvariantContext, ServerEvent, declare_invariant,
+};
 
-declare_check! {
-    /// Writes are linearizable. An acknowledged write is part of the committed history with the
-    /// requested content and the returned result. It comes after everything that was acknowledged
-    /// before it was requested.
+declare_invariant! {
+    /// An acknowledged write is part of the committed history, with the requested content and the
+    /// returned result. It is ordered after every write that was acknowledged before it was
+    /// requested.
     ///
-    /// A client may tell others about a successful write, and they must be able to read it. To
-    /// break it: let a leader reply as soon as the write is on its own disk, disconnect it, and
-    /// read from the other servers.
+    /// A client may notify other clients of a successful write, and they must be able to read it.
+    /// Example bug: the leader replies as soon as the write is on its own disk, so the other
+    /// servers lack the write if the leader is then disconnected.
     ///
     /// A quorum must have the transaction when the client receives the reply, and the leader must
-    /// still have it at the end of the run. In between, `committed-write-lost` applies.
+    /// still have it at the end of the run. `committed-write-lost` covers the time in between.
     LinearizableWrites {
         name: "linearizable-writes",
         rule: "Acknowledged ZooKeeper writes are linearizable.",
@@ -41,14 +43,14 @@ declare_check! {
 pub struct LinearizableWrites {
     /// The zxid of the last acknowledged write, by ensemble.
     last_completed: Vec<Zxid>,
-    /// That value at the time when each pending write was requested.
+    /// The value of `last_completed` when each pending write was requested.
     min_zxids: SortedMap<(NodeId, u64), Vec<Zxid>>,
-    /// By ensemble and zxid: the digest, the client and its operation.
+    /// The digest, client and operation id of each acknowledged write, keyed by ensemble and zxid.
     acknowledged: SortedMap<(usize, Zxid), (u64, NodeId, u64)>,
 }
 
-impl Check for LinearizableWrites {
-    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for LinearizableWrites {
+    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut InvariantContext<'_>) {
         if let ClientCnxnEvent::Invoked { op_id, operation, .. } = event.kind
             && operation.is_write()
         {
@@ -57,7 +59,7 @@ impl Check for LinearizableWrites {
         }
     }
 
-    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         let ClientReply { committed, ensemble, zxid, .. } = *reply;
         let Some(min_zxids) = self.min_zxids.remove(&(reply.node, reply.op)) else { return };
         cx.mark_evaluated();
@@ -66,7 +68,11 @@ impl Check for LinearizableWrites {
         let min = min_zxids[ensemble];
         let state = cx.state;
         let mut fail = |what: Message| {
-            cx.fail(message!("reply-violation", "{@what} ({reply})", reply = reply.describe()))
+            cx.fail(message!(
+                "reply-violation",
+                "incorrect reply: {@what} ({reply})",
+                reply = reply.describe()
+            ))
         };
         if zxid <= min {
             fail(message!(
@@ -75,7 +81,10 @@ impl Check for LinearizableWrites {
             ));
         }
         let Some(record) = committed.record(zxid) else {
-            return fail(message!("reply-before-commit", "acknowledged before it was committed"));
+            return fail(message!(
+                "reply-before-commit",
+                "the write was acknowledged before it was committed"
+            ));
         };
         match reply.outcome {
             OperationOutcome::Succeeded { .. } => {
@@ -84,18 +93,20 @@ impl Check for LinearizableWrites {
                 }
                 let voters = state.voters(ensemble);
                 let members = state.members(ensemble).map(|(_, server)| server);
-                let has_it = |one: &&ObservedZkServer| {
-                    let entry = one.entry(zxid);
-                    voters.contains(one.sid)
+                let has_transaction = |server: &&ObservedZkServer| {
+                    let entry = server.entry(zxid);
+                    voters.contains(server.sid)
                         && entry.is_some_and(|entry| entry.digest == record.digest)
                 };
-                let holders: Vec<_> = members.filter(has_it).map(|one| one.sid).collect();
+                let holders: Vec<_> =
+                    members.filter(has_transaction).map(|server| server.sid).collect();
                 if !voters.is_quorum(holders.iter().copied()) {
                     let count = holders.len();
                     let all = voters.len();
                     fail(message!(
                         "reply-before-quorum",
-                        "acknowledged when only {count} of {all} servers had it"
+                        "the write was acknowledged when it was stored on only {count} of {all} \
+                         servers"
                     ));
                 }
                 let operation = (record.digest, reply.node, reply.op);
@@ -103,16 +114,22 @@ impl Check for LinearizableWrites {
             }
             OperationOutcome::ServerError(code) => {
                 if txn_error(&record.txn) != Some(*code) {
-                    fail(message!("rejected-but-committed", "rejected, but committed"));
+                    fail(message!(
+                        "rejected-but-committed",
+                        "the write was rejected although it was committed"
+                    ));
                 } else if is_wrong_error(reply.operation, *code, committed, zxid) {
-                    fail(message!("rejected-without-reason", "rejected without a reason"));
+                    fail(message!(
+                        "rejected-without-reason",
+                        "the write was rejected without a reason"
+                    ));
                 }
             }
             _ => {}
         }
     }
 
-    fn finish(&mut self, cx: &mut CheckContext<'_>) {
+    fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         for ensemble in 0..cx.state.ensembles.len() {
             let Some(leader) = cx.state.leader(ensemble, cx.world) else { continue };
             let leader = &cx.state.servers[&leader];
@@ -125,14 +142,16 @@ impl Check for LinearizableWrites {
                 let name = &leader.name;
                 cx.fail(message!(
                     "acknowledged-write-lost",
-                    "{name} leads without {zxid}, the acknowledged request #{op} of {client}"
+                    "{name} becomes leader without transaction {zxid}, which contains the \
+                     acknowledged request #{op} from {client}"
                 ));
             }
         }
     }
 }
 
-/// The difference between an acknowledged write and its transaction, given the state before it.
+/// Returns any mismatch between an acknowledged write and its transaction, given the preceding
+/// state.
 fn wrong_success(reply: &ClientReply<'_>, record: &TxnLogEntry) -> Option<Message> {
     let OperationOutcome::Succeeded { path, version } = reply.outcome else { return None };
     if record.header.session != reply.session {
@@ -145,7 +164,7 @@ fn wrong_success(reply: &ClientReply<'_>, record: &TxnLogEntry) -> Option<Messag
     if !matches_operation(&record.txn, reply.operation) {
         return Some(message!(
             "reply-of-other-operation",
-            "the transaction has a different operation"
+            "the committed transaction differs from the requested operation"
         ));
     }
     let before = |path: &str| reply.committed.znode_at(path, zxid_before(reply.zxid));
@@ -187,9 +206,14 @@ fn wrong_success(reply: &ClientReply<'_>, record: &TxnLogEntry) -> Option<Messag
 }
 
 /// Whether an error contradicts the state to which the write was applied.
-fn is_wrong_error(asked: &Operation, code: i32, committed: &CommittedState, zxid: Zxid) -> bool {
+fn is_wrong_error(
+    requested: &Operation,
+    code: i32,
+    committed: &CommittedState,
+    zxid: Zxid,
+) -> bool {
     let znode = |path: &str| committed.znode_at(path, zxid_before(zxid));
-    match (asked, code) {
+    match (requested, code) {
         (Operation::Create { path, sequential: false, .. }, error_code::NODE_EXISTS) => {
             znode(path).is_none()
         }
@@ -206,8 +230,8 @@ fn is_wrong_error(asked: &Operation, code: i32, committed: &CommittedState, zxid
 }
 
 /// Whether a transaction matches the requested operation.
-fn matches_operation(txn: &Txn, asked: &Operation) -> bool {
-    match (asked, txn) {
+fn matches_operation(txn: &Txn, requested: &Operation) -> bool {
+    match (requested, txn) {
         (
             Operation::Create { path, data, ephemeral, sequential, .. },
             Txn::Create { path: created, data: written, ephemeral: kind, .. },
@@ -243,7 +267,7 @@ fn zxid_before(zxid: Zxid) -> Zxid {
     Zxid(zxid.0.saturating_sub(1))
 }
 
-/// The events of clients do not distinguish null from empty data.
+/// Compares znode data. Client events do not distinguish null from empty data.
 fn same_data(seen: &[u8], data: &Option<Bytes>) -> bool {
     seen == data.as_deref().unwrap_or_default()
 }
@@ -255,12 +279,12 @@ fn parent_path(path: &str) -> &str {
     }
 }
 
-declare_check! {
-    /// Within a session, replies arrive in the order of the requests and their zxids never
-    /// decrease, not even after a reconnect.
+declare_invariant! {
+    /// Within a session, replies arrive in request order and their zxids never decrease, even after
+    /// a reconnect.
     ///
-    /// A client that moves to another server must not go back in time. To break it: let a server
-    /// that lags behind accept a client that has already seen more.
+    /// A client that moves to another server must not see older state. Example bug: a lagging
+    /// server accepts a client that has already seen a later zxid.
     SessionOrder {
         name: "session-reply-order",
         rule: "Replies within a session are in order, and their zxids never decrease.",
@@ -273,37 +297,37 @@ pub struct SessionOrder {
     last: SortedMap<NodeId, (SessionId, u64, Zxid)>,
 }
 
-impl Check for SessionOrder {
-    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for SessionOrder {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         let now = (reply.session, reply.op, reply.zxid);
         let Some((session, op, zxid)) = self.last.insert(reply.node, now) else { return };
         cx.mark_evaluated_if(session == reply.session);
         if session == reply.session && reply.op <= op {
             cx.fail(message!(
                 "replies-out-of-order",
-                "completed after #{op} ({reply})",
+                "a request completed out of order, after request #{op} ({reply})",
                 reply = reply.describe()
             ));
         }
         if session == reply.session && reply.zxid < zxid {
             cx.fail(message!(
                 "session-went-back",
-                "this session has already seen {zxid} ({reply})",
+                "stale reply: this session has already seen {zxid} ({reply})",
                 reply = reply.describe()
             ));
         }
     }
 }
 
-declare_check! {
-    /// A read shows exactly the state at its zxid, which is not older than the session's last
+declare_invariant! {
+    /// A read returns exactly the state at its zxid, which is not older than the session's last
     /// acknowledged write.
     ///
-    /// A read may be stale but must be consistent. To break it: reply from a data tree that does
-    /// not include all transactions up to the zxid in the reply.
+    /// A read may be stale but must be consistent. Example bug: the server replies from a data tree
+    /// that does not include all transactions up to the zxid in the reply.
     ConsistentReads {
         name: "consistent-znode-reads",
-        rule: "A read shows the state at its zxid, including the session's own writes.",
+        rule: "A read returns the state at its zxid, including the session's own writes.",
         subscription: Clients,
     }
 }
@@ -313,8 +337,8 @@ pub struct ConsistentReads {
     last_writes: SortedMap<NodeId, (SessionId, Zxid)>,
 }
 
-impl Check for ConsistentReads {
-    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for ConsistentReads {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         if reply.operation.is_write() {
             if matches!(reply.outcome, OperationOutcome::Succeeded { .. }) {
                 self.last_writes.insert(reply.node, (reply.session, reply.zxid));
@@ -327,7 +351,7 @@ impl Check for ConsistentReads {
         {
             cx.fail(message!(
                 "own-write-not-read",
-                "older than the session's own write {written} ({reply})",
+                "a reply is older than the session's own write {written} ({reply})",
                 reply = reply.describe()
             ));
         }
@@ -336,18 +360,22 @@ impl Check for ConsistentReads {
         if is_transaction && reply.committed.digest(reply.zxid).is_none() {
             cx.fail(message!(
                 "uncommitted-read",
-                "shows a transaction that was never committed ({reply})",
+                "a reply shows a transaction that was never committed ({reply})",
                 reply = reply.describe()
             ));
         } else if !shows_closed_ephemeral(reply)
             && let Some(what) = wrong_read(reply)
         {
-            cx.fail(message!("reply-violation", "{@what} ({reply})", reply = reply.describe()));
+            cx.fail(message!(
+                "reply-violation",
+                "incorrect reply: {@what} ({reply})",
+                reply = reply.describe()
+            ));
         }
     }
 }
 
-/// The expected reply, if the actual one is wrong.
+/// Describes the expected reply, if the actual reply is wrong.
 fn wrong_read(reply: &ClientReply<'_>) -> Option<Message> {
     let (Operation::GetData { path, .. }
     | Operation::Exists { path, .. }
@@ -386,22 +414,22 @@ fn wrong_read(reply: &ClientReply<'_>) -> Option<Message> {
         None => message!("actual-no-znode", "the znode did not exist"),
         Some(znode) => message!(
             "actual-version",
-            "the znode had version {version} since {zxid}",
+            "the znode had been at version {version} since zxid {zxid}",
             version = znode.version,
             zxid = znode.mzxid
         ),
     })
 }
 
-declare_check! {
-    /// This is the only way to read the latest state. To break it: answer a sync without asking the
-    /// leader.
+declare_invariant! {
+    /// A sync is the only way to ensure that a read returns the latest state. Example bug: a server
+    /// responds to a sync without contacting the leader.
     ///
-    /// A leader that was replaced and does not know it yet may still answer, because a sync needs
-    /// no quorum (ZOOKEEPER-1675).
+    /// A leader that has not yet learned that it was replaced may still respond, because a sync
+    /// does not require a quorum (ZOOKEEPER-1675).
     Syncs {
         name: "sync-sees-committed",
-        rule: "After a sync, a client sees everything that was committed before it.",
+        rule: "After a sync, a client sees everything that was committed before the sync.",
         subscription: ZooKeeper,
     }
 }
@@ -412,8 +440,8 @@ pub struct Syncs {
     committed: SortedMap<(NodeId, u64), Vec<Zxid>>,
 }
 
-impl Check for Syncs {
-    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for Syncs {
+    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut InvariantContext<'_>) {
         if let ClientCnxnEvent::Invoked { op_id, operation, .. } = event.kind
             && matches!(**operation, Operation::Sync { .. })
         {
@@ -422,7 +450,7 @@ impl Check for Syncs {
         }
     }
 
-    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         let Some(committed) = self.committed.remove(&(reply.node, reply.op)) else { return };
         let committed = committed[reply.ensemble];
         let succeeded = matches!(reply.outcome, OperationOutcome::Succeeded { .. });
@@ -430,33 +458,33 @@ impl Check for Syncs {
         if succeeded && reply.zxid < committed && reply.zxid.epoch() == committed.epoch() {
             cx.fail(message!(
                 "stale-after-sync",
-                "{committed} was committed before ({reply})",
+                "a sync missed the committed transaction {committed} ({reply})",
                 reply = reply.describe()
             ));
         }
     }
 }
 
-declare_check! {
-    /// The suffixes of sequential znodes below one parent increase in the order of their zxids.
+declare_invariant! {
+    /// The suffixes of sequential znodes under the same parent increase in zxid order.
     ///
-    /// Queues and fair locks rely on this. To break it: derive the suffix from the number of
-    /// children, and delete one.
+    /// Queues and fair locks rely on this. Example bug: the suffix is derived from the number of
+    /// children, so it is reused after a child is deleted.
     SequentialZnodes {
         name: "sequential-znodes-increase",
-        rule: "The numbers of sequential znodes only increase.",
+        rule: "The sequence numbers of sequential znodes only increase.",
         subscription: Clients,
     }
 }
 
 #[derive(Default)]
 pub struct SequentialZnodes {
-    /// Suffixes by zxid, for each parent and ensemble.
+    /// Suffixes in zxid order, keyed by ensemble and parent.
     suffixes: SortedMap<(usize, Arc<str>), SortedMap<Zxid, i64>>,
 }
 
-impl Check for SequentialZnodes {
-    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for SequentialZnodes {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         let (
             Operation::Create { path, sequential: true, .. },
             OperationOutcome::Succeeded { path: Some(created), .. },
@@ -468,7 +496,7 @@ impl Check for SequentialZnodes {
         let Some(suffix) = suffix else {
             return cx.fail(message!(
                 "sequence-missing",
-                "the name has no sequence number ({reply})",
+                "the name of a sequential znode has no sequence number ({reply})",
                 reply = reply.describe()
             ));
         };
@@ -479,7 +507,9 @@ impl Check for SequentialZnodes {
         let later = given.range((Bound::Excluded(reply.zxid), Bound::Unbounded)).next();
         cx.mark_evaluated_if(earlier.is_some());
         let wrong = earlier.filter(|(_, number)| **number >= suffix);
-        for (zxid, number) in wrong.into_iter().chain(later.filter(|(_, one)| **one <= suffix)) {
+        for (zxid, number) in
+            wrong.into_iter().chain(later.filter(|(_, number)| **number <= suffix))
+        {
             cx.fail(message!(
                 "sequence-reused",
                 "sequence number {number} was already used at {zxid} ({reply})",
@@ -490,13 +520,13 @@ impl Check for SequentialZnodes {
     }
 }
 
-declare_check! {
-    /// A multi is applied completely with a single zxid, or not at all.
+declare_invariant! {
+    /// A multi is applied either completely, with a single zxid, or not at all.
     ///
-    /// To break it: if one operation fails, keep those before it.
+    /// Example bug: when one operation fails, the preceding operations remain applied.
     MultiAtomicity {
         name: "multi-is-atomic",
-        rule: "A multi is atomic.",
+        rule: "A multi operation is atomic.",
         subscription: ZooKeeper,
     }
 }
@@ -504,8 +534,8 @@ declare_check! {
 #[derive(Default)]
 pub struct MultiAtomicity;
 
-impl Check for MultiAtomicity {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for MultiAtomicity {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let QuorumPeerEvent::Applied { record, .. } = event.kind else { return };
         let Txn::Multi(parts) = &record.txn else { return };
         cx.mark_evaluated();
@@ -517,12 +547,13 @@ impl Check for MultiAtomicity {
             let session = record.header.session;
             cx.fail(message!(
                 "failed-multi-applied",
-                "{name} applies {done} of {all} parts of a failed multi ({zxid} of {session})"
+                "{name} applies {done} of {all} operations in a failed multi (zxid {zxid}, \
+                 session {session})"
             ));
         }
     }
 
-    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         let Operation::Multi(parts) = reply.operation else { return };
         let Some(record) = reply.committed.record(reply.zxid) else { return };
         let failed = matches!(reply.outcome, OperationOutcome::ServerError(_));
@@ -532,7 +563,7 @@ impl Check for MultiAtomicity {
             let reply = reply.describe();
             cx.fail(message!(
                 "multi-not-atomic",
-                "{committed} of its parts are committed, not {expected} ({reply})"
+                "a multi committed {committed} of its parts instead of {expected} ({reply})"
             ));
         }
     }
@@ -544,14 +575,14 @@ fn applied_parts(txn: &Txn) -> usize {
     parts.iter().filter(|part| !matches!(part, Txn::Error { .. })).count()
 }
 
-declare_check! {
-    /// A znode gets the requested access control list. If nobody may write it, its data never
-    /// changes.
+declare_invariant! {
+    /// A znode is created with the requested access control list. If the ACL grants no write
+    /// permission, the znode's data never changes.
     ///
-    /// To break it: ask for the wrong permission, or let a znode inherit the list of its parent.
+    /// Example bugs: the server checks the wrong permission; a znode inherits its parent's ACL.
     ReadOnlyZnodes {
         name: "znode-permissions",
-        rule: "A znode has the requested permissions, and a read-only one never changes.",
+        rule: "A znode has the requested ACL, and a read-only znode never changes.",
         subscription: ZooKeeper,
     }
 }
@@ -561,24 +592,24 @@ pub struct ReadOnlyZnodes {
     read_only: SortedSet<(usize, Arc<str>)>,
 }
 
-impl Check for ReadOnlyZnodes {
-    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for ReadOnlyZnodes {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated_if(matches!(reply.operation, Operation::Create { .. }));
         if let Operation::Create { acl: requested, .. } = reply.operation
             && let Some(record) = reply.committed.record(reply.zxid)
             && let Txn::Create { acl, .. } = &record.txn
-            && !(acl.iter().all(|it| requested.contains(it))
-                && requested.iter().all(|it| acl.contains(it)))
+            && !(acl.iter().all(|entry| requested.contains(entry))
+                && requested.iter().all(|entry| acl.contains(entry)))
         {
             cx.fail(message!(
                 "wrong-acl",
-                "created with a different ACL than requested ({reply})",
+                "a znode was created with a different ACL than requested ({reply})",
                 reply = reply.describe()
             ));
         }
     }
 
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let QuorumPeerEvent::Proposed(record) = event.kind else { return };
         let key = |path: &Arc<str>| (event.server.ensemble, path.clone());
         match &record.txn {
@@ -601,15 +632,16 @@ impl Check for ReadOnlyZnodes {
     }
 }
 
-declare_check! {
-    /// A transaction carries the wall clock of its leader. It becomes the `ctime` or `mtime` of
-    /// a znode, in ms since 1970 (Programmer's Guide, "ZooKeeper Stat Structure").
+declare_invariant! {
+    /// A transaction is timestamped with the leader's wall clock. The timestamp becomes the znode's
+    /// `ctime` or `mtime`, in milliseconds since the Unix epoch (Programmer's Guide, "ZooKeeper
+    /// Stat Structure").
     ///
-    /// TTL znodes expire by it, and Kafka purges its change notifications by it. To break it: use
-    /// the monotonic clock.
+    /// TTL znodes expire based on this timestamp, and Kafka uses it to purge change notifications.
+    /// Example bug: the leader uses the monotonic clock.
     TransactionTimes {
         name: "znode-times",
-        rule: "Znodes carry the time of the leader's wall clock.",
+        rule: "Znode timestamps come from the leader's wall clock.",
         subscription: Servers,
         exemptions: [ClockMoved],
     }
@@ -618,11 +650,11 @@ declare_check! {
 #[derive(Default)]
 pub struct TransactionTimes;
 
-/// How long a request may take from its timestamp to its proposal.
+/// The maximum delay between timestamping a request and proposing it.
 const PROPOSAL_DELAY_MS: u64 = 1_000;
 
-impl Check for TransactionTimes {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for TransactionTimes {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated_if(matches!(event.kind, QuorumPeerEvent::Proposed(_)));
         if let QuorumPeerEvent::Proposed(record) = event.kind
             && let Some(now) = cx.world.wall_time(event.node).map(|now| now.as_millis())
@@ -632,7 +664,7 @@ impl Check for TransactionTimes {
             let TxnHeader { zxid, time_ms, .. } = record.header;
             let message = message!(
                 "wrong-timestamp",
-                "{name} gives {zxid} the time {time_ms}, but its clock shows {now}"
+                "{name} assigns timestamp {time_ms} to {zxid}, but its clock shows {now}"
             );
             let error = Duration::from_millis(now.abs_diff(time_ms) - PROPOSAL_DELAY_MS);
             let since = cx.state.now - Duration::from_millis(PROPOSAL_DELAY_MS);

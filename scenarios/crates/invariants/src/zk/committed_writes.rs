@@ -15,7 +15,7 @@ use zookeeper::quorum::majority_of;
 
 use super::server_name;
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, ServerEvent, declare_check};
+use crate::invariant::{Invariant, InvariantContext, ServerEvent, declare_invariant};
 
 /// Whether this entry would survive a power loss, even if the disk ignores fsync.
 fn is_durable(entry: &TxnEntry, node: NodeId, world: &dyn WorldQuery) -> bool {
@@ -23,31 +23,30 @@ fn is_durable(entry: &TxnEntry, node: NodeId, world: &dyn WorldQuery) -> bool {
     world.durable_len(node, file).is_some_and(|durable| durable >= *end)
 }
 
-declare_check! {
+declare_invariant! {
     /// A committed transaction is on the disks of a quorum and in the history of every later
     /// leader.
     ///
-    /// To break it: let a server skip one commit, and elect it. In released versions this happens
-    /// if a follower acknowledges a history without writing it to disk and then loses power
-    /// (ZOOKEEPER-3911).
+    /// Example bug: a server skips one commit and is later elected leader. Released ZooKeeper
+    /// versions lose a committed transaction if a follower acknowledges a history without writing
+    /// it to disk and then loses power (ZOOKEEPER-3911).
     Durability {
         name: "committed-write-lost",
-        rule: "Committed transactions are on the disks of a quorum and in every new leader.",
+        rule: "Committed transactions are durable on a quorum and present on every new leader.",
         subscription: Servers,
     }
 }
 
 #[derive(Default)]
 pub struct Durability {
-    /// The servers that had a transaction on disk when they acknowledged it, until its leader
-    /// commits it. A leader that was cut off or paused may do so long after the next epoch has
-    /// begun.
+    /// For each uncommitted transaction, the servers that had it on disk when they acknowledged it.
+    /// A partitioned or paused leader may commit it long after the next epoch has started.
     holders: SortedMap<(usize, Zxid), SortedSet<NodeId>>,
     committed: SortedMap<(usize, Epoch), Zxid>,
 }
 
-impl Check for Durability {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for Durability {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let ServerEvent { node, server, kind } = event;
         match kind {
             QuorumPeerEvent::Acknowledged { zxid } => {
@@ -94,24 +93,26 @@ impl Durability {
         let names: Vec<&str> = holders.iter().map(|node| server_name(state, *node)).collect();
         let on = match names.as_slice() {
             [] => message!("on-no-disk", "no disk"),
-            names => message!("on-disks", "the disk of {servers} only", servers = names.join(", ")),
+            names => {
+                message!("on-disks", "only the disks of {servers}", servers = names.join(", "))
+            }
         };
         let name = &leader.name;
         Some(message!(
             "commit-not-durable",
-            "{name} commits {zxid}, which was on {@on} when it was acknowledged: {needed} \
-                 are needed"
+            "{name} commits {zxid}, which was on {@on} when it was acknowledged (copies \
+             required: {needed})"
         ))
     }
 }
 
 fn missing_committed(leader: &ObservedZkServer, state: &History) -> Option<Message> {
-    let truth = state.committed_state(leader);
-    if leader.history.fingerprint_at(truth.last_zxid()) == truth.fingerprint() {
+    let committed = state.committed_state(leader);
+    if leader.history.fingerprint_at(committed.last_zxid()) == committed.fingerprint() {
         return None;
     }
     let has = |zxid, digest| leader.entry(zxid).is_some_and(|entry| entry.digest == digest);
-    let mut missing = truth.txns.iter().filter(|(zxid, digest)| !has(*zxid, *digest));
+    let mut missing = committed.txns.iter().filter(|(zxid, digest)| !has(*zxid, *digest));
     let (first, _) = missing.next()?;
     let missing = match missing.count() {
         0 => Message::verbatim(first),
@@ -121,40 +122,42 @@ fn missing_committed(leader: &ObservedZkServer, state: &History) -> Option<Messa
     let last = leader.last_zxid();
     Some(message!(
         "zab-leader-incomplete",
-        "{name} leads with a history up to {last} that lacks the committed {@missing}"
+        "{name} becomes leader with last zxid {last}, but is missing committed transaction \
+         {@missing}"
     ))
 }
 
-/// Trees do not show such a gap if later writes have replaced the missing ones.
+/// Reports a committed transaction that is missing from a follower's history. Comparing data trees
+/// misses such a gap if later writes have overwritten the missing ones.
 fn gap_in_history(follower: &ObservedZkServer, state: &History) -> Option<Message> {
     let committed = state.committed_state(follower).txns.iter().map(|(zxid, _)| *zxid);
     let mut delivered = committed.take_while(|zxid| *zxid <= follower.last_processed);
     let missing = delivered.find(|zxid| follower.entry(*zxid).is_none())?;
     Some(message!(
         "zab-follower-incomplete",
-        "{server} follows with a history that lacks the committed {missing}",
+        "{server} becomes a follower but is missing committed transaction {missing}",
         server = follower.name
     ))
 }
 
-declare_check! {
-    /// To break it: flip one bit of a proposal in transit. Packets between servers have no
-    /// checksum.
+declare_invariant! {
+    /// Packets between servers have no checksum, so a single bit flip in a proposal in transit
+    /// violates this invariant.
     Integrity {
         name: "zab-integrity",
-        rule: "Delivered transactions were proposed by a leader with the same content.",
+        rule: "Every delivered transaction was proposed by a leader with the same content.",
         subscription: Servers,
     }
 }
 
 #[derive(Default)]
 pub struct Integrity {
-    /// By ensemble, zxid and digest.
+    /// All proposals, as (ensemble, zxid, digest).
     proposed: SortedSet<(usize, Zxid, u64)>,
 }
 
-impl Check for Integrity {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for Integrity {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let (QuorumPeerEvent::Proposed(record) | QuorumPeerEvent::Applied { record, .. }) =
             event.kind
         else {
@@ -176,23 +179,24 @@ impl Check for Integrity {
     }
 }
 
-declare_check! {
-    /// A commit only requires a quorum of acknowledgements, and must survive a power loss of the
-    /// whole data centre. To break it: acknowledge before fsync (`forceSync=no`), or use a disk
-    /// that ignores fsync.
+declare_invariant! {
+    /// A commit requires only a quorum of acknowledgements, and must survive a power loss in the
+    /// whole data centre. The invariant is violated if a server acknowledges before fsync
+    /// (`forceSync=no`) or if its disk ignores fsync.
     ///
-    /// A vote and the acknowledgement of NEWLEADER stand for the whole history. This is only
-    /// checked for versions that promise it (ZOOKEEPER-2872, ZOOKEEPER-4646).
+    /// A vote and a NEWLEADER acknowledgement both imply that the server's entire history is on
+    /// disk. This is evaluated only for versions that guarantee it (ZOOKEEPER-2872,
+    /// ZOOKEEPER-4646).
     SyncBeforeAck {
         name: "zookeeper-sync-before-ack",
-        rule: "A server acknowledges transactions only when they are on its disk.",
+        rule: "A server acknowledges a transaction only after syncing it to disk.",
         subscription: Servers,
     }
 }
 
 #[derive(Default)]
 pub struct SyncBeforeAck {
-    /// The snapshot that each server has recovered from, and those that it has taken since.
+    /// The snapshot that each server recovered from, and the snapshots that it has taken since.
     snapshots: Vec<(NodeId, Zxid, Option<Arc<str>>)>,
     /// The last recovered transaction. After a SNAP, the log files up to it may be unknown.
     recovered: SortedMap<NodeId, Zxid>,
@@ -214,8 +218,8 @@ impl SyncBeforeAck {
     }
 }
 
-impl Check for SyncBeforeAck {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for SyncBeforeAck {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let name = &event.server.name;
         match event.kind {
             QuorumPeerEvent::Recovered { snapshot, last_zxid, .. } => {
@@ -259,26 +263,28 @@ impl Check for SyncBeforeAck {
                     let durable = cx.world.durable_len(event.node, file).unwrap_or_default();
                     message!(
                         "entry-not-synced",
-                        "it ends at byte {end} of {file}, of which {durable} are on disk"
+                        "the transaction ends at byte {end} of {file}, but the file is synced \
+                         only up to byte {durable}"
                     )
                 }
                 None => message!("entry-not-logged", "it is in no log"),
             };
             cx.fail(message!(
                 "ack-before-sync",
-                "{name} acknowledges {zxid} before it is on disk: {@place}"
+                "{name} acknowledges {zxid} before it is on disk ({@place})"
             ));
         }
     }
 }
 
-declare_check! {
-    /// A server recovers its previous history: without gaps, with everything that was on disk,
-    /// and without truncated transactions.
+declare_invariant! {
+    /// A restarted server recovers its previous history with no gaps, with every transaction that
+    /// was on disk, and with no truncated transactions.
     ///
-    /// A server votes with the history that it recovered. If it has a gap, other servers would copy
-    /// it. If truncated transactions reappear, they were never committed. To break it: truncate the
-    /// log and keep a snapshot that contains the same transactions (ZOOKEEPER-4837).
+    /// A server votes based on the history that it recovered, so a gap could be replicated to other
+    /// servers. Truncated transactions that reappear were never committed. Example bug: a server
+    /// truncates its log but keeps a snapshot that contains the truncated transactions
+    /// (ZOOKEEPER-4837).
     HistoryRecovery {
         name: "zookeeper-recovers-history",
         rule: "A restarted server recovers exactly the history it had on disk.",
@@ -290,12 +296,13 @@ declare_check! {
 pub struct HistoryRecovery {
     /// The truncation point of each log, until a transaction is appended.
     truncated_to: SortedMap<NodeId, Zxid>,
-    /// A power loss may tear later entries without making the file shorter.
+    /// The last synced zxid of each server. A power loss may tear later entries without shortening
+    /// the file.
     synced_to: SortedMap<NodeId, Zxid>,
 }
 
-impl Check for HistoryRecovery {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for HistoryRecovery {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let ServerEvent { node, server, kind } = event;
         match kind {
             QuorumPeerEvent::Truncated { last_kept } => {
@@ -312,8 +319,8 @@ impl Check for HistoryRecovery {
                     let name = &server.name;
                     cx.fail(message!(
                         "truncation-undone",
-                        "{name} had truncated its log to {to} and recovers a history up to \
-                             {last_zxid}"
+                        "{name} had truncated its log to {to}, but recovers transactions up to \
+                         {last_zxid}"
                     ));
                 }
                 cx.mark_evaluated_if(server.history_before_recovery.last_zxid() > Zxid::ZERO);
@@ -328,7 +335,7 @@ impl Check for HistoryRecovery {
     }
 }
 
-fn compare_with_history(node: NodeId, server: &ObservedZkServer, cx: &mut CheckContext<'_>) {
+fn compare_with_history(node: NodeId, server: &ObservedZkServer, cx: &mut InvariantContext<'_>) {
     let name = &server.name;
     let before = &server.history_before_recovery;
     let now = &server.history;
@@ -343,13 +350,13 @@ fn compare_with_history(node: NodeId, server: &ObservedZkServer, cx: &mut CheckC
             Anomaly::HistoryGap(node, entry.zxid),
             message!(
                 "history-has-gap",
-                "{name} recovers a history up to {last} without {zxid}",
+                "{name} recovers transactions up to {last}, but {zxid} is missing",
                 zxid = entry.zxid
             ),
         ),
         None => cx.fail(message!(
             "history-invented",
-            "{name} recovers a history up to {last} that it never had"
+            "{name} recovers transactions up to {last}, which it never had"
         )),
     }
 }
@@ -365,6 +372,6 @@ fn lost_durable(
     let zxid = beyond.find(|entry| is_durable(entry, node, world))?.zxid;
     Some(message!(
         "history-too-short",
-        "{name} recovers a history up to {last}, although {zxid} is on its disk"
+        "{name} recovers transactions only up to {last}, although {zxid} is on its disk"
     ))
 }

@@ -1,5 +1,6 @@
-//! ZooKeeper's guarantees: replication between servers (ZB, based on the TLA+ specifications of ZAB
-//! and their assumptions about disks), and the replies to clients (ZS).
+//! ZooKeeper's guarantees for replication between servers and for replies to clients. The
+//! replication invariants are based on the TLA+ specifications of ZAB and their assumptions about
+//! disks.
 
 pub mod client_replies;
 pub mod committed_writes;
@@ -17,7 +18,8 @@ fn server_name(state: &History, node: NodeId) -> &str {
     state.servers.get(&node).map_or("?", |server| &server.name)
 }
 
-/// The error of a failed transaction. For a multi, that of the operation that failed.
+/// Returns the error code of a failed transaction. For a multi, returns the code of the operation
+/// that failed.
 fn txn_error(txn: &Txn) -> Option<i32> {
     match txn {
         Txn::Error { code } => Some(*code),

@@ -1,5 +1,5 @@
-//! Leaders and epochs of an ensemble. The epoch is the upper half of a zxid, so two leaders in one
-//! epoch could assign the same zxid to different transactions.
+//! Invariants for an ensemble's leaders and epochs. The epoch is the upper half of a zxid, so two
+//! leaders in one epoch could assign the same zxid to different transactions.
 
 use history::{History, ObservedServerState, ObservedZkServer};
 use locales::{Message, message};
@@ -10,10 +10,11 @@ use zookeeper::id::{Epoch, Zxid};
 
 use super::server_name;
 use crate::anomaly::Anomaly;
-use crate::check::{Check, CheckContext, ServerEvent, declare_check};
+use crate::invariant::{Invariant, InvariantContext, ServerEvent, declare_invariant};
 
-declare_check! {
-    /// To break it: let half of the voters be a quorum, and split four servers in the middle.
+declare_invariant! {
+    /// Example bug: exactly half of the voters count as a quorum, so a four-server ensemble that is
+    /// split evenly elects two leaders.
     OneLeaderAtATime {
         name: "one-zookeeper-leader-at-a-time",
         rule: "Two servers never lead in the same epoch at the same time.",
@@ -24,8 +25,8 @@ declare_check! {
 #[derive(Default)]
 pub struct OneLeaderAtATime;
 
-impl Check for OneLeaderAtATime {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for OneLeaderAtATime {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let (QuorumPeerEvent::DiscoveryCompleted { epoch, .. }
         | QuorumPeerEvent::LeaderEstablished { epoch, .. }) = event.kind
         else {
@@ -48,14 +49,14 @@ impl Check for OneLeaderAtATime {
     }
 }
 
-declare_check! {
+declare_invariant! {
     /// An epoch has only one leader, which is established only once.
     ///
-    /// To break it without violating `one-zookeeper-leader-at-a-time`: run the two halves of the
-    /// ensemble one after the other.
+    /// This invariant can fail while `one-zookeeper-leader-at-a-time` holds, for example if each
+    /// half of the ensemble can elect a leader and the two halves run one after the other.
     OneLeaderEver {
         name: "one-zookeeper-leader-per-epoch",
-        rule: "An epoch has only one leader, ever.",
+        rule: "An epoch never has more than one leader.",
         subscription: Servers,
     }
 }
@@ -65,8 +66,8 @@ pub struct OneLeaderEver {
     leaders: SortedMap<(usize, Epoch), NodeId>,
 }
 
-impl Check for OneLeaderEver {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for OneLeaderEver {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let QuorumPeerEvent::LeaderEstablished { epoch, .. } = event.kind else { return };
         let name = &event.server.name;
         cx.mark_evaluated();
@@ -80,26 +81,27 @@ impl Check for OneLeaderEver {
                 let first = server_name(cx.state, first);
                 message!(
                     "zab-epoch-reused",
-                    "{name} becomes leader of epoch {epoch}, which {first} has led before"
+                    "{name} becomes leader of epoch {epoch}, which {first} already led"
                 )
             });
         }
     }
 }
 
-declare_check! {
-    /// The epochs on a server's disk never decrease, and a server in an epoch has the history
-    /// with which that epoch began.
+declare_invariant! {
+    /// The epochs on a server's disk never decrease, and a server in an epoch has the history with
+    /// which that epoch started.
     ///
-    /// Elections compare epochs first. A server that forgets its accepted epoch may support an old
-    /// leader. A server with an epoch but without its history wins against those that have it.
+    /// Elections compare epochs first. A server that loses its accepted epoch may support an old
+    /// leader. A server that has an epoch but not its history wins the election against servers
+    /// that do have the history.
     ///
-    /// To break it: let a power loss undo the rename of `acceptedEpoch`. Or write `currentEpoch`
-    /// before the transactions of that epoch are on disk, and lose power in between
+    /// Example bugs: a power loss undoes the rename of `acceptedEpoch`; a server writes
+    /// `currentEpoch` before that epoch's transactions are on disk, and loses power in between
     /// (ZOOKEEPER-4643).
     EpochOrder {
         name: "zookeeper-epoch-order",
-        rule: "Epochs on disk never decrease, and each comes with its history.",
+        rule: "Persisted epochs never decrease, and a server has its epoch's initial history.",
         subscription: Servers,
     }
 }
@@ -116,13 +118,13 @@ struct PersistedEpochs {
     wipes: u64,
     accepted: Epoch,
     current: Epoch,
-    /// A leader replaces part of the history that belongs to `current`, before the new epoch is
-    /// written.
+    /// Set while a leader replaces part of the history that belongs to `current`, before the new
+    /// epoch is written.
     is_history_changing: bool,
 }
 
-impl Check for EpochOrder {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for EpochOrder {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let ServerEvent { node, server, kind } = event;
         match kind {
             QuorumPeerEvent::DiscoveryCompleted { epoch, .. } => {
@@ -142,7 +144,7 @@ impl Check for EpochOrder {
                 if last.epoch() > current {
                     cx.fail(message!(
                         "zab-epoch-behind-history",
-                        "{name} serves in epoch {current}, but has {last}"
+                        "{name} serves in epoch {current}, but already has transaction {last}"
                     ));
                 }
             }
@@ -162,12 +164,12 @@ impl Check for EpochOrder {
 }
 
 impl EpochOrder {
-    /// The server has recovered from disk: the epochs must be unchanged, unless the disk was wiped.
+    /// Verifies that a server recovered its persisted epochs, unless its disk was wiped.
     fn check_epochs_kept(
         &mut self,
         node: NodeId,
         server: &ObservedZkServer,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) {
         let before = self.persisted.entry(node).or_default();
         if before.wipes != server.wipe_count {
@@ -204,10 +206,10 @@ impl EpochOrder {
         &self,
         node: NodeId,
         server: &ObservedZkServer,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) {
         let epoch = server.current_epoch;
-        let changing = self.persisted.get(&node).is_some_and(|one| one.is_history_changing);
+        let changing = self.persisted.get(&node).is_some_and(|epochs| epochs.is_history_changing);
         if let Some((first, fingerprint)) = self.initial_histories.get(&(server.ensemble, epoch))
             && server.history.fingerprint_at(*first) != *fingerprint
             && !changing
@@ -218,14 +220,14 @@ impl EpochOrder {
                 Anomaly::EpochWithoutHistory(node, epoch, *first),
                 message!(
                     "zab-epoch-without-history",
-                    "{name} recovers epoch {epoch} with a history up to {last}, but that epoch \
-                     started with a history up to {first}"
+                    "{name} recovers epoch {epoch} with last zxid {last}, but that epoch started \
+                     from zxid {first}"
                 ),
             );
         }
     }
 
-    fn update(&mut self, node: NodeId, server: &ObservedZkServer, cx: &mut CheckContext<'_>) {
+    fn update(&mut self, node: NodeId, server: &ObservedZkServer, cx: &mut InvariantContext<'_>) {
         let before = self.persisted.entry(node).or_default();
         let name = &server.name;
         let accepted = server.accepted_epoch;
@@ -234,7 +236,7 @@ impl EpochOrder {
         if accepted < before.accepted || current < before.current {
             cx.fail(message!(
                 "zab-epoch-decreased",
-                "{name} goes back to accepted epoch {accepted}, current {current}"
+                "{name} reverts to accepted epoch {accepted} and current epoch {current}"
             ));
         }
         if current > accepted {
@@ -248,29 +250,30 @@ impl EpochOrder {
     }
 }
 
-declare_check! {
-    /// A server promises an epoch once, and only when it is on its disk. A leader serves only
-    /// when a quorum has entered its epoch.
+declare_invariant! {
+    /// A server acknowledges a new epoch at most once, and only after the epoch is on its disk. A
+    /// leader starts serving only after a quorum has entered its epoch.
     ///
-    /// Otherwise a server may forget the promise in a crash, and promise the same epoch to another
-    /// leader. To break it: send the message while the file is still being written. The same holds
-    /// for `currentEpoch` and the acknowledgement of NEWLEADER (ZOOKEEPER-1282).
+    /// Otherwise a server may lose the epoch in a crash and acknowledge the same epoch to another
+    /// leader. Example bug: the server sends the acknowledgement while the file is still being
+    /// written. The same applies to `currentEpoch` and the NEWLEADER acknowledgement
+    /// (ZOOKEEPER-1282).
     EpochPromises {
         name: "zookeeper-epoch-promise",
-        rule: "An epoch is promised once, and counts only when it is on disk.",
+        rule: "A server acknowledges a new epoch only once, and only after persisting it.",
         subscription: Servers,
     }
 }
 
 #[derive(Default)]
 pub struct EpochPromises {
-    /// By server, the number of times that its disk was wiped, and epoch.
+    /// The acknowledged epochs, as (server, disk wipe count, epoch).
     promised: SortedSet<(NodeId, u64, Epoch)>,
     entered: SortedSet<(NodeId, Epoch)>,
 }
 
-impl Check for EpochPromises {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for EpochPromises {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let ServerEvent { node, server, kind } = event;
         let name = &server.name;
         let accepted = server.accepted_epoch;
@@ -280,7 +283,7 @@ impl Check for EpochPromises {
                 if accepted < epoch {
                     cx.fail(message!(
                         "zab-accepted-epoch-not-stored",
-                        "{name} acknowledges epoch {epoch}, but has {accepted} on disk"
+                        "{name} acknowledges epoch {epoch}, but has epoch {accepted} on disk"
                     ));
                 } else if !self.promised.insert((node, server.wipe_count, epoch)) {
                     cx.fail(message!(
@@ -297,10 +300,14 @@ impl Check for EpochPromises {
             {
                 let members = cx.state.members(server.ensemble);
                 let entered = members.filter(|(other, _)| self.entered.contains(&(*other, epoch)));
-                if !cx.state.voters(server.ensemble).is_quorum(entered.map(|(_, one)| one.sid)) {
+                if !cx
+                    .state
+                    .voters(server.ensemble)
+                    .is_quorum(entered.map(|(_, member)| member.sid))
+                {
                     cx.fail(message!(
                         "zab-serves-too-early",
-                        "{name} serves before a quorum has entered epoch {epoch}"
+                        "{name} serves clients before a quorum has entered epoch {epoch}"
                     ));
                 }
             }
@@ -308,7 +315,7 @@ impl Check for EpochPromises {
                 let stored = server.current_epoch;
                 cx.fail(message!(
                     "zab-current-epoch-not-stored",
-                    "{name} enters epoch {epoch}, but has {stored} on disk"
+                    "{name} enters epoch {epoch}, but has epoch {stored} on disk"
                 ));
             }
             _ => {}
@@ -316,28 +323,29 @@ impl Check for EpochPromises {
     }
 }
 
-declare_check! {
+declare_invariant! {
     /// Before its first proposal, a leader has every transaction that any server delivered in an
-    /// older epoch.
+    /// earlier epoch.
     ///
-    /// A leader derives its proposals from its data tree: versions, sequence numbers and sessions.
-    /// To break it: elect the leader by server id alone.
+    /// A leader derives the versions, sequence numbers and sessions in its proposals from its data
+    /// tree. Example bug: the leader is elected by server id alone.
     PrimaryIntegrity {
         name: "zab-primary-integrity",
-        rule: "A new leader has everything that was delivered in older epochs.",
+        rule: "A new leader has every transaction that was delivered in earlier epochs.",
         subscription: Servers,
     }
 }
 
 #[derive(Default)]
 pub struct PrimaryIntegrity {
-    /// By zxid: the digest, and the first serving server that delivered it.
+    /// The digest of each transaction and the first serving server that delivered it, keyed by
+    /// ensemble and zxid.
     delivered: SortedMap<(usize, Zxid), (u64, NodeId)>,
     proposing: SortedMap<(usize, Epoch), NodeId>,
 }
 
-impl Check for PrimaryIntegrity {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for PrimaryIntegrity {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let ServerEvent { node, server, kind } = event;
         match kind {
             QuorumPeerEvent::Applied { record, .. } if server.is_serving() => {
@@ -373,8 +381,8 @@ impl PrimaryIntegrity {
         let last = leader.last_zxid();
         Some(message!(
             "zab-proposes-with-gap",
-            "{name} starts to propose in epoch {epoch} with a history up to {last} that \
-                 lacks {zxid}, which {by} has applied"
+            "{name} starts proposing in epoch {epoch} with last zxid {last}, but is missing \
+             {zxid}, which {by} has applied"
         ))
     }
 }

@@ -12,19 +12,21 @@ use zookeeper::txn::{Txn, TxnHeader};
 
 use super::total_order::FuzzySnapshot;
 use super::txn_error;
-use crate::check::{Check, CheckContext, ClientEvent, ClientReply, ServerEvent, declare_check};
 use crate::detection::Detection;
+use crate::invariant::{
+    ClientEvent, ClientReply, Invariant, InvariantContext, ServerEvent, declare_invariant,
+};
 
-declare_check! {
-    /// When a session ends, all its ephemeral znodes are deleted on every server. While it is
-    /// alive, ZooKeeper deletes none of them.
+declare_invariant! {
+    /// When a session ends, all its ephemeral znodes are deleted on every server. While the session
+    /// is alive, ZooKeeper deletes none of them.
     ///
-    /// An ephemeral znode that is not deleted is a lock that no client can release. To break it:
-    /// let a follower apply closeSession without deleting them.
+    /// An ephemeral znode that is not deleted is a lock that no client can release. Example bug: a
+    /// follower applies closeSession without deleting the session's ephemeral znodes.
     ///
-    /// `consistent-znode-reads` ensures that they are not deleted too early: in the committed state
-    /// they are only deleted by a request or when the session is closed, and all replies are
-    /// compared with that state.
+    /// `consistent-znode-reads` verifies that ephemeral znodes are not deleted too early: in the
+    /// committed state they are deleted only by a request or when the session is closed, and all
+    /// replies are compared with that state.
     Ephemerals {
         name: "ephemerals-end-with-session",
         rule: "Ephemeral znodes are deleted with their session, on every server.",
@@ -37,8 +39,8 @@ pub struct Ephemerals {
     fuzzy_snapshots: SortedMap<NodeId, FuzzySnapshot>,
 }
 
-impl Check for Ephemerals {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for Ephemerals {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let is_exact = self.fuzzy_snapshots.entry(event.node).or_default();
         let is_exact = is_exact.is_exact_after(event.kind);
         let QuorumPeerEvent::Applied { record, ephemerals_removed, .. } = event.kind else {
@@ -58,17 +60,17 @@ impl Check for Ephemerals {
             let name = &event.server.name;
             cx.fail(message!(
                 "ephemerals-kept",
-                "{name} closes session {session} and deletes {ephemerals_removed} of its \
-                     {all} ephemerals"
+                "{name} closes session {session} but does not delete all of the session's \
+                 ephemeral znodes ({ephemerals_removed} of {all} deleted)"
             ));
         }
     }
 
-    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         if shows_closed_ephemeral(reply) {
             cx.fail(message!(
                 "closed-ephemeral-read",
-                "shows an ephemeral of a closed session ({reply})",
+                "a reply shows an ephemeral znode from a closed session ({reply})",
                 reply = reply.describe()
             ));
         }
@@ -91,24 +93,25 @@ pub(super) fn shows_closed_ephemeral(reply: &ClientReply<'_>) -> bool {
         && reply.committed.znode_at(path, reply.zxid).is_none()
 }
 
-declare_check! {
-    /// A session does not expire before its timeout has passed since the leader last heard from
-    /// it or was established. Only an established leader or a standalone server expires sessions. A
-    /// healthy one does so within a tick, and never to a client that is well connected to any
-    /// server. It closes every session that expires, and no server keeps that of a dead client
+declare_invariant! {
+    /// A session does not expire until its timeout has elapsed since the leader last received a
+    /// heartbeat for it, or since the leader was established. Only an established leader or a
+    /// standalone server expires sessions. A healthy leader expires a session within one tick of
+    /// its timeout, and never expires the session of a client that has a healthy connection to a
+    /// server. The leader closes every expired session, and no server keeps a dead client's session
     /// alive.
     ///
-    /// A session that expires early takes locks away from a healthy client. A wrong clock can
-    /// affect all clients at once (ZOOKEEPER-1366). To break it: set the wall clock of a 3.4.6
-    /// leader forward.
+    /// A session that expires early takes locks away from a healthy client, and a wrong clock can
+    /// affect all clients simultaneously (ZOOKEEPER-1366). To reproduce this, set the wall clock of
+    /// a ZooKeeper 3.4.6 leader forward.
     ///
-    /// Based on the leader's monotonic clock, with one per cent for rounding.
+    /// Times are measured with the leader's monotonic clock, with a 1% tolerance for rounding.
     SessionExpiry {
         name: "session-expires-on-time",
-        rule: "A session expires after its timeout, neither before nor much later.",
+        rule: "A session expires after its timeout, neither earlier nor much later.",
         subscription: Servers,
         exemptions: [ClockMoved],
-        suspended_by: [Disturbed],
+        exempt_during: [Faulted],
     }
 }
 
@@ -116,23 +119,24 @@ declare_check! {
 pub struct SessionExpiry {
     leaders: SortedMap<NodeId, LeaderSessions>,
     /// When each client, or any of the servers, last had a fault or a bad connection.
-    disturbed_at: SortedMap<NodeId, Instant>,
+    faulted_at: SortedMap<NodeId, Instant>,
 }
 
 struct LeaderSessions {
     leads_since: Instant,
-    /// When it was last paused, or had a slow disk.
-    disturbed_at: Instant,
+    /// When the leader was last paused or had a slow disk.
+    faulted_at: Instant,
     last_heard: SortedMap<SessionId, Instant>,
-    /// For how long it has kept hearing from sessions whose processes have ended.
+    /// How long the leader has kept receiving heartbeats for sessions whose client processes have
+    /// exited.
     heard_after_exit: SortedMap<SessionId, Duration>,
-    /// The sessions that it has expired and must close, and since when.
+    /// The sessions that the leader has expired but not yet closed, with their expiry times.
     expired: Vec<(SessionId, Instant)>,
 }
 
 impl LeaderSessions {
-    /// Records a heartbeat, and returns whether its client cannot have sent it. The last packets of
-    /// a dead client may arrive at any time, but they do not keep coming.
+    /// Records a heartbeat, and returns `true` if the client cannot have sent it. A dead client's
+    /// last packets may arrive arbitrarily late, but they do not keep arriving.
     fn is_false_heartbeat(
         &mut self,
         session: SessionId,
@@ -154,31 +158,32 @@ impl LeaderSessions {
     }
 }
 
-/// Covers the way of a heartbeat over healthy links, and faults between two ticks of the checks.
+/// Allows for heartbeat latency over healthy links, and for faults that occur between two invariant
+/// ticks.
 const HEARTBEAT_DELAY: Duration = Duration::from_secs(4);
-/// The longest time that one heartbeat of a dead client counts for.
+/// The maximum duration that a single heartbeat adds to `heard_after_exit`.
 const HEARTBEAT_SPAN: Duration = Duration::from_secs(1);
-/// For how much longer than the session timeout such heartbeats may come over slow links.
+/// How long after the session timeout a dead client's heartbeats may still arrive over slow links.
 const LATE_HEARTBEATS: Duration = Duration::from_secs(10);
-/// Covers pauses of the leader between two ticks of the checks.
+/// Allows for leader pauses that occur between two invariant ticks.
 const EXPIRY_SLACK: Duration = Duration::from_secs(1);
 
-impl Check for SessionExpiry {
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+impl Invariant for SessionExpiry {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         for (node, client) in &cx.state.clients {
             let involved = || cx.state.servers.keys().chain([node]).copied();
-            let is_well = |one| {
-                cx.world.is_healthy(one)
-                    && involved().all(|other| cx.world.has_healthy_link(one, other))
+            let is_healthy = |node| {
+                cx.world.is_healthy(node)
+                    && involved().all(|other| cx.world.has_healthy_link(node, other))
             };
-            if client.session != SessionId::NONE && !involved().all(is_well) {
-                self.disturbed_at.insert(*node, cx.state.now);
+            if client.session != SessionId::NONE && !involved().all(is_healthy) {
+                self.faulted_at.insert(*node, cx.state.now);
             }
         }
         let state = cx.state;
         for (node, leader) in &mut self.leaders {
             if !cx.world.is_healthy(*node) {
-                leader.disturbed_at = cx.world.clock(*node).unwrap_or(cx.state.now);
+                leader.faulted_at = cx.world.clock(*node).unwrap_or(cx.state.now);
             }
             let is_due = |(_, at): &mut (SessionId, Instant)| *at + EXPIRY_SLACK < state.now;
             while let Some((session, _)) = leader.expired.pop_if(is_due) {
@@ -196,14 +201,14 @@ impl Check for SessionExpiry {
         }
     }
 
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let ServerEvent { node, server, kind } = event;
         let now = cx.world.clock(node).unwrap_or(cx.state.now);
         match kind {
             QuorumPeerEvent::LeaderEstablished { .. } | QuorumPeerEvent::StandaloneStarted => {
                 let sessions = LeaderSessions {
                     leads_since: now,
-                    disturbed_at: now,
+                    faulted_at: now,
                     last_heard: SortedMap::new(),
                     heard_after_exit: SortedMap::new(),
                     expired: Vec::new(),
@@ -239,28 +244,35 @@ impl Check for SessionExpiry {
                         "{name} expires session {session} but is not the leader"
                     ));
                 };
-                let mut owners = cx.state.clients.iter().filter(|(_, it)| it.session == *session);
+                let mut owners =
+                    cx.state.clients.iter().filter(|(_, client)| client.session == *session);
                 let timeout = Duration::from_millis(timeout_ms);
-                // A session that was silent during a fault may still expire a timeout after it.
-                let calm_since = cx.state.now - (timeout.saturating_mul(2) + HEARTBEAT_DELAY);
+                // A session that missed heartbeats during a fault may still expire one timeout
+                // after the fault ends.
+                let fault_free_since = cx.state.now - (timeout.saturating_mul(2) + HEARTBEAT_DELAY);
                 // A client pings after a third of the timeout.
-                if let Some((owner, client)) = owners.find(|(_, it)| it.server_node.is_some())
-                    && self.disturbed_at.get(owner).is_none_or(|at| *at < calm_since)
+                if let Some((owner, client)) =
+                    owners.find(|(_, client)| client.server_node.is_some())
+                    && self.faulted_at.get(owner).is_none_or(|at| *at < fault_free_since)
                     && timeout >= server.ensemble_config.tick_time + HEARTBEAT_DELAY
                 {
                     let client = &client.name;
                     let message = message!(
                         "connected-session-expired",
-                        "{name} expires the session of {client}, which is connected"
+                        "{name} expires the session of {client}, although that client is connected"
                     );
                     let error = timeout.divided_by(3);
-                    cx.report(Detection::new(message).off_by(error, [node, *owner], calm_since));
+                    cx.report(Detection::new(message).off_by(
+                        error,
+                        [node, *owner],
+                        fault_free_since,
+                    ));
                 }
                 leader.expired.push((*session, cx.state.now));
                 let heard = leader.last_heard.remove(session);
                 let idle = now.duration_since(heard.unwrap_or(leader.leads_since));
                 let limit = Duration::from_millis(timeout_ms) + server.ensemble_config.tick_time;
-                let watched = idle.min(now.duration_since(leader.disturbed_at));
+                let watched = idle.min(now.duration_since(leader.faulted_at));
                 let late = watched.saturating_sub(limit + EXPIRY_SLACK);
                 let is_late = late > Duration::ZERO;
                 if is_late || idle.as_micros() < timeout_ms * 990 {
@@ -271,8 +283,8 @@ impl Check for SessionExpiry {
                     };
                     let mut detection = Detection::new(message!(
                         "session-expired-early",
-                        "{name} expires session {session} {idle} after {@since}: its timeout \
-                             is {timeout_ms} ms"
+                        "{name} expires session {session} {idle} after {@since}, but its timeout \
+                         is {timeout_ms} ms"
                     ));
                     if is_late {
                         detection = detection.off_by(late, [node], Instant::ZERO);
@@ -285,16 +297,17 @@ impl Check for SessionExpiry {
     }
 }
 
-declare_check! {
-    /// A client only receives "session expired" after a server that may close the session has
-    /// started to do so.
+declare_invariant! {
+    /// A client receives "session expired" only after a server that is allowed to close the session
+    /// has started to do so.
     ///
     /// Expiry is final: the client gives up its locks and starts a new session. If the old session
-    /// still exists, its ephemeral znodes block the same client. To break it: let a server guess,
-    /// or configure a client with the addresses of servers that do not form one ensemble.
+    /// still exists, its ephemeral znodes block that same client. Example bug: a server reports a
+    /// session as expired without checking that it was closed. The invariant is also violated if a
+    /// client is configured with servers from different ensembles.
     ///
-    /// The closeSession need not be committed. A real leader also replies "session expired" as soon
-    /// as it has proposed it.
+    /// The closeSession transaction need not be committed. A real leader also replies "session
+    /// expired" as soon as it has proposed the transaction.
     ExpiredReplies {
         name: "live-session-reported-expired",
         rule: "Only closed sessions are reported as expired.",
@@ -307,33 +320,33 @@ pub struct ExpiredReplies {
     reported: SortedSet<SessionId>,
 }
 
-impl Check for ExpiredReplies {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for ExpiredReplies {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         if let QuorumPeerEvent::ExpiredSessionRejected { session } = event.kind {
-            self.session_called_expired(Some(event.node), *session, cx);
+            self.on_expiry_reported(Some(event.node), *session, cx);
         }
     }
 
-    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut CheckContext<'_>) {
+    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut InvariantContext<'_>) {
         if let ClientCnxnEvent::SessionExpired { session } = event.kind {
             let server = cx.state.clients.get(&event.node).and_then(|client| client.last_tried);
-            self.session_called_expired(server, *session, cx);
+            self.on_expiry_reported(server, *session, cx);
         }
     }
 
-    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         if *reply.outcome == OperationOutcome::ServerError(error_code::SESSION_EXPIRED) {
-            self.session_called_expired(reply.client.server_node, reply.session, cx);
+            self.on_expiry_reported(reply.client.server_node, reply.session, cx);
         }
     }
 }
 
 impl ExpiredReplies {
-    fn session_called_expired(
+    fn on_expiry_reported(
         &mut self,
         server: Option<NodeId>,
         session: SessionId,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) {
         let Some(server) = server.and_then(|node| cx.state.servers.get(&node)) else { return };
         let committed = cx.state.committed_state(server);
@@ -341,7 +354,8 @@ impl ExpiredReplies {
         if committed.closing_sessions.contains(&session) || !self.reported.insert(session) {
             return;
         }
-        let elsewhere = cx.state.ensembles.iter().any(|one| one.sessions.contains_key(&session));
+        let elsewhere =
+            cx.state.ensembles.iter().any(|ensemble| ensemble.sessions.contains_key(&session));
         let why = if committed.sessions.contains_key(&session) {
             phrase!("session-is-open", "it is still open")
         } else if elsewhere {
@@ -360,47 +374,48 @@ impl ExpiredReplies {
     }
 }
 
-declare_check! {
-    /// The writes of a session take effect in the order in which its client sent them, and a
-    /// closed session can neither write nor be continued. A server that has closed it no longer
-    /// answers its client.
+declare_invariant! {
+    /// A session's writes take effect in the order in which the client sent them, and a closed
+    /// session can neither write nor be resumed. A server that has closed a session no longer
+    /// responds to its client.
     ///
-    /// A client that has lost its lock must not change anything. To break it: accept a write that
-    /// an earlier server of the session forwards late (ZOOKEEPER-417).
+    /// A client that has lost its lock must not be able to change anything. Example bug: the leader
+    /// accepts a write that the session's previous server forwards late (ZOOKEEPER-417).
     SessionFencing {
         name: "session-write-order",
-        rule: "The writes of a session keep their order, and a closed one does nothing.",
+        rule: "A session's writes are applied in order, and a closed session cannot be used.",
         subscription: ZooKeeper,
     }
 }
 
 #[derive(Default)]
 pub struct SessionFencing {
-    /// The client's number of its last successful write, by leader and epoch.
+    /// The cxid of each session's last successful write, keyed by leader, epoch and session.
     last_cxids: SortedMap<(NodeId, Epoch, SessionId), i32>,
     /// Clients that connect to a server that has already closed their session.
     closed: SortedSet<(NodeId, SessionId)>,
 }
 
-/// Stands for the closeSession, which no write may follow.
+/// A sentinel cxid for closeSession, which no write may follow.
 const CLOSED: i32 = i32::MAX;
 
-impl Check for SessionFencing {
-    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for SessionFencing {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         if let Some((_, Some(closed))) = reply.committed.sessions.get(&reply.session)
             && *closed <= reply.zxid
         {
             cx.fail(message!(
                 "reply-in-closed-session",
-                "completed in a session that was closed at {closed} ({reply})",
+                "a request completed in a session that was closed at {closed} ({reply})",
                 reply = reply.describe()
             ));
         }
     }
 
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         if let QuorumPeerEvent::StandaloneStarted = event.kind {
-            // It has no new epoch, and may have lost its last proposals.
+            // A standalone server restarts without a new epoch, and may have lost its last
+            // proposals.
             self.last_cxids.retain(|(node, ..), _| *node != event.node);
         }
         let QuorumPeerEvent::Proposed(record) = event.kind else { return };
@@ -429,7 +444,7 @@ impl Check for SessionFencing {
         }
     }
 
-    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut CheckContext<'_>) {
+    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut InvariantContext<'_>) {
         let Some(client) = cx.state.clients.get(&event.node) else { return };
         let name = &client.name;
         let key = (event.node, client.session);
@@ -457,16 +472,17 @@ fn has_closed(server: &ObservedZkServer, session: SessionId, state: &History) ->
     known.and_then(|(_, closed)| *closed).is_some_and(|closed| closed <= server.last_processed)
 }
 
-declare_check! {
-    /// A session has an id of its own, and its client can continue it on any server
-    /// (Programmer's Guide, "ZooKeeper Sessions"). Only a server that it has left is refused.
+declare_invariant! {
+    /// Each session has a unique id, and its client can resume it on any server (Programmer's
+    /// Guide, "ZooKeeper Sessions"). Requests are rejected only if they come through a server that
+    /// the session has left.
     ///
-    /// Two clients with one id own each other's locks. To break it: begin with the same id after
-    /// every restart. Ids come from the wall clock, so a server whose clock was changed may
-    /// repeat them.
+    /// Two clients with the same session id own each other's locks. Example bug: a server starts
+    /// from the same session id after every restart. Session ids are derived from the wall clock,
+    /// so a server whose clock was changed may reuse them.
     SessionOwnership {
         name: "one-client-per-session",
-        rule: "A session has an id of its own, and can move to any server.",
+        rule: "A session has a unique id and can move to any server.",
         subscription: Servers,
         exemptions: [ClockMoved],
     }
@@ -474,15 +490,15 @@ declare_check! {
 
 #[derive(Default)]
 pub struct SessionOwnership {
-    /// The server on which each leader has last let a session continue.
+    /// The server on which each leader last revalidated each session.
     owners: SortedMap<(NodeId, Epoch, SessionId), ServerId>,
 }
 
-/// The least time in which a server can begin to number its sessions twice.
+/// The minimum time between two initialisations of a server's session id counter.
 const RESTART_TIME_MIN: Duration = Duration::from_millis(100);
 
-impl Check for SessionOwnership {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for SessionOwnership {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let name = &event.server.name;
         cx.mark_evaluated_if(matches!(event.kind, QuorumPeerEvent::SessionCreated { .. }));
         let key = |session| (event.node, event.server.current_epoch, session);
@@ -508,7 +524,8 @@ impl Check for SessionOwnership {
             {
                 cx.fail(message!(
                     "moved-session-rejected",
-                    "{name} rejects session {session} on its new server {server}"
+                    "{name} rejects session {session} as moved, although server {server} now \
+                     owns it"
                 ));
             }
             _ => {}

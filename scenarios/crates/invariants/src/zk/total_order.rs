@@ -10,16 +10,17 @@ use zookeeper::id::Zxid;
 use zookeeper::txn::TxnLogEntry;
 
 use super::server_name;
-use crate::check::{Check, CheckContext, ServerEvent, declare_check};
+use crate::invariant::{Invariant, InvariantContext, ServerEvent, declare_invariant};
 
-declare_check! {
-    /// Servers that delivered the same transaction have the same content and the same data tree,
-    /// whether it came from the log, a snapshot or the leader.
+declare_invariant! {
+    /// Servers that delivered the same zxid have the same transaction content and the same data
+    /// tree, whether they obtained it from the log, a snapshot or the leader.
     ///
-    /// To break it: omit one transaction of a DIFF from the log and restart (as in ZOOKEEPER-4925).
+    /// Example bug: a follower omits one transaction of a DIFF from its log and then restarts (as
+    /// in ZOOKEEPER-4925).
     PrefixConsistency {
         name: "zookeeper-trees-agree",
-        rule: "Servers have the same tree after the same transactions.",
+        rule: "Servers that applied the same transactions have the same data tree.",
         subscription: Servers,
     }
 }
@@ -27,8 +28,8 @@ declare_check! {
 #[derive(Default)]
 pub struct PrefixConsistency {
     delivered: SortedMap<(usize, Zxid), FirstDelivery>,
-    /// The digest of the tree for each history, by ensemble and fingerprint, and the first server
-    /// that had it.
+    /// The tree digest for each history and the first server that had it, keyed by ensemble and
+    /// history fingerprint.
     trees: SortedMap<(usize, u64), (u64, NodeId)>,
     fuzzy_snapshots: SortedMap<NodeId, FuzzySnapshot>,
 }
@@ -39,8 +40,9 @@ struct FirstDelivery {
     by: NodeId,
 }
 
-/// A snapshot may contain later transactions than its name says. If the log after it was lost, the
-/// tree can only be compared once these transactions were applied again.
+/// A fuzzy snapshot may contain transactions that are later than the zxid in its name. If the log
+/// after the snapshot was lost, the tree can be compared only once those transactions have been
+/// reapplied.
 #[derive(Debug, Default)]
 pub(super) struct FuzzySnapshot {
     applied: Zxid,
@@ -71,8 +73,8 @@ impl FuzzySnapshot {
     }
 }
 
-impl Check for PrefixConsistency {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for PrefixConsistency {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let (QuorumPeerEvent::Applied { tree_digest, .. }
         | QuorumPeerEvent::SnapshotInstalled { tree_digest, .. }
         | QuorumPeerEvent::Recovered { tree_digest, .. }) = event.kind
@@ -114,19 +116,19 @@ impl Check for PrefixConsistency {
             let other = server_name(cx.state, by);
             cx.fail(message!(
                 "loaded-tree-differs",
-                "{name} loads a tree that differs from that of {other} after the same \
-                     transactions up to {last}"
+                "{name} and {other} have different data trees after loading the same \
+                 transactions up to {last}"
             ));
         }
     }
 }
 
-declare_check! {
+declare_invariant! {
     /// Every server delivers the committed transactions in the same order and without gaps.
     ///
-    /// Replicas only stay equal if they apply the same order. If two transactions are swapped,
-    /// conditional updates have different results. To break it: let a follower that has received
-    /// two commits apply the second one first (as in ZOOKEEPER-962).
+    /// Replicas stay identical only if they apply transactions in the same order. If two
+    /// transactions are swapped, conditional updates have different results. Example bug: a
+    /// follower that has received two commits applies the second one first (as in ZOOKEEPER-962).
     TotalOrder {
         name: "zab-total-order",
         rule: "All servers deliver the committed transactions in the same order.",
@@ -146,8 +148,8 @@ struct AppliedPosition {
     may_be_further: bool,
 }
 
-impl Check for TotalOrder {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for TotalOrder {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let at = |last| AppliedPosition { last, may_be_further: false };
         let position = self.positions.entry(event.node).or_default();
         match event.kind {
@@ -167,14 +169,15 @@ impl Check for TotalOrder {
     }
 }
 
-/// Recovery applies the whole log. Synchronisation must undo what was never committed.
+/// Reports an uncommitted transaction in a serving follower's tree. Recovery applies the whole log,
+/// so synchronisation must undo transactions that were never committed.
 fn uncommitted_in_tree(follower: &ObservedZkServer, state: &History) -> Option<Message> {
     let history = follower.history.iter().map(|entry| entry.zxid);
     let mut applied = history.take_while(|zxid| *zxid <= follower.last_processed);
     let zxid = applied.find(|zxid| state.committed_state(follower).digest(*zxid).is_none())?;
     Some(message!(
         "uncommitted-in-tree",
-        "{server} serves a tree with {zxid}, which was never committed",
+        "{server} serves a data tree that contains {zxid}, which was never committed",
         server = follower.name
     ))
 }
@@ -189,11 +192,14 @@ fn delivery_error(
     let zxid = record.header.zxid;
     let before = position.last;
     if zxid <= before {
-        return Some(message!("applied-out-of-order", "{name} applies {zxid} after {before}"));
+        return Some(message!(
+            "applied-out-of-order",
+            "{name} applies {zxid} out of order, after {before}"
+        ));
     }
-    let truth = state.committed_state(server);
+    let committed_state = state.committed_state(server);
     if server.is_serving() {
-        match truth.digest(zxid) {
+        match committed_state.digest(zxid) {
             None => {
                 return Some(message!(
                     "uncommitted-applied",
@@ -203,25 +209,27 @@ fn delivery_error(
             Some(digest) if digest != record.digest => {
                 return Some(message!(
                     "wrong-transaction-applied",
-                    "{name} applies a transaction {zxid} that differs from the committed one"
+                    "{name} applies a transaction at zxid {zxid} that differs from the committed \
+                     one"
                 ));
             }
             Some(_) => {}
         }
     }
-    let next = truth.txns.partition_point(|(committed, _)| *committed <= before);
-    let (next, _) = truth.txns.get(next)?;
+    let next = committed_state.txns.partition_point(|(committed, _)| *committed <= before);
+    let (next, _) = committed_state.txns.get(next)?;
     (*next < zxid && !position.may_be_further).then(|| {
         message!("transaction-skipped", "{name} applies {zxid} after {before} and skips {next}")
     })
 }
 
-declare_check! {
+declare_invariant! {
     /// A leader proposes transactions with consecutive zxids, and no server returns to an older
     /// epoch.
     ///
     /// Followers rely on the order in which proposals arrive, and an acknowledgement covers all
-    /// previous transactions. To break it: send the second of two queued requests first.
+    /// previous transactions. Example bug: the leader sends the second of two queued requests
+    /// first.
     PrimaryOrder {
         name: "zab-primary-order",
         rule: "Leaders propose consecutive zxids, and epochs are delivered in order.",
@@ -236,8 +244,8 @@ pub struct PrimaryOrder {
     delivered: SortedMap<NodeId, Zxid>,
 }
 
-impl Check for PrimaryOrder {
-    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for PrimaryOrder {
+    fn on_server_event(&mut self, event: ServerEvent<'_>, cx: &mut InvariantContext<'_>) {
         let ServerEvent { node, server, kind } = event;
         let name = &server.name;
         match kind {
@@ -254,7 +262,7 @@ impl Check for PrimaryOrder {
                     Some(before) if before.next() == Some(zxid) => {}
                     Some(before) => cx.fail(message!(
                         "proposed-out-of-order",
-                        "{name} proposes {zxid} after {before}"
+                        "{name} proposes the non-consecutive zxid {zxid} after {before}"
                     )),
                     None => cx.fail(message!(
                         "follower-proposes",
@@ -271,7 +279,7 @@ impl Check for PrimaryOrder {
                 if zxid.epoch() < before.epoch() {
                     cx.fail(message!(
                         "applied-after-later-epoch",
-                        "{name} applies {zxid} after {before} of a later epoch"
+                        "{name} applies {zxid} after {before}, which is from a later epoch"
                     ));
                 }
             }

@@ -1,4 +1,4 @@
-//! The guarantees of watches.
+//! ZooKeeper's watch guarantees.
 
 use std::sync::Arc;
 
@@ -10,30 +10,30 @@ use zookeeper::error_code;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome};
 use zookeeper::id::{SessionId, Zxid};
 
-use crate::check::{Check, CheckContext, ClientEvent, ClientReply, declare_check};
+use crate::invariant::{ClientEvent, ClientReply, Invariant, InvariantContext, declare_invariant};
 
-/// Added to twice the session timeout before a notification is overdue.
+/// A notification is overdue after twice the session timeout plus this slack.
 const SLACK: Duration = Duration::from_secs(2);
 
-declare_check! {
-    /// A watch fires once, before the client can see the change, and is not lost while the
-    /// session is alive, not even after a reconnect.
+declare_invariant! {
+    /// A watch fires once, before the client can see the change, and is not lost while the session
+    /// is alive, even after a reconnect.
     ///
-    /// Clients that cache data rely on this: if a watch is lost, they keep stale data forever. To
-    /// break it: drop the watches that a client sets again on its new server.
+    /// Clients that cache data rely on this: if a watch is lost, they keep stale data indefinitely.
+    /// Example bug: a server drops the watches that a client re-registers after it reconnects.
     ///
-    /// There are three conditions. A notification requires a watch, and a change of the kind that
-    /// it names. A reply that includes a change must arrive after the notification of that change.
-    /// Without any reply, the notification must arrive within twice the session timeout from a
-    /// well-connected server that has applied the change.
+    /// Three conditions are verified. First, a notification requires a watch and a change of the
+    /// notified type. Second, a reply that reflects a change must arrive after the notification for
+    /// that change. Third, even without a reply, a well-connected server that has applied the
+    /// change must deliver the notification within twice the session timeout.
     ///
-    /// ZooKeeper does not guarantee, and this check does not require, that a watch on a missing
+    /// ZooKeeper does not guarantee, and this invariant does not require, that a watch on a missing
     /// znode fires if the znode was created and deleted while the client was disconnected.
     Watches {
         name: "watch-fires-once",
-        rule: "A watch fires once, in time, and is not lost.",
+        rule: "A watch fires once, within a time limit, and is never lost.",
         subscription: Clients,
-        suspended_by: [Disturbed],
+        exempt_during: [Faulted],
     }
 }
 
@@ -46,8 +46,8 @@ pub struct Watches {
 struct SessionWatches {
     session: SessionId,
     pending: SortedMap<(WatchTable, Arc<str>), PendingWatch>,
-    /// Deletions that may cause two notifications, because both watches of the znode were set again
-    /// on a new server.
+    /// Deletions that may cause two notifications, because both of the znode's watches were
+    /// re-registered on a new server.
     may_fire_twice: Vec<Arc<str>>,
 }
 
@@ -62,16 +62,17 @@ enum WatchTable {
 
 struct PendingWatch {
     registered_at: Zxid,
-    /// Whether it was set on a znode that did not exist.
+    /// Whether the watch was set on a znode that did not exist.
     awaits_creation: bool,
-    /// Whether it was set again on another server and no reply has arrived since.
+    /// Whether the watch was re-registered on another server and no reply has arrived since.
     reregistered: bool,
-    /// The time since which its server has had a change without a notification.
+    /// When the client's server was first seen to have applied a change without sending the
+    /// notification.
     overdue_since: Option<Instant>,
 }
 
-impl Check for Watches {
-    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut CheckContext<'_>) {
+impl Invariant for Watches {
+    fn on_client_event(&mut self, event: ClientEvent<'_>, cx: &mut InvariantContext<'_>) {
         match event.kind {
             ClientCnxnEvent::Connected { session, .. } => {
                 self.clients.entry(event.node).or_default().connected(*session);
@@ -80,13 +81,14 @@ impl Check for Watches {
             ClientCnxnEvent::WatchFired { event_type, path } => {
                 cx.mark_evaluated();
                 let watches = self.clients.entry(event.node).or_default();
-                let server = cx.state.clients.get(&event.node).and_then(|it| it.server_node);
+                let server =
+                    cx.state.clients.get(&event.node).and_then(|client| client.server_node);
                 if let Some(server) = server.and_then(|server| cx.state.servers.get(&server))
                     && watches.is_unchanged(*event_type, path, cx.state.committed_state(server))
                 {
                     cx.fail(message!(
                         "watch-without-change",
-                        "{path}: notified without such a change ({event})",
+                        "notified about a change to {path} that did not happen ({event})",
                         event = event.kind
                     ));
                 }
@@ -94,7 +96,8 @@ impl Check for Watches {
                     let event = event.kind;
                     cx.fail(message!(
                         "watch-not-set",
-                        "{path}: notified without a watch, or twice for one ({event})"
+                        "notified about {path} without a watch, or twice for the same watch \
+                         ({event})"
                     ));
                 }
             }
@@ -102,13 +105,13 @@ impl Check for Watches {
         }
     }
 
-    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+    fn on_reply(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         let watches = self.clients.entry(reply.node).or_default();
         watches.check_notified(reply, cx);
         watches.add(reply);
     }
 
-    fn on_tick(&mut self, cx: &mut CheckContext<'_>) {
+    fn on_tick(&mut self, cx: &mut InvariantContext<'_>) {
         for (node, watches) in &mut self.clients {
             if !watches.pending.is_empty()
                 && let Some(client) = cx.state.clients.get(node)
@@ -167,8 +170,8 @@ impl SessionWatches {
         }
     }
 
-    /// The client must have received notifications for every change up to this reply.
-    fn check_notified(&mut self, reply: &ClientReply<'_>, cx: &mut CheckContext<'_>) {
+    /// Verifies that the client was notified of every change up to this reply.
+    fn check_notified(&mut self, reply: &ClientReply<'_>, cx: &mut InvariantContext<'_>) {
         if self.session != reply.session {
             return;
         }
@@ -178,7 +181,8 @@ impl SessionWatches {
                 let reply = reply.describe();
                 cx.fail(message!(
                     "read-before-watch",
-                    "not notified that {path} changed at {zxid} ({reply})"
+                    "a client sees the change to {path} at {zxid} before its watch has fired \
+                     ({reply})"
                 ));
             } else if watch.reregistered {
                 watch.registered_at = watch.registered_at.max(reply.zxid);
@@ -216,7 +220,7 @@ impl SessionWatches {
         &mut self,
         node: NodeId,
         client: &ObservedZkClient,
-        cx: &mut CheckContext<'_>,
+        cx: &mut InvariantContext<'_>,
     ) {
         let is_well_connected = |server: &NodeId| {
             cx.world.has_healthy_connection(node, *server)
