@@ -1,4 +1,4 @@
-//! A difference between what Kafka has promised and what a client has found.
+//! Findings: discrepancies between what Kafka guarantees and what a client observed.
 
 use std::ops::Range;
 use std::panic::Location;
@@ -11,17 +11,18 @@ use machine::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Guarantee {
     ReplicationFactor,
-    /// Topics exist or not, with their partitions, placement and configs.
+    /// Topics exist or not as requested, with the requested partitions, placement and configs.
     Topics,
     /// A reassignment ends with the requested replicas.
     Reassignment,
-    /// A log has the acknowledged records, and only records that were sent.
+    /// A log contains all acknowledged records, and only records that were sent.
     Records,
-    /// Compaction keeps the latest record of each key.
+    /// Compaction keeps the latest record for each key.
     LatestValues,
-    /// A key whose tombstone is gone has no value.
+    /// A deleted key has no value left once its tombstone is removed.
     DeletedKeys,
-    /// Consumers with `read_committed` see the transactions as their producers ended them.
+    /// `read_committed` consumers see each transaction as committed or aborted, matching what its
+    /// producer did.
     Transactions,
     ExactlyOnce,
     GroupOffsets,
@@ -32,7 +33,7 @@ pub enum Guarantee {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
     Topic(Arc<str>),
-    /// A topic, and the key of one of its configs.
+    /// A topic and one of its config keys.
     Config(Arc<str>, String),
     Partition(TopicPartition),
     Record(TopicPartition, Offset),
@@ -44,22 +45,23 @@ pub struct Finding {
     pub guarantee: Guarantee,
     pub subject: Subject,
     pub message: Message,
-    /// The statement that detected it, which distinguishes the ways to violate one guarantee.
+    /// The source location that detected the finding. It distinguishes different violations of the
+    /// same guarantee.
     pub detected_at: &'static Location<'static>,
-    /// Whether a broker that is behind could have answered so. Then it is a violation only if it
-    /// lasts in a healthy cluster.
+    /// Whether a stale response from a lagging broker could explain the finding. If so, it is a
+    /// violation only if it persists in a healthy cluster.
     pub may_be_outdated: bool,
-    /// Whether it is about a record of acks=1, which a change of the leader may lose.
+    /// Whether the finding concerns an acks=1 record, which can be lost in a leader change.
     pub is_about_acks_one: bool,
-    /// Whether it is about records that no client which the model knows has sent.
+    /// Whether the finding concerns records that were not sent by any client known to the model.
     pub is_about_unknown_records: bool,
-    /// The input and the outputs of a pipeline that it is about.
+    /// The affected input and output records of a consume-transform-produce client.
     pub records: Vec<(TopicPartition, Offset)>,
-    /// The numbers of the partitions that its topic lacks.
+    /// The numbers of the partitions that are missing from the topic.
     pub absent_partitions: Vec<i32>,
-    /// If something has happened before its time: by how much clocks would have to be wrong.
+    /// If something happened too early, the clock error that would be needed to explain it.
     pub early_by: Option<Duration>,
-    /// If two members have one partition: its topic, and from whose generation to whose.
+    /// If two members own the same partition, its topic and the range between their generations.
     pub contested: Option<(Arc<str>, Range<i32>)>,
 }
 
@@ -90,9 +92,10 @@ impl Finding {
     }
 }
 
-/// For how much longer something with this timestamp has to stay, if it must for `limit_ms`.
+/// The remaining time for which data with this timestamp must be retained, given a limit of
+/// `limit_ms`.
 pub(crate) fn time_left(timestamp_ms: i64, limit_ms: i64, now_ms: i64) -> Option<Duration> {
-    // Configs go up to `Long.MAX_VALUE`, which no duration can hold.
+    // Configs can be as large as `Long.MAX_VALUE`, which would overflow a duration.
     const CENTURY_MS: i64 = 100 * 365 * 24 * 3_600_000;
     u64::try_from(timestamp_ms + limit_ms.min(CENTURY_MS) - now_ms).ok().map(Duration::from_millis)
 }

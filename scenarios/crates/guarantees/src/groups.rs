@@ -1,5 +1,5 @@
-//! The offsets that consumer groups have committed ("Consumer Offset Tracking" in the
-//! documentation, KIP-229).
+//! Models committed consumer group offsets ("Consumer Offset Tracking" in the Kafka documentation,
+//! KIP-229).
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ pub struct Groups(SortedMap<Arc<str>, CommittedGroup>);
 
 #[derive(Debug, Default)]
 struct CommittedGroup {
-    /// A deletion writes `UNKNOWN`.
+    /// The committed offsets, keyed by partition. A deletion writes `UNKNOWN`.
     offsets: SortedMap<TopicPartition, Register<Offset>>,
     deletions: Vec<OperationId>,
     has_transactions: bool,
@@ -58,8 +58,9 @@ impl Groups {
         self.0.get(group)?.offsets.get(partition)
     }
 
-    /// Judges where a member is told to continue. It has joined its group at `joined_at` or later.
-    pub fn judge_fetch(
+    /// Verifies the committed offset that a member fetched. The member joined its group at or after
+    /// `joined_at`.
+    pub fn evaluate_fetch(
         &self,
         group: &Arc<str>,
         partition: &TopicPartition,
@@ -75,7 +76,7 @@ impl Groups {
         ))
     }
 
-    /// An offset that nobody has committed, or that was deleted since.
+    /// Detects an offset that was never committed, or has since been deleted.
     fn impossible_offset(
         &self,
         group: &Arc<str>,
@@ -87,13 +88,16 @@ impl Groups {
             return None;
         }
         let finding = |guarantee, what: Phrase| {
-            let message =
-                message!("wrong-group-offset", "group {group} is at {partition}:{offset}, {@what}");
+            let message = message!(
+                "wrong-group-offset",
+                "group {group} has the offset {partition}:{offset}, {@what}"
+            );
             Some(Finding::new(guarantee, Subject::Group(group.clone()), message))
         };
         let register = self.register(group, partition);
         let mut commits = register.into_iter().flat_map(Register::writes).rev();
-        let Some((last, _)) = commits.find(|(it, value)| **value == offset && read.may_see(*it))
+        let Some((last, _)) =
+            commits.find(|(commit, value)| **value == offset && read.may_see(*commit))
         else {
             return finding(
                 Guarantee::GroupOffsets,
@@ -101,8 +105,8 @@ impl Groups {
             );
         };
         let committed_at = read.operations.requested_at(last);
-        let is_later = |it: &OperationId| {
-            read.must_see(*it) && read.operations.requested_at(*it) > committed_at
+        let is_later = |operation: &OperationId| {
+            read.must_see(*operation) && read.operations.requested_at(*operation) > committed_at
         };
         if self.0[group].deletions.iter().any(is_later)
             && !register?.possible(read).contains(&&offset)
@@ -124,10 +128,14 @@ impl Groups {
         let mut findings = Vec::new();
         for group in self.0.keys().chain(contents.offsets.keys()).collect::<SortedSet<_>>() {
             let found = contents.offsets.get(group);
-            let committed = self.0.get(group).into_iter().flat_map(|it| it.offsets.keys());
+            let committed = self
+                .0
+                .get(group)
+                .into_iter()
+                .flat_map(|committed_group| committed_group.offsets.keys());
             let mut partitions = committed.chain(found.into_iter().flat_map(SortedMap::keys));
             findings.extend(partitions.find_map(|partition| {
-                let offset = found.and_then(|it| it.get(partition)).copied();
+                let offset = found.and_then(|offsets| offsets.get(partition)).copied();
                 let finding = match offset {
                     Some(offset) => self.wrong_offset(group, partition, offset, read),
                     None if contents.has_all_groups => {
@@ -157,13 +165,15 @@ impl Groups {
         }
         let message = message!(
             "stale-group-offset",
-            "group {group} is at {partition}:{offset}, but has committed {latest} since",
+            "group {group} still has the offset {partition}:{offset}, although it has since \
+             committed offset {latest}",
             latest = possible.last()?
         );
         Some(Finding::new(Guarantee::GroupOffsets, Subject::Group(group.clone()), message))
     }
 
-    /// Offsets go with their group or their topic, or when they have expired (KIP-211).
+    /// Detects a missing offset. Offsets may only be removed along with their group or topic, or
+    /// when they expire (KIP-211).
     fn missing_offset(
         &self,
         group: &Arc<str>,

@@ -1,5 +1,5 @@
-//! What compaction must leave of each key ("What guarantees does log compaction provide?" in the
-//! documentation, KIP-58).
+//! Verifies what log compaction must retain for each key ("What guarantees does log compaction
+//! provide?" in the Kafka documentation, KIP-58).
 
 use std::collections::BTreeMap;
 
@@ -12,20 +12,21 @@ use machine::Duration;
 use crate::finding::{Finding, Guarantee, Subject, time_left};
 use crate::topics::LogRules;
 
-/// A record as its producer knows it.
+/// A record from its producer's point of view.
 pub struct SentRecord<'a> {
     pub record: &'a KeyedRecord,
-    /// Where it was acknowledged.
+    /// The offset at which the record was acknowledged.
     pub offset: Option<Offset>,
-    /// Whether an attempt without an answer may have put it at another offset.
+    /// Whether an unacknowledged attempt may have appended the record at another offset.
     pub may_be_elsewhere: bool,
-    /// `false` in a transaction that its producer has not committed.
+    /// `false` if the record is in a transaction that its producer has not committed.
     pub may_be_committed: bool,
-    /// Whether it was committed before the read began.
+    /// Whether the record was committed before the read started.
     pub is_owed: bool,
 }
 
-/// The first finding of each kind. `sent` is by key, `wall_ms` the time of the read.
+/// Returns the first finding of each kind. `sent` is keyed by record key, and `wall_ms` is the time
+/// of the read.
 pub fn compare(
     partition: &TopicPartition,
     sent: &BTreeMap<&Bytes, Vec<SentRecord<'_>>>,
@@ -45,7 +46,8 @@ pub fn compare(
         let name = String::from_utf8_lossy(key);
         let key = KeyComparison { partition, name: &name, sent, found, fetched, rules, wall_ms };
         let mut owed = sent.iter().filter(|record| record.is_owed);
-        let all = [key.unknown_record(), owed.find_map(|it| key.missing(it)), key.resurrected()];
+        let all =
+            [key.unknown_record(), owed.find_map(|record| key.missing(record)), key.resurrected()];
         for finding in all.into_iter().flatten() {
             if !findings.iter().any(|known| known.guarantee == finding.guarantee) {
                 findings.push(finding);
@@ -59,7 +61,7 @@ struct KeyComparison<'a> {
     partition: &'a TopicPartition,
     name: &'a str,
     sent: &'a [SentRecord<'a>],
-    /// In the order of the log.
+    /// The fetched records with this key, in log order.
     found: &'a [(&'a KeyedRecord, Visibility)],
     fetched: &'a FetchedLog,
     rules: &'a LogRules,
@@ -83,7 +85,8 @@ impl KeyComparison<'_> {
         index.ok().map(|index| self.found[index].0)
     }
 
-    /// Compaction changes neither the offset nor the value of a record.
+    /// Detects a record that differs from what was sent. Compaction must not change a record's
+    /// offset or value.
     fn unknown_record(&self) -> Option<Finding> {
         let mut by_content: BTreeMap<_, Vec<&SentRecord<'_>>> = BTreeMap::new();
         for sent in self.sent {
@@ -96,17 +99,17 @@ impl KeyComparison<'_> {
         Some(self.finding(
             Guarantee::LatestValues,
             unknown.offset,
-            message!("value-changed", "is not what was written there"),
+            message!("value-changed", "differs from the record that was written at that offset"),
         ))
     }
 
-    /// For how much longer a record has to stay, if it must for `limit_ms`.
+    /// The remaining time for which a record must be retained, given a limit of `limit_ms`.
     fn time_left(&self, record: &KeyedRecord, limit_ms: i64) -> Option<Duration> {
         time_left(record.timestamp, limit_ms, self.wall_ms)
     }
 
     fn missing(&self, sent: &SentRecord<'_>) -> Option<Finding> {
-        let offset = sent.offset.expect("it was acknowledged");
+        let offset = sent.offset.expect("the record was acknowledged");
         if !(self.fetched.start..self.fetched.end).contains(&offset)
             || self.found_at(offset).is_some()
         {
@@ -117,7 +120,7 @@ impl KeyComparison<'_> {
             return Some(
                 finding(message!(
                     "compacted-early",
-                    "is removed {left} before min.compaction.lag.ms"
+                    "is removed {left} before min.compaction.lag.ms expires"
                 ))
                 .early_by(left),
             );
@@ -135,13 +138,14 @@ impl KeyComparison<'_> {
         Some(
             finding(message!(
                 "tombstone-removed-early",
-                "is a tombstone, and is removed {left} before delete.retention.ms"
+                "is a tombstone that is removed {left} before delete.retention.ms expires"
             ))
             .early_by(left),
         )
     }
 
-    /// Whether a later record of the key is there, or a later tombstone may have come and gone.
+    /// Whether the log has a later record with the same key, or a later tombstone may have been
+    /// written and since removed.
     fn is_replaced(&self, offset: Offset) -> bool {
         let mut later = self.found.iter().rev().take_while(|(found, _)| found.offset > offset);
         later.any(|(_, visibility)| *visibility != Visibility::Aborted)
@@ -150,18 +154,22 @@ impl KeyComparison<'_> {
                 let may_be_later = other.may_be_elsewhere || other.offset > Some(offset);
                 let may_have_expired = other.record.value.is_none()
                     && self.time_left(other.record, self.rules.delete_retention_ms).is_none();
-                // A later record that is owed is judged by itself.
+                // A later record that must be present is verified separately.
                 is_owed_later || other.may_be_committed && may_be_later && may_have_expired
             })
     }
 
-    /// A tombstone may only go after all earlier values of its key.
+    /// Detects a resurrected key. A tombstone may only be removed after all earlier values for its
+    /// key.
     fn resurrected(&self) -> Option<Finding> {
-        let (latest, _) = self.found.iter().rfind(|(_, it)| *it != Visibility::Aborted)?;
+        let (latest, _) =
+            self.found.iter().rfind(|(_, visibility)| *visibility != Visibility::Aborted)?;
         latest.value.as_ref()?;
-        let tombstones = self.sent.iter().filter(|it| it.is_owed && it.record.value.is_none());
+        let tombstones =
+            self.sent.iter().filter(|sent| sent.is_owed && sent.record.value.is_none());
         let mut offsets = tombstones.filter_map(|tombstone| tombstone.offset);
-        let tombstone = offsets.find(|it| (latest.offset..self.fetched.end).contains(it))?;
+        let tombstone =
+            offsets.find(|offset| (latest.offset..self.fetched.end).contains(offset))?;
         let what = message!(
             "value-outlives-tombstone",
             "is a tombstone that was removed, but the value at offset {offset} was not",

@@ -1,11 +1,10 @@
-//! What Kafka guarantees, seen from outside. [`KafkaModel`] is written from Kafka's documentation
-//! and the KIPs. It is fed with what clients and admin tools asked and were answered, and compares
-//! that with what a client has read back. It shares no code with the servers, and gets none of
-//! their events.
+//! Black-box checks of Kafka's guarantees. [`KafkaModel`] is based on Kafka's documentation and the
+//! KIPs. It observes the requests and responses of clients and admin tools, and compares them with
+//! what a client reads back. It shares no code with the servers and receives none of their events.
 //!
-//! A request without a successful answer may take effect at any later time, or never. So the model
-//! knows which values are possible, not which one is there. `docs/explanation/guarantees.md` lists
-//! the guarantees of the documentation, each with its check.
+//! A request without a successful response may take effect at any later time, or never. The model
+//! therefore tracks the set of possible values rather than the actual value.
+//! `docs/explanation/guarantees.md` lists each documented guarantee and how it is checked.
 
 mod finding;
 mod groups;
@@ -36,13 +35,13 @@ use pipelines::Pipelines;
 pub use settings::ServerProperties;
 use topics::Topics;
 
-/// A client, with all its processes.
+/// Identifies a client across all its process restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClientId(pub u32);
 
-/// An admin command that takes longer may have been sent twice by a broker that forwards it, and
-/// so may one whose tool has lost a connection. The first copy can still be executed after the tool
-/// has exited.
+/// An admin command that takes longer than this may have been sent twice by a forwarding broker.
+/// The same applies if the tool lost a connection. The first attempt can still be executed after
+/// the tool has exited.
 pub const SINGLE_ATTEMPT_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -56,15 +55,15 @@ pub struct KafkaModel {
     processes: SortedMap<ClientId, ClientProcess>,
 }
 
-/// What the running process of a client has under way.
+/// The in-flight operations of a client's running process.
 #[derive(Debug, Default)]
 struct ClientProcess {
-    /// The command of an admin tool, or the last OffsetCommit of a member.
+    /// An admin tool's command, or a group member's last OffsetCommit.
     request: Option<OperationId>,
     has_abandoned_request: bool,
     /// The current or next transaction of a transactional producer.
     transaction: Option<OperationId>,
-    /// A member asks for committed offsets after this time, if at all.
+    /// The earliest time at which a group member can have requested its committed offsets.
     offsets_asked_after: Instant,
 }
 
@@ -73,7 +72,7 @@ impl KafkaModel {
         Self { topics: Topics::new(properties), ..Self::default() }
     }
 
-    /// A process of a client starts. It will ask for the metadata of these topics.
+    /// Records that a client process started. The process will request metadata for `topics`.
     pub fn client_started<'a>(&mut self, client: ClientId, topics: impl Iterator<Item = &'a str>) {
         self.processes.remove(&client);
         self.members.process_ended(client);
@@ -83,7 +82,7 @@ impl KafkaModel {
         }
     }
 
-    /// Notes an event of a client. Returns the guarantees that it contradicts.
+    /// Records a client event. Returns the guarantee violations that it reveals.
     #[inline]
     pub fn observe(
         &mut self,
@@ -94,7 +93,8 @@ impl KafkaModel {
         use KafkaClientEvent::*;
         match event {
             Produced { partition, batch, bytes, .. } => {
-                let transaction = self.processes.get(&client).and_then(|it| it.transaction);
+                let transaction =
+                    self.processes.get(&client).and_then(|process| process.transaction);
                 self.logs.produced(partition, client, *batch, bytes, transaction);
             }
             Acknowledged { partition, batch, base, records, acks, .. } => {
@@ -152,7 +152,7 @@ impl KafkaModel {
             JoinGroupSent { .. } | PartitionsAssigned { .. } => process.offsets_asked_after = now,
             OffsetFetched { group, partition, offset } => {
                 pipelines.offset_fetched(client, group, partition, *offset);
-                return groups.judge_fetch(
+                return groups.evaluate_fetch(
                     group,
                     partition,
                     *offset,
@@ -167,8 +167,8 @@ impl KafkaModel {
                 let operation = *process.request.insert(operations.request(now));
                 topics.command_sent(command, operation);
                 if let Command::DeleteGroup { group } = &**command {
-                    // The marker of a transaction that has ended may bring offsets back, so the
-                    // success of this command promises nothing.
+                    // The marker of a completed transaction may restore offsets, so a successful
+                    // deletion guarantees nothing.
                     let has_transactions = groups.has_transactions(group);
                     let deletion =
                         if has_transactions { operations.request(now) } else { operation };
@@ -195,18 +195,18 @@ impl KafkaModel {
         findings
     }
 
-    /// Judges the replicas of a partition at any moment, for example when they are assigned.
-    pub fn judge_replicas(
+    /// Verifies a partition's replicas at any point in time, for example when they are assigned.
+    pub fn evaluate_replicas(
         &self,
         topic: &Arc<str>,
         number: i32,
         replicas: &[BrokerId],
     ) -> Option<Finding> {
         let partition = TopicPartition::new(topic.clone(), number);
-        self.topics.judge_replication_factor(&partition, replicas, &self.operations)
+        self.topics.evaluate_replication_factor(&partition, replicas, &self.operations)
     }
 
-    /// Compares what a client has read, beginning at `started_at`, with all that is known.
+    /// Compares the model with the cluster contents from a read that started at `started_at`.
     fn compare(&self, contents: &ClusterContents, started_at: Instant) -> Vec<Finding> {
         let Self { operations, topics, logs, groups, pipelines, .. } = self;
         let read = operations.read_at(started_at);

@@ -1,5 +1,5 @@
-//! The records that producers have sent, and what a log must therefore have ("Guarantees" and
-//! "Message Delivery Semantics" in the documentation, KIP-98).
+//! Tracks the records that producers sent, and verifies that the logs contain them ("Guarantees"
+//! and "Message Delivery Semantics" in the Kafka documentation, KIP-98).
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::topics::LogRules;
 
 #[derive(Debug, Default)]
 pub struct Logs {
-    /// In the order in which they were first sent.
+    /// The batches for each partition, in the order in which they were first sent.
     batches: SortedMap<TopicPartition, Vec<SentBatch>>,
 }
 
@@ -28,18 +28,18 @@ struct SentBatch {
     number: u64,
     crc: u32,
     bytes: usize,
-    /// Each attempt may have appended a copy.
+    /// The number of send attempts. Each may have appended a duplicate.
     attempts: u32,
-    /// That of its youngest record, in ms since 1970.
+    /// The timestamp of the batch's newest record, in ms since the Unix epoch.
     timestamp: i64,
     transaction: Option<OperationId>,
-    /// With offsets from 0.
+    /// The records that have keys, with offsets relative to the start of the batch.
     keyed_records: Box<[KeyedRecord]>,
-    /// `UNKNOWN` until it is acknowledged.
+    /// The base offset, or `UNKNOWN` until the batch is acknowledged.
     base: Offset,
-    /// When it was acknowledged with acks=all, if it was.
+    /// When the batch was acknowledged with acks=all, if at all.
     committed_at: Instant,
-    /// The same with acks=1.
+    /// When the batch was acknowledged with acks=1, if at all.
     appended_at: Instant,
 }
 
@@ -79,7 +79,9 @@ impl Logs {
         number: u64,
     ) -> &mut SentBatch {
         let mut batches = self.batches.get_mut(partition).into_iter().flatten();
-        batches.rfind(|it| it.client == client && it.number == number).expect("it was produced")
+        batches
+            .rfind(|batch| batch.client == client && batch.number == number)
+            .expect("the batch was produced")
     }
 
     pub fn retried(&mut self, partition: &TopicPartition, client: ClientId, number: u64) {
@@ -115,7 +117,8 @@ impl Logs {
         let sent = self.batches.get(partition).map_or(&[][..], Vec::as_slice);
         let log = LogComparison { partition, sent, fetched, rules, wall_ms, read };
         let mut findings = Vec::from_iter(log.wrong_offsets().or_else(|| log.unexpected_batch()));
-        // After a deletion nobody can tell to which topic an acknowledged offset belongs.
+        // After a deletion, it is unknown which incarnation of the topic an acknowledged offset
+        // belongs to.
         if rules.may_be_deleted {
             return findings;
         }
@@ -158,11 +161,12 @@ impl LogComparison<'_> {
         batches.binary_search_by_key(&base, |batch| batch.base).ok().map(|index| &batches[index])
     }
 
-    /// What is wrong with the batches that the log owes its producers.
+    /// Verifies the batches that the log is required to contain.
     fn missing_records(&self, is_owed: &dyn Fn(&SentBatch) -> bool) -> Vec<Finding> {
         let mut owed = self.sent.iter().filter(|batch| is_owed(batch));
         let may_be_too_large = self.may_exceed_retention_bytes();
-        let mut kept = owed.clone().filter(|it| it.base >= self.fetched.start || !may_be_too_large);
+        let mut kept =
+            owed.clone().filter(|batch| batch.base >= self.fetched.start || !may_be_too_large);
         let mut findings = Vec::from_iter(kept.find_map(|batch| self.missing_batch(batch)));
         findings.extend(owed.find_map(|batch| self.wrong_visibility(batch)));
         if self.rules.is_compacted {
@@ -179,7 +183,7 @@ impl LogComparison<'_> {
         findings
     }
 
-    /// Offsets increase, and only compaction leaves gaps.
+    /// Verifies that offsets increase, and that only compaction leaves gaps.
     fn wrong_offsets(&self) -> Option<Finding> {
         let mut next = self.fetched.start;
         let gap = |at| {
@@ -205,15 +209,18 @@ impl LogComparison<'_> {
         (next < self.fetched.end && !self.rules.is_compacted).then(|| gap(next))
     }
 
-    /// Every batch was sent to this partition, at least as often as it is there.
+    /// Verifies that every fetched batch was sent to this partition at least as many times as it
+    /// appears in the log.
     fn unexpected_batch(&self) -> Option<Finding> {
         let mut by_crc: Vec<&SentBatch> = self.sent.iter().collect();
         by_crc.sort_unstable_by_key(|batch| batch.crc);
         let mut copies = vec![0; by_crc.len()];
-        for batch in self.fetched.batches.iter().filter(|it| it.visibility != Visibility::Marker) {
+        for batch in
+            self.fetched.batches.iter().filter(|batch| batch.visibility != Visibility::Marker)
+        {
             let finding = |what| Some(self.finding(Guarantee::Records, batch.base, what));
             if !batch.is_valid {
-                return finding(phrase!("record-corrupt", "has a wrong checksum"));
+                return finding(phrase!("record-corrupt", "has an invalid checksum"));
             }
             if self.rules.is_compacted && i64::from(batch.records) <= batch.last.0 - batch.base.0 {
                 continue;
@@ -232,7 +239,7 @@ impl LogComparison<'_> {
             if copies[first] > attempts {
                 return finding(phrase!(
                     "record-extra-copy",
-                    "has one more copy of a batch than its producer has sent"
+                    "has one more copy of a batch than its producer sent"
                 ));
             }
             if attempts == 1
@@ -248,8 +255,9 @@ impl LogComparison<'_> {
         None
     }
 
-    /// Whether the log may once have had `retention.bytes` after its present start. It may have had
-    /// every copy of a batch that the reader has not seen, and was perhaps compacted since.
+    /// Whether the log may at some point have held `retention.bytes` of data after its current
+    /// start offset. Every send attempt that the read-back did not return may have been in the log,
+    /// and compaction may have shrunk the log since.
     fn may_exceed_retention_bytes(&self) -> bool {
         let Some(limit) = self.rules.retention_bytes else { return false };
         let unseen = self.sent.iter().map(|batch| {
@@ -262,15 +270,18 @@ impl LogComparison<'_> {
         self.rules.is_compacted || bytes as i64 >= limit
     }
 
-    /// The marker of a transaction stays as long as any of its records (KIP-98). Otherwise a new
-    /// replica takes them for a part of the producer's next transaction.
+    /// Verifies that a transaction marker is retained as long as any of the transaction's records
+    /// (KIP-98). Otherwise a new replica would treat them as part of the producer's next
+    /// transaction.
     fn missing_marker(&self) -> Option<Finding> {
-        let markers = self.fetched.batches.iter().filter(|it| it.visibility == Visibility::Marker);
-        let markers: Vec<_> = markers.filter(|it| it.records > 0).map(|it| it.base).collect();
-        // By client: the last transaction that was committed, and where it has records.
+        let markers =
+            self.fetched.batches.iter().filter(|batch| batch.visibility == Visibility::Marker);
+        let markers: Vec<_> =
+            markers.filter(|marker| marker.records > 0).map(|marker| marker.base).collect();
+        // Each client's last committed transaction and an offset at which it has records.
         let mut committed: SortedMap<ClientId, (OperationId, Offset)> = SortedMap::new();
         for batch in
-            self.sent.iter().filter(|it| (Offset::ZERO..self.fetched.end).contains(&it.base))
+            self.sent.iter().filter(|batch| (Offset::ZERO..self.fetched.end).contains(&batch.base))
         {
             let Some(transaction) = batch.transaction else { continue };
             if let Some(&(earlier, base)) = committed.get(&batch.client)
@@ -281,7 +292,7 @@ impl LogComparison<'_> {
                 if base < batch.base && next_marker.is_none_or(|marker| *marker > batch.base) {
                     let what = phrase!(
                         "marker-removed-early",
-                        "is still there, but the marker of its transaction is not"
+                        "is still in the log, but its transaction marker was removed"
                     );
                     return Some(self.finding(Guarantee::LatestValues, base, what));
                 }
@@ -326,12 +337,13 @@ impl LogComparison<'_> {
         }
         match self.fetched_at(batch.base) {
             Some(found) if found.crc == batch.crc => None,
-            // Their keys tell which records may be gone.
+            // In a compacted log, the per-key check decides which records may be missing.
             _ if self.rules.is_compacted => None,
-            Some(_) => {
-                Some(finding(message!("other-records-there", "different records are there")))
-            }
-            None => Some(finding(message!("no-batch-there", "no batch starts there"))),
+            Some(_) => Some(finding(message!(
+                "other-records-there",
+                "the log has different records at that offset"
+            ))),
+            None => Some(finding(message!("no-batch-there", "no batch starts at that offset"))),
         }
     }
 
@@ -341,13 +353,13 @@ impl LogComparison<'_> {
             (Some(transaction), Visibility::Committed) if !self.read.may_see(transaction) => {
                 phrase!(
                     "record-committed-unasked",
-                    "is committed, but its producer has not requested a commit"
+                    "is committed, but its producer did not request a commit"
                 )
             }
             (Some(transaction), Visibility::Aborted) if self.read.has_succeeded(transaction) => {
                 phrase!(
                     "record-aborted-after-commit",
-                    "is aborted, but the commit of its producer succeeded"
+                    "is aborted, but its producer's commit succeeded"
                 )
             }
             _ => return None,
@@ -363,13 +375,13 @@ impl LogComparison<'_> {
         for batch in self.sent {
             let is_acknowledged = batch.base != Offset::UNKNOWN;
             let is_owed =
-                is_owed(batch) && batch.transaction.is_none_or(|it| self.read.must_see(it));
+                is_owed(batch) && batch.transaction.is_none_or(|id| self.read.must_see(id));
             for record in &batch.keyed_records {
                 by_key.entry(&record.key).or_default().push(SentRecord {
                     record,
                     offset: is_acknowledged.then_some(Offset(batch.base.0 + record.offset.0)),
                     may_be_elsewhere: !is_acknowledged || batch.attempts > 1,
-                    may_be_committed: batch.transaction.is_none_or(|it| self.read.may_see(it)),
+                    may_be_committed: batch.transaction.is_none_or(|id| self.read.may_see(id)),
                     is_owed,
                 });
             }

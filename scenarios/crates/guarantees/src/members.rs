@@ -1,5 +1,6 @@
-//! The members of groups. An accepted heartbeat promises one its place for a session (KIP-345), and
-//! with it the partitions that it has not given up (KIP-429, KIP-848).
+//! Models consumer group membership. An accepted heartbeat guarantees membership for one session
+//! timeout (KIP-345), along with ownership of the partitions that the member has not revoked
+//! (KIP-429, KIP-848).
 
 use std::sync::Arc;
 
@@ -17,10 +18,10 @@ pub struct Members(SortedMap<ClientId, Member>);
 
 #[derive(Debug, Default)]
 struct Member {
-    /// Until when its heartbeats keep it in its group.
+    /// The time until which the member's heartbeats keep it in the group.
     session_end: Instant,
     assignment: Option<Assignment>,
-    /// What it would mean if its last commit were acknowledged.
+    /// The finding to report if the member's last commit is acknowledged.
     foreign_commit: Option<Finding>,
 }
 
@@ -36,7 +37,7 @@ impl Members {
         self.0.remove(&client);
     }
 
-    /// Returns the guarantees that an event contradicts.
+    /// Records a client event. Returns the guarantee violations that it reveals.
     pub fn observe(
         &mut self,
         now: Instant,
@@ -55,7 +56,7 @@ impl Members {
                 self.end_session(client);
             }
             GroupRequestRejected { code: ErrorCode::FENCED_MEMBER_EPOCH, .. } => {
-                // It has missed two answers in a row.
+                // The member missed two responses in a row.
                 self.end_session(client);
             }
             GroupRequestRejected {
@@ -68,15 +69,15 @@ impl Members {
                     let left = end.duration_since(now);
                     let message = message!(
                         "member-evicted-early",
-                        "a member of group {group} gets {code}, {left} before the end of its \
-                             session"
+                        "a member of group {group} gets {code}, although its session does not \
+                         expire for another {left}"
                     );
                     return vec![finding(group, message).early_by(left)];
                 }
             }
             PartitionsRevoked { partitions, .. } => {
                 if let Some(assignment) = &mut self.member(client).assignment {
-                    assignment.partitions.retain(|it| !partitions.contains(it));
+                    assignment.partitions.retain(|owned| !partitions.contains(owned));
                 }
             }
             PartitionsAssigned { group, generation, partitions } => {
@@ -85,7 +86,8 @@ impl Members {
                     generation: *generation,
                     partitions: partitions.to_vec(),
                 };
-                // One of an earlier generation has been on its way for long.
+                // Only owners from earlier generations count. If the other owner's generation is
+                // later, this assignment was merely delayed.
                 let is_earlier = |other: i32| other < *generation;
                 let found = self.owned_by_other(
                     client,
@@ -98,7 +100,8 @@ impl Members {
                 return Vec::from_iter(found);
             }
             CommitSent(commit) if !commit.is_transactional => {
-                let partitions = commit.offsets.iter().map(|(it, _)| it.clone()).collect();
+                let partitions =
+                    commit.offsets.iter().map(|(partition, _)| partition.clone()).collect();
                 let claimed = Assignment {
                     group: commit.group.clone(),
                     generation: commit.generation,
@@ -123,14 +126,15 @@ impl Members {
         self.0.entry(client).or_default()
     }
 
-    /// Returns until when the session was promised.
+    /// Ends the member's session and returns the time until which its membership was guaranteed.
     fn end_session(&mut self, client: ClientId) -> Instant {
         let member = self.member(client);
         member.assignment = None;
         std::mem::take(&mut member.session_end)
     }
 
-    /// Whether another member, in a generation that `counts`, is promised one of these partitions.
+    /// Reports a finding if another member, in a generation for which `counts` returns `true`,
+    /// still owns one of the claimed partitions.
     fn owned_by_other(
         &self,
         client: ClientId,
@@ -139,13 +143,14 @@ impl Members {
         verb: Phrase,
         now: Instant,
     ) -> Option<Finding> {
-        let mut others = self.0.iter().filter(|(id, it)| **id != client && it.session_end > now);
+        let mut others =
+            self.0.iter().filter(|(id, member)| **id != client && member.session_end > now);
         others.find_map(|(_, other)| {
             let Assignment { group, generation, partitions } = other.assignment.as_ref()?;
             if *group != claimed.group || !counts(*generation) {
                 return None;
             }
-            let partition = partitions.iter().find(|it| claimed.partitions.contains(it))?;
+            let partition = partitions.iter().find(|owned| claimed.partitions.contains(owned))?;
             let message = message!(
                 "partition-owned-twice",
                 "a member of group {group} {@verb} {partition}, which another member has not \

@@ -1,20 +1,20 @@
-//! Requests that change something, with the times between which they may have taken effect, and
-//! the values that a read can therefore return. These are the rules of a regular register.
+//! Write operations, the intervals in which they may have taken effect, and the values that a read
+//! can therefore return. These are the semantics of a regular register.
 
 use machine::Instant;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OperationId(u32);
 
-/// An admin command, a commit of offsets, or a transaction.
+/// An admin command, an offset commit or a transaction.
 #[derive(Debug)]
 struct Operation {
     requested_at: Instant,
-    /// `false` for a transaction whose producer does not ask for a commit.
+    /// `false` for a transaction whose producer has not requested a commit.
     is_requested: bool,
-    /// When the client was told of its success.
+    /// When the client received a successful response.
     succeeded_at: Instant,
-    /// After this time it cannot take effect any more.
+    /// The time after which the operation can no longer take effect.
     over_at: Instant,
 }
 
@@ -28,7 +28,7 @@ impl Operations {
         id
     }
 
-    /// Begins an operation that has no effect until it is requested.
+    /// Starts an operation that has no effect until it is requested.
     pub fn prepare(&mut self, now: Instant) -> OperationId {
         self.0.push(Operation {
             requested_at: now,
@@ -49,7 +49,7 @@ impl Operations {
         operation.over_at = now;
     }
 
-    /// A copy of the request may still be on its way.
+    /// Records that a duplicate of the request may still be in flight.
     pub fn may_repeat(&mut self, id: OperationId) {
         self.get_mut(id).over_at = Instant::NEVER;
     }
@@ -58,14 +58,16 @@ impl Operations {
         self.get(id).requested_at
     }
 
-    /// Whether two different operations may have been executed at the same time.
-    pub fn overlap(&self, one: OperationId, other: OperationId) -> bool {
-        let first = self.get(one);
-        let second = self.get(other);
-        one != other && first.requested_at <= second.over_at && second.requested_at <= first.over_at
+    /// Whether two distinct operations may have run concurrently.
+    pub fn overlap(&self, first_id: OperationId, second_id: OperationId) -> bool {
+        let first = self.get(first_id);
+        let second = self.get(second_id);
+        first_id != second_id
+            && first.requested_at <= second.over_at
+            && second.requested_at <= first.over_at
     }
 
-    /// A read that has begun at this time, and ends now.
+    /// Describes a read that started at `started_at` and ends now.
     pub fn read_at(&self, started_at: Instant) -> Read<'_> {
         Read { operations: self, started_at }
     }
@@ -99,7 +101,7 @@ impl Read<'_> {
     }
 }
 
-/// All values that were requested for one thing, in order.
+/// All values that were written to one piece of state, in request order.
 #[derive(Debug)]
 pub struct Register<T>(Vec<(OperationId, T)>);
 
@@ -126,18 +128,22 @@ impl<T> Register<T> {
         self.0.is_empty()
     }
 
-    /// Whether no write has certainly happened, so that a read may find the initial state.
+    /// Whether no write is certain to have happened, so that a read may return the initial state.
     pub fn may_be_unwritten(&self, read: Read<'_>) -> bool {
         !self.writes().any(|(operation, _)| read.must_see(operation))
     }
 
-    /// The written values that a read may return: all that were not certainly overwritten.
+    /// The written values that a read may return, which excludes those that were definitely
+    /// overwritten.
     pub fn possible(&self, read: Read<'_>) -> Vec<&T> {
         let certain = self.writes().filter(|(operation, _)| read.must_see(*operation));
         let latest = certain.map(|(operation, _)| read.operations.requested_at(operation)).max();
         let is_possible = |operation| {
             read.may_see(operation) && Some(read.operations.get(operation).over_at) >= latest
         };
-        self.writes().filter(|(operation, _)| is_possible(*operation)).map(|(_, it)| it).collect()
+        self.writes()
+            .filter(|(operation, _)| is_possible(*operation))
+            .map(|(_, value)| value)
+            .collect()
     }
 }

@@ -1,5 +1,6 @@
-//! Exactly-once processing (KIP-98, KIP-447): an application that commits the offsets of its input
-//! in the transaction of its output has exactly one output for each input before these offsets.
+//! Verifies exactly-once processing (KIP-98, KIP-447). An application that commits its input
+//! offsets in the same transaction as its output must have exactly one output for each input below
+//! the committed offsets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,24 +21,26 @@ use crate::topics::Topics;
 pub struct Pipelines {
     group_of_client: SortedMap<ClientId, Arc<str>>,
     inputs: SortedMap<(Arc<str>, TopicPartition), ProcessedPartition>,
-    /// The input of each output that is not acknowledged, by the number of its `send`.
+    /// The input record for each unacknowledged output, keyed by client, partition and `send`
+    /// number.
     unacknowledged:
         BTreeMap<(ClientId, TopicPartition, u64), (TopicPartition, Offset, OperationId)>,
-    /// The groups whose transactions do not name their generation. Before Kafka 2.5, a member that
-    /// has lost a partition can still commit for it.
+    /// The groups whose transactional offset commits carry no generation. Before Kafka 2.5, a
+    /// member that has lost a partition can still commit offsets for it.
     unfenced_groups: SortedSet<Arc<str>>,
 }
 
-/// One partition of the input of a group.
+/// One input partition of a consumer group.
 #[derive(Debug, Default)]
 struct ProcessedPartition {
-    /// The acknowledged outputs of each record that was processed.
+    /// The acknowledged outputs for each processed record.
     outputs: BTreeMap<Offset, Vec<OutputRecord>>,
-    /// Whether the last member found no committed offset, and is going to choose one.
+    /// Whether the last member found no committed offset and is about to reset its position.
     awaits_position: bool,
-    /// The furthest offset that a member has chosen by itself. It may have skipped what is before.
+    /// The highest offset to which a member has reset its position. Earlier records may have been
+    /// skipped.
     chosen_position: Offset,
-    /// Whether a position was out of range. Records may be processed again after that.
+    /// Whether a position was ever out of range, after which records may be processed again.
     was_reset: bool,
 }
 
@@ -92,7 +95,11 @@ impl Pipelines {
         number: u64,
         transaction: OperationId,
     ) {
-        self.input(client, source).expect("it was assigned").outputs.entry(offset).or_default();
+        self.input(client, source)
+            .expect("the partition was assigned")
+            .outputs
+            .entry(offset)
+            .or_default();
         self.unacknowledged
             .insert((client, to.clone(), number), (source.clone(), offset, transaction));
     }
@@ -103,7 +110,8 @@ impl Pipelines {
         }
     }
 
-    /// A batch has the number of its first `send`, and one record for each.
+    /// Records an acknowledged batch. A batch is numbered after its first `send` and has one record
+    /// per `send`.
     #[inline]
     pub fn acknowledged(
         &mut self,
@@ -121,12 +129,12 @@ impl Pipelines {
         let inputs: Vec<_> = inputs.map(|(_, input)| input).collect();
         for (offset, (source, at, transaction)) in (base.0..).map(Offset).zip(inputs) {
             let output = OutputRecord { partition: partition.clone(), offset, transaction };
-            let input = self.input(client, &source).expect("it was assigned");
+            let input = self.input(client, &source).expect("the partition was assigned");
             input.outputs.entry(at).or_default().push(output);
         }
     }
 
-    /// A new process numbers its sends from the beginning.
+    /// A new process restarts its `send` numbering.
     pub fn client_started(&mut self, client: ClientId) {
         self.unacknowledged.retain(|(of, ..), _| *of != client);
     }
@@ -155,13 +163,13 @@ impl Pipelines {
             let committed = contents.offsets.get(group).and_then(|offsets| offsets.get(partition));
             let done = input.chosen_position..committed.copied().unwrap_or_default();
             findings.extend(input.outputs.iter().find_map(|(offset, outputs)| {
-                let mut visible = outputs.iter().filter(|it| it.is_visible(contents, read));
+                let mut visible = outputs.iter().filter(|output| output.is_visible(contents, read));
                 let what = match (visible.next(), visible.next()) {
                     (Some(one), Some(other)) if !may_repeat => {
                         message!("two-outputs", "has two outputs: {one} and {other}")
                     }
                     _ if done.contains(offset)
-                        && outputs.iter().all(|it| it.is_aborted(contents, read)) =>
+                        && outputs.iter().all(|output| output.is_aborted(contents, read)) =>
                     {
                         message!(
                             "no-output-record",
@@ -177,7 +185,8 @@ impl Pipelines {
                 );
                 let finding =
                     Finding::new(Guarantee::ExactlyOnce, Subject::Group(group.clone()), message);
-                let outputs = outputs.iter().map(|it| (it.partition.clone(), it.offset));
+                let outputs =
+                    outputs.iter().map(|output| (output.partition.clone(), output.offset));
                 let records = outputs.chain([(partition.clone(), *offset)]).collect();
                 Some(Finding { records, ..finding })
             }));
@@ -187,7 +196,7 @@ impl Pipelines {
 }
 
 impl OutputRecord {
-    /// `None` if that part of its log was not read.
+    /// The output's visibility, or `None` if that part of the log was not read.
     fn visibility(&self, contents: &ClusterContents) -> Option<Visibility> {
         let batches = &contents.logs.get(&self.partition)?.batches;
         let batch = batches.get(batches.partition_point(|batch| batch.last < self.offset))?;

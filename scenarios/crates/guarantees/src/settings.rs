@@ -1,5 +1,5 @@
-//! The settings of the servers as their operator wrote them, with the defaults of Kafka's
-//! documentation ("Broker Configs").
+//! Server configs as the operator wrote them, with defaults from the Kafka documentation ("Broker
+//! Configs").
 
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::SortedMap;
@@ -21,10 +21,11 @@ impl ServerProperties {
     }
 
     pub(crate) fn creates_topics(&self) -> bool {
-        self.values("auto.create.topics.enable", "true").any(|it| it.eq_ignore_ascii_case("true"))
+        self.values("auto.create.topics.enable", "true")
+            .any(|value| value.eq_ignore_ascii_case("true"))
     }
 
-    /// The numbers of partitions with which brokers create this topic by themselves.
+    /// The possible partition counts with which brokers auto-create this topic.
     pub(crate) fn default_partitions(&self, topic: &str) -> impl Iterator<Item = usize> {
         match topic {
             CONSUMER_OFFSETS => self.numbers("offsets.topic.num.partitions", "50"),
@@ -46,7 +47,7 @@ impl ServerProperties {
         minutes as i64 * MINUTE_MS
     }
 
-    /// The values of a config for a topic that does not have its own.
+    /// The possible values of a config for a topic that does not override it.
     pub(crate) fn topic_defaults(&self, key: &str) -> Vec<String> {
         let (property, default) = match key {
             "retention.ms" => return self.0.iter().map(retention_ms).collect(),

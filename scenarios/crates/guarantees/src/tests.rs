@@ -1,4 +1,4 @@
-//! Each clause of the model, with an answer that Kafka may give and one that it may not.
+//! Tests each rule of the model with one valid and one invalid result.
 
 use std::sync::Arc;
 
@@ -19,8 +19,9 @@ const TOOL: ClientId = ClientId(0);
 const CLIENT: ClientId = ClientId(1);
 const HOUR_MS: i64 = 3_600_000;
 
-/// A model, and what a cluster with one topic `t` and one group `g` would answer to a read-back.
-struct Story {
+/// A model, and the contents that a read-back would return from a cluster with one topic `t` and
+/// one group `g`.
+struct Fixture {
     model: KafkaModel,
     now: Instant,
     contents: ClusterContents,
@@ -35,24 +36,24 @@ fn strings(pairs: &[(&str, &str)]) -> SortedMap<String, String> {
     pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
 }
 
-impl Story {
-    /// The topic has one partition on three brokers, and these configs.
+impl Fixture {
+    /// Creates the topic with one partition on three brokers and the given configs.
     fn new(config: &[(&str, &str)]) -> Self {
         let model = KafkaModel::new(ServerProperties(vec![SortedMap::new()]));
         let contents = ClusterContents { has_all_groups: true, ..ClusterContents::default() };
-        let mut story = Self { model, now: Instant::ZERO, contents, batches_sent: 0 };
-        story.succeed(Command::CreateTopic {
+        let mut fixture = Self { model, now: Instant::ZERO, contents, batches_sent: 0 };
+        fixture.succeed(Command::CreateTopic {
             topic: "t".into(),
             partitions: 1,
             replication_factor: 3,
             assignment: SortedMap::new(),
             config: strings(config),
         });
-        story.describe(&[&[1, 2, 3]]);
-        story.contents.configs.insert("t".into(), strings(config));
+        fixture.describe(&[&[1, 2, 3]]);
+        fixture.contents.configs.insert("t".into(), strings(config));
         let log = FetchedLog { start: Offset::ZERO, end: Offset::ZERO, batches: Vec::new() };
-        story.contents.logs.insert(partition(), log);
-        story
+        fixture.contents.logs.insert(partition(), log);
+        fixture
     }
 
     fn observe(&mut self, client: ClientId, event: &KafkaClientEvent) -> String {
@@ -77,7 +78,7 @@ impl Story {
         self.observe(TOOL, &KafkaClientEvent::AdminCommandFinished { id: "step".into(), result });
     }
 
-    /// The findings of a read-back.
+    /// Performs a read-back and returns the findings.
     fn read_back(&mut self) -> String {
         self.request(Command::ReadBack);
         self.observe(TOOL, &KafkaClientEvent::ReadBack(Arc::new(self.contents.clone())))
@@ -104,7 +105,7 @@ impl Story {
     }
 
     fn log(&mut self) -> &mut FetchedLog {
-        self.contents.logs.get_mut(&partition()).expect("it was created")
+        self.contents.logs.get_mut(&partition()).expect("the topic was created")
     }
 
     /// Sends one record with timestamp 0. It is appended, but not acknowledged.
@@ -112,7 +113,7 @@ impl Story {
         let key = key.map(Bytes::from);
         let value = value.map(Bytes::from);
         let bytes = build_batch(&[Record { timestamp: 0, key, value }]);
-        let header = RecordBatchHeader::read(&bytes).expect("it is valid");
+        let header = RecordBatchHeader::read(&bytes).expect("the batch is valid");
         let base = self.log().end;
         let crc = header.crc;
         let mut keyed_records = KeyedRecord::all_of(&header, &bytes);
@@ -217,7 +218,8 @@ impl Story {
         self.send_commit(input + 1, true);
         self.end_transaction(result);
         if result == TransactionResult::Abort {
-            self.log().batches.last_mut().expect("it was written").visibility = Visibility::Aborted;
+            self.log().batches.last_mut().expect("the batch was written").visibility =
+                Visibility::Aborted;
         }
     }
 }
@@ -233,57 +235,57 @@ fn reassignment(target: Option<Vec<i32>>) -> Command {
 
 #[test]
 fn a_created_partition_has_its_replication_factor() {
-    let mut story = Story::new(&[]);
-    story.assert_accepted();
+    let mut fixture = Fixture::new(&[]);
+    fixture.assert_accepted();
     for wrong in [&[1, 2][..], &[1, 2, 2], &[1, 2, 3, 4]] {
-        story.describe(&[wrong]);
-        story.assert_finds("t-0 has a replication factor of");
+        fixture.describe(&[wrong]);
+        fixture.assert_finds("t-0 has a replication factor of");
     }
 }
 
 #[test]
 fn an_added_partition_has_as_many_replicas_as_the_first() {
-    let mut story = Story::new(&[]);
-    story.succeed(Command::AddPartitions { topic: "t".into(), partitions: 2 });
-    story.assert_finds("t has 1 partitions instead of 2");
-    story.describe(&[&[1, 2, 3], &[2]]);
-    story.assert_finds("t-1 has a replication factor of 1 instead of 3");
-    story.describe(&[&[1, 2, 3], &[2, 3, 1]]);
-    story.assert_accepted();
+    let mut fixture = Fixture::new(&[]);
+    fixture.succeed(Command::AddPartitions { topic: "t".into(), partitions: 2 });
+    fixture.assert_finds("t has 1 partitions instead of 2");
+    fixture.describe(&[&[1, 2, 3], &[2]]);
+    fixture.assert_finds("t-1 has a replication factor of 1 instead of 3");
+    fixture.describe(&[&[1, 2, 3], &[2, 3, 1]]);
+    fixture.assert_accepted();
 }
 
 #[test]
-fn a_request_without_an_answer_may_have_taken_effect_or_not() {
-    let mut story = Story::new(&[]);
-    story.request(Command::AddPartitions { topic: "t".into(), partitions: 2 });
-    story.assert_accepted();
-    story.describe(&[&[1, 2, 3], &[2, 3, 1]]);
-    story.assert_accepted();
-    story.describe(&[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]]);
-    story.assert_finds("t has 3 partitions");
+fn a_request_without_a_response_may_or_may_not_take_effect() {
+    let mut fixture = Fixture::new(&[]);
+    fixture.request(Command::AddPartitions { topic: "t".into(), partitions: 2 });
+    fixture.assert_accepted();
+    fixture.describe(&[&[1, 2, 3], &[2, 3, 1]]);
+    fixture.assert_accepted();
+    fixture.describe(&[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]]);
+    fixture.assert_finds("t has 3 partitions");
 }
 
 #[test]
-fn a_reassignment_ends_on_its_target_and_a_cancelled_one_where_it_began() {
-    let mut story = Story::new(&[]);
-    story.succeed(reassignment(Some(vec![2, 3, 4])));
-    story.assert_finds("t-0 is on [1,2,3], although it was reassigned to [2,3,4]");
-    story.describe(&[&[2, 3]]);
-    story.assert_finds("replication factor of 2 instead of 3");
-    story.describe(&[&[2, 3, 4]]);
-    story.assert_accepted();
-    story.succeed(reassignment(None));
-    story.describe(&[&[1, 2, 3, 4]]);
-    story.assert_finds("replication factor of 4 instead of 3");
-    story.describe(&[&[1, 2, 3]]);
-    story.assert_accepted();
+fn a_reassignment_ends_on_its_target_and_a_cancellation_reverts_it() {
+    let mut fixture = Fixture::new(&[]);
+    fixture.succeed(reassignment(Some(vec![2, 3, 4])));
+    fixture.assert_finds("t-0 is assigned to [1,2,3], although it was reassigned to [2,3,4]");
+    fixture.describe(&[&[2, 3]]);
+    fixture.assert_finds("replication factor of 2 instead of 3");
+    fixture.describe(&[&[2, 3, 4]]);
+    fixture.assert_accepted();
+    fixture.succeed(reassignment(None));
+    fixture.describe(&[&[1, 2, 3, 4]]);
+    fixture.assert_finds("replication factor of 4 instead of 3");
+    fixture.describe(&[&[1, 2, 3]]);
+    fixture.assert_accepted();
 }
 
 #[test]
 fn a_partition_spans_the_racks_that_the_others_use() {
-    let mut story = Story::new(&[]);
-    story.model = KafkaModel::new(ServerProperties(vec![SortedMap::new()]));
-    story.succeed(Command::CreateTopic {
+    let mut fixture = Fixture::new(&[]);
+    fixture.model = KafkaModel::new(ServerProperties(vec![SortedMap::new()]));
+    fixture.succeed(Command::CreateTopic {
         topic: "t".into(),
         partitions: 2,
         replication_factor: 2,
@@ -291,35 +293,35 @@ fn a_partition_spans_the_racks_that_the_others_use() {
         config: SortedMap::new(),
     });
     let racks = [(1, "a"), (2, "a"), (3, "b")];
-    story.contents.racks = racks.map(|(id, rack)| (BrokerId(id), rack.to_owned())).into();
-    story.describe(&[&[1, 3], &[3, 2]]);
-    story.assert_accepted();
-    story.describe(&[&[1, 3], &[1, 2]]);
-    story.assert_finds("t-1 is in 1 racks instead of 2");
+    fixture.contents.racks = racks.map(|(id, rack)| (BrokerId(id), rack.to_owned())).into();
+    fixture.describe(&[&[1, 3], &[3, 2]]);
+    fixture.assert_accepted();
+    fixture.describe(&[&[1, 3], &[1, 2]]);
+    fixture.assert_finds("t-1 is spread over only 1 of 2 possible racks");
 }
 
 #[test]
 fn a_topic_exists_from_its_creation_to_its_deletion() {
-    let mut story = Story::new(&[]);
-    story.write(None, Some("old"));
-    let described = story.contents.topics.insert(BrokerId(1), SortedMap::new());
-    story.assert_finds("t does not exist, although its creation has succeeded");
-    story.succeed(Command::DeleteTopic { topic: "t".into() });
-    story.assert_finds("t-0:0 has records from before the deletion of its topic");
-    story.contents.logs.clear();
-    story.assert_accepted();
-    story.contents.topics.extend(described.map(|topics| (BrokerId(1), topics)));
-    story.assert_finds("t exists, although its deletion has succeeded");
+    let mut fixture = Fixture::new(&[]);
+    fixture.write(None, Some("old"));
+    let described = fixture.contents.topics.insert(BrokerId(1), SortedMap::new());
+    fixture.assert_finds("t does not exist, although it was created successfully");
+    fixture.succeed(Command::DeleteTopic { topic: "t".into() });
+    fixture.assert_finds("t-0:0 has records from before the deletion of its topic");
+    fixture.contents.logs.clear();
+    fixture.assert_accepted();
+    fixture.contents.topics.extend(described.map(|topics| (BrokerId(1), topics)));
+    fixture.assert_finds("t exists, although it was deleted successfully");
 }
 
 #[test]
 fn a_topic_has_the_configs_that_were_set_last() {
-    let mut story = Story::new(&[("retention.ms", "5")]);
+    let mut fixture = Fixture::new(&[("retention.ms", "5")]);
     let config = strings(&[("retention.ms", "7")]);
-    story.succeed(Command::AlterConfig { topic: "t".into(), config: config.clone() });
-    story.assert_finds("retention.ms of t is 5 instead of 7");
-    story.contents.configs.insert("t".into(), config);
-    story.assert_accepted();
+    fixture.succeed(Command::AlterConfig { topic: "t".into(), config: config.clone() });
+    fixture.assert_finds("retention.ms of t is 5 instead of 7");
+    fixture.contents.configs.insert("t".into(), config);
+    fixture.assert_accepted();
 }
 
 #[test]
@@ -328,7 +330,7 @@ fn a_log_has_what_was_acknowledged_and_nothing_that_was_not_sent() {
     let broken: [(Change, &str); 6] = [
         (|log| _ = log.batches.remove(0), "t-0:0 is missing"),
         (|log| log.batches[1].base = Offset::ZERO, "t-0:0 is served twice"),
-        (|log| log.batches[0].is_valid = false, "t-0:0 has a wrong checksum"),
+        (|log| log.batches[0].is_valid = false, "t-0:0 has an invalid checksum"),
         (|log| log.batches[0].crc += 1, "records that were never sent"),
         (|log| log.batches[1].crc = log.batches[0].crc, "one more copy of a batch"),
         (
@@ -340,177 +342,181 @@ fn a_log_has_what_was_acknowledged_and_nothing_that_was_not_sent() {
         ),
     ];
     for (change, text) in broken {
-        let mut story = Story::new(&[]);
-        story.write(None, Some("a"));
-        story.write(None, Some("b"));
-        story.assert_accepted();
-        change(story.log());
-        story.assert_finds(text);
+        let mut fixture = Fixture::new(&[]);
+        fixture.write(None, Some("a"));
+        fixture.write(None, Some("b"));
+        fixture.assert_accepted();
+        change(fixture.log());
+        fixture.assert_finds(text);
     }
 }
 
 #[test]
-fn a_batch_may_be_there_once_for_each_attempt_or_not_at_all() {
-    let mut story = Story::new(&[]);
-    story.send(None, Some("a"));
+fn a_batch_appears_at_most_once_per_attempt() {
+    let mut fixture = Fixture::new(&[]);
+    fixture.send(None, Some("a"));
     let partition = partition();
     let reason = RequestFailure::TimedOut;
-    story.observe(CLIENT, &KafkaClientEvent::Retrying { partition, batch: 1, reason });
-    let copy = FetchedBatch { base: Offset(1), last: Offset(1), ..story.log().batches[0].clone() };
-    story.log().batches.push(copy);
-    story.log().end = Offset(2);
-    story.assert_accepted();
-    story.log().batches.clear();
-    story.log().end = Offset::ZERO;
-    story.assert_accepted();
+    fixture.observe(CLIENT, &KafkaClientEvent::Retrying { partition, batch: 1, reason });
+    let copy =
+        FetchedBatch { base: Offset(1), last: Offset(1), ..fixture.log().batches[0].clone() };
+    fixture.log().batches.push(copy);
+    fixture.log().end = Offset(2);
+    fixture.assert_accepted();
+    fixture.log().batches.clear();
+    fixture.log().end = Offset::ZERO;
+    fixture.assert_accepted();
 }
 
 #[test]
 fn retention_deletes_only_what_is_old_enough() {
-    let mut story = Story::new(&[("retention.ms", "3600000")]);
-    story.write(None, Some("a"));
-    story.remove(0);
-    story.log().start = Offset(1);
-    story.assert_finds("too early");
-    story.contents.wall_ms = HOUR_MS + 1;
-    story.assert_accepted();
+    let mut fixture = Fixture::new(&[("retention.ms", "3600000")]);
+    fixture.write(None, Some("a"));
+    fixture.remove(0);
+    fixture.log().start = Offset(1);
+    fixture.assert_finds("too early");
+    fixture.contents.wall_ms = HOUR_MS + 1;
+    fixture.assert_accepted();
 }
 
 #[test]
 fn compaction_keeps_the_latest_value_where_it_was_written() {
-    let mut story = Story::new(&[("cleanup.policy", "compact")]);
-    story.contents.wall_ms = 1;
-    story.write(Some("k"), Some("old"));
-    story.write(Some("k"), Some("new"));
-    story.remove(0);
-    story.assert_accepted();
-    story.log().batches[0].keyed_records[0].value = Some("old".into());
-    story.assert_finds("t-0:1 with key k is not what was written there");
-    story.remove(1);
-    story.assert_finds("t-0:1 with key k is removed, although it is the latest value");
+    let mut fixture = Fixture::new(&[("cleanup.policy", "compact")]);
+    fixture.contents.wall_ms = 1;
+    fixture.write(Some("k"), Some("old"));
+    fixture.write(Some("k"), Some("new"));
+    fixture.remove(0);
+    fixture.assert_accepted();
+    fixture.log().batches[0].keyed_records[0].value = Some("old".into());
+    fixture
+        .assert_finds("t-0:1 with key k differs from the record that was written at that offset");
+    fixture.remove(1);
+    fixture.assert_finds("t-0:1 with key k is removed, although it is the latest value");
 }
 
 #[test]
-fn compaction_leaves_young_records_alone() {
+fn compaction_keeps_records_within_the_minimum_lag() {
     let config = [("cleanup.policy", "compact"), ("min.compaction.lag.ms", "3600000")];
-    let mut story = Story::new(&config);
-    story.write(Some("k"), Some("old"));
-    story.write(Some("k"), Some("new"));
-    story.remove(0);
-    story.assert_finds("before min.compaction.lag.ms");
-    story.contents.wall_ms = HOUR_MS + 1;
-    story.assert_accepted();
+    let mut fixture = Fixture::new(&config);
+    fixture.write(Some("k"), Some("old"));
+    fixture.write(Some("k"), Some("new"));
+    fixture.remove(0);
+    fixture.assert_finds("before min.compaction.lag.ms");
+    fixture.contents.wall_ms = HOUR_MS + 1;
+    fixture.assert_accepted();
 }
 
 #[test]
-fn a_tombstone_stays_for_its_time_and_goes_after_the_values() {
+fn a_tombstone_is_removed_only_after_its_retention_and_earlier_values() {
     let config = [("cleanup.policy", "compact"), ("delete.retention.ms", "3600000")];
-    let mut story = Story::new(&config);
-    story.contents.wall_ms = 1;
-    story.write(Some("k"), Some("old"));
-    story.write(Some("k"), None);
-    story.remove(1);
-    story.assert_finds("before delete.retention.ms");
-    story.contents.wall_ms = HOUR_MS + 1;
-    story.assert_finds("is a tombstone that was removed, but the value at offset 0 was not");
-    story.remove(0);
-    story.assert_accepted();
+    let mut fixture = Fixture::new(&config);
+    fixture.contents.wall_ms = 1;
+    fixture.write(Some("k"), Some("old"));
+    fixture.write(Some("k"), None);
+    fixture.remove(1);
+    fixture.assert_finds("before delete.retention.ms");
+    fixture.contents.wall_ms = HOUR_MS + 1;
+    fixture.assert_finds("is a tombstone that was removed, but the value at offset 0 was not");
+    fixture.remove(0);
+    fixture.assert_accepted();
 }
 
 #[test]
-fn the_marker_of_a_transaction_stays_as_long_as_its_records() {
-    let mut story = Story::new(&[("cleanup.policy", "compact")]);
-    story.begin_transactions();
+fn a_transaction_marker_is_retained_as_long_as_its_records() {
+    let mut fixture = Fixture::new(&[("cleanup.policy", "compact")]);
+    fixture.begin_transactions();
     for key in ["k", "other"] {
-        story.write(Some(key), Some("value"));
-        story.end_transaction(TransactionResult::Commit);
-        story.append_marker();
+        fixture.write(Some(key), Some("value"));
+        fixture.end_transaction(TransactionResult::Commit);
+        fixture.append_marker();
     }
-    story.assert_accepted();
-    story.remove(1);
-    story.assert_finds("t-0:0 is still there, but the marker of its transaction is not");
+    fixture.assert_accepted();
+    fixture.remove(1);
+    fixture.assert_finds("t-0:0 is still in the log, but its transaction marker was removed");
 }
 
 #[test]
-fn a_transaction_is_read_as_its_producer_has_ended_it() {
+fn transaction_visibility_matches_the_requested_outcome() {
     for (result, right, wrong, text) in [
         (TransactionResult::Commit, Visibility::Committed, Visibility::Aborted, "is aborted, but"),
         (TransactionResult::Abort, Visibility::Aborted, Visibility::Committed, "is committed, but"),
     ] {
-        let mut story = Story::new(&[]);
-        story.begin_transactions();
-        story.write(None, Some("a"));
-        story.end_transaction(result);
-        story.log().batches[0].visibility = right;
-        story.assert_accepted();
-        story.log().batches[0].visibility = wrong;
-        story.assert_finds(text);
+        let mut fixture = Fixture::new(&[]);
+        fixture.begin_transactions();
+        fixture.write(None, Some("a"));
+        fixture.end_transaction(result);
+        fixture.log().batches[0].visibility = right;
+        fixture.assert_accepted();
+        fixture.log().batches[0].visibility = wrong;
+        fixture.assert_finds(text);
     }
 }
 
 #[test]
 fn each_input_before_the_committed_offset_has_exactly_one_output() {
-    let mut story = Story::new(&[]);
-    story.fetch_offset(Offset::UNKNOWN);
-    story.begin_transactions();
-    story.process(0, TransactionResult::Abort);
-    story.process(1, TransactionResult::Commit);
-    story.store_offset(2);
-    story.assert_finds("the input t-0:0 has no output, but the group has committed offset 2");
-    story.process(0, TransactionResult::Commit);
-    story.store_offset(1);
-    story.assert_accepted();
-    story.process(0, TransactionResult::Commit);
-    story.assert_finds("the input t-0:0 has two outputs: t-0:2 and t-0:3");
+    let mut fixture = Fixture::new(&[]);
+    fixture.fetch_offset(Offset::UNKNOWN);
+    fixture.begin_transactions();
+    fixture.process(0, TransactionResult::Abort);
+    fixture.process(1, TransactionResult::Commit);
+    fixture.store_offset(2);
+    fixture.assert_finds("the input t-0:0 has no output, but the group has committed offset 2");
+    fixture.process(0, TransactionResult::Commit);
+    fixture.store_offset(1);
+    fixture.assert_accepted();
+    fixture.process(0, TransactionResult::Commit);
+    fixture.assert_finds("the input t-0:0 has two outputs: t-0:2 and t-0:3");
 }
 
 #[test]
-fn a_group_has_the_offset_that_it_has_committed_last() {
-    let mut story = Story::new(&[]);
-    story.commit(5);
-    story.commit(7);
-    story.send_commit(9, false);
-    story.assert_finds("group g has no offset for t-0, but has committed 7");
-    story.store_offset(5);
-    story.assert_finds("group g is at t-0:5, but has committed 9 since");
+fn a_group_keeps_its_last_committed_offset() {
+    let mut fixture = Fixture::new(&[]);
+    fixture.commit(5);
+    fixture.commit(7);
+    fixture.send_commit(9, false);
+    fixture.assert_finds("group g has no offset for t-0, but has committed 7");
+    fixture.store_offset(5);
+    fixture.assert_finds(
+        "group g still has the offset t-0:5, although it has since committed offset 9",
+    );
     for possible in [7, 9] {
-        story.store_offset(possible);
-        story.assert_accepted();
+        fixture.store_offset(possible);
+        fixture.assert_accepted();
     }
-    assert_eq!(story.fetch_offset(Offset(7)), "");
+    assert_eq!(fixture.fetch_offset(Offset(7)), "");
     assert_eq!(
-        story.fetch_offset(Offset(10)),
-        "group g is at t-0:10, which it has never committed"
+        fixture.fetch_offset(Offset(10)),
+        "group g has the offset t-0:10, which it has never committed"
     );
 }
 
 #[test]
-fn the_offsets_of_a_deleted_group_stay_deleted() {
-    let mut story = Story::new(&[]);
-    story.commit(5);
-    story.succeed(Command::DeleteGroup { group: "g".into() });
-    story.assert_accepted();
+fn deleted_group_offsets_stay_deleted() {
+    let mut fixture = Fixture::new(&[]);
+    fixture.commit(5);
+    fixture.succeed(Command::DeleteGroup { group: "g".into() });
+    fixture.assert_accepted();
     assert_eq!(
-        story.fetch_offset(Offset(5)),
-        "group g is at t-0:5, which was deleted with the group"
+        fixture.fetch_offset(Offset(5)),
+        "group g has the offset t-0:5, which was deleted with the group"
     );
-    story.commit(5);
-    assert_eq!(story.fetch_offset(Offset(5)), "");
+    fixture.commit(5);
+    assert_eq!(fixture.fetch_offset(Offset(5)), "");
 }
 
 #[test]
-fn a_member_is_only_turned_away_after_its_session() {
+fn a_member_is_only_rejected_after_its_session_expires() {
     for (waits, is_found) in [(9, true), (10, false)] {
-        let mut story = Story::new(&[]);
+        let mut fixture = Fixture::new(&[]);
         let session_left = Duration::from_secs(10);
-        story.observe(CLIENT, &KafkaClientEvent::HeartbeatAccepted { session_left });
-        story.now += Duration::from_secs(waits);
+        fixture.observe(CLIENT, &KafkaClientEvent::HeartbeatAccepted { session_left });
+        fixture.now += Duration::from_secs(waits);
         let group = "g".into();
         let code = ErrorCode::UNKNOWN_MEMBER_ID;
         let rejected =
             KafkaClientEvent::GroupRequestRejected { group, is_commit: false, code, by: None };
         assert_eq!(
-            story.observe(CLIENT, &rejected).contains("before the end of its session"),
+            fixture.observe(CLIENT, &rejected).contains("although its session does not expire"),
             is_found
         );
     }

@@ -1,5 +1,5 @@
-//! Topics as operators have asked for them: whether they exist, their partitions, replicas and
-//! configs ("Basic Kafka Operations" in the documentation, KIP-4, KIP-36, KIP-195, KIP-455).
+//! Models topics as operators requested them: existence, partitions, replicas and configs ("Basic
+//! Kafka Operations" in the Kafka documentation, KIP-4, KIP-36, KIP-195, KIP-455).
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -21,17 +21,17 @@ pub struct Topics {
     topics: SortedMap<Arc<str>, RequestedTopic>,
 }
 
-/// All that was ever asked for one name.
+/// All requests ever made for one topic name.
 #[derive(Debug, Default)]
 struct RequestedTopic {
-    /// `None` for a deletion.
+    /// Creation and deletion requests. `None` is a deletion.
     creations: Register<Option<NewTopic>>,
-    /// Whether a client asks for its metadata, which may create it.
+    /// Whether a client requests the topic's metadata, which may auto-create it.
     is_used: bool,
-    /// Whether the tool for reassignments has written its own lists of throttled replicas.
+    /// Whether the reassignment tool has written its own throttled replica lists.
     has_throttles_of_tool: bool,
     partition_counts: Register<usize>,
-    /// By partition; `None` for a cancellation.
+    /// Reassignment requests, keyed by partition. `None` is a cancellation.
     reassignments: SortedMap<i32, Register<Option<Vec<BrokerId>>>>,
     configs: SortedMap<String, Register<String>>,
 }
@@ -40,25 +40,25 @@ struct RequestedTopic {
 struct NewTopic {
     partitions: usize,
     replication_factor: usize,
-    /// Empty if the cluster chooses the brokers.
+    /// The explicit replica assignment. Empty if the cluster chooses the brokers.
     assignment: SortedMap<i32, Vec<BrokerId>>,
     configs: SortedMap<String, String>,
 }
 
-/// By which rules the records of a topic may disappear. Each is the most generous one that was
-/// ever requested.
+/// The rules under which a topic's records may be removed. Each field holds the most permissive
+/// value that was ever requested.
 #[derive(Debug)]
 pub struct LogRules {
-    /// Records may be deleted at this age, in ms; `None` if they never are.
+    /// The age in ms at which records may be deleted, or `None` if they never expire.
     pub retention_ms: Option<i64>,
-    /// Or as long as the log keeps this size without them.
+    /// Records may also be deleted if the log is still this large without them.
     pub retention_bytes: Option<i64>,
     pub is_compacted: bool,
     pub delete_retention_ms: i64,
     pub compaction_lag_ms: i64,
-    /// Whether somebody has tried to delete the topic.
+    /// Whether deletion of the topic was ever requested.
     pub may_be_deleted: bool,
-    /// When a deletion was requested that has certainly happened.
+    /// The request time of a deletion that definitely took effect.
     pub deleted_at: Option<Instant>,
 }
 
@@ -87,7 +87,7 @@ impl Topics {
                 let mut new = NewTopic {
                     partitions: count(*partitions),
                     replication_factor: count(i32::from(*replication_factor)),
-                    assignment: assignment.iter().map(|(it, on)| (*it, ids(on))).collect(),
+                    assignment: assignment.iter().map(|(number, on)| (*number, ids(on))).collect(),
                     configs: config.clone(),
                 };
                 if let Some(replicas) = assignment.values().next() {
@@ -127,7 +127,7 @@ impl Topics {
             is_internal(name) || requested.is_used && self.properties.creates_topics();
         let mut creations = requested.creations.writes();
         let origins = match creations.find(|(operation, _)| read.has_succeeded(*operation)) {
-            // All other attempts have found that the topic exists.
+            // All other creation attempts found that the topic already existed.
             Some((_, Some(only))) if !may_be_deleted => vec![only.clone()],
             _ => {
                 let mut all: Vec<_> = requested.creations.values().flatten().cloned().collect();
@@ -140,7 +140,7 @@ impl Topics {
         ExpectedTopic { name, requested, origins, may_be_deleted, is_automatic, read }
     }
 
-    /// The ways in which brokers may create a topic that a client needs.
+    /// The settings with which brokers may auto-create a topic that a client uses.
     fn automatic_creations(&self, name: &str) -> Vec<NewTopic> {
         let counts: SortedSet<_> = self.properties.default_partitions(name).collect();
         let factors: SortedSet<_> = self.properties.default_replication_factors(name).collect();
@@ -158,7 +158,7 @@ impl Topics {
         all
     }
 
-    pub fn judge_replication_factor(
+    pub fn evaluate_replication_factor(
         &self,
         partition: &TopicPartition,
         replicas: &[BrokerId],
@@ -178,15 +178,24 @@ impl Topics {
                     None => all.extend(self.properties.topic_defaults(key)),
                 }
             }
-            all.extend(topic.requested.configs.get(key).iter().flat_map(|it| it.values().cloned()));
+            all.extend(
+                topic
+                    .requested
+                    .configs
+                    .get(key)
+                    .iter()
+                    .flat_map(|changes| changes.values().cloned()),
+            );
             all
         };
-        // Negative numbers stand for no limit.
+        // Negative values mean no limit.
         let smallest = |key: &str| {
-            let numbers = values(key).into_iter().filter_map(|it| it.trim().parse::<i64>().ok());
+            let numbers =
+                values(key).into_iter().filter_map(|value| value.trim().parse::<i64>().ok());
             numbers.filter(|number| *number >= 0).min()
         };
-        let has_policy = |policy| values("cleanup.policy").iter().any(|it| it.contains(policy));
+        let has_policy =
+            |policy| values("cleanup.policy").iter().any(|value| value.contains(policy));
         let limit = |key| if has_policy("delete") { smallest(key) } else { None };
         let mut creations = topic.requested.creations.writes();
         let deletion =
@@ -208,8 +217,10 @@ impl Topics {
         let mut findings = Vec::new();
         for name in names {
             let topic = self.expected(name, read);
-            // With ZooKeeper, a broker that has missed a deletion is not told again (KIP-550).
-            if topic.is_deleted() && contents.topics.values().any(|it| !it.contains_key(name)) {
+            // In ZooKeeper mode, a broker that misses a deletion is not notified again (KIP-550).
+            if topic.is_deleted()
+                && contents.topics.values().any(|listed| !listed.contains_key(name))
+            {
                 continue;
             }
             let mut of_brokers = contents.topics.iter();
@@ -228,15 +239,16 @@ impl Topics {
     }
 }
 
-/// What a read may find under one name.
+/// The states that a read may observe for one topic name.
 struct ExpectedTopic<'a> {
     name: &'a Arc<str>,
     requested: &'a RequestedTopic,
-    /// The ways in which it may have been created.
+    /// The settings with which the topic may have been created.
     origins: Vec<NewTopic>,
-    /// If so, any change may have been lost with an earlier topic, and any may still hold.
+    /// Whether the topic may have been deleted. If so, any change may have been lost with an
+    /// earlier incarnation, or may still apply.
     may_be_deleted: bool,
-    /// Whether brokers create it when it is missing.
+    /// Whether brokers auto-create the topic when it is missing.
     is_automatic: bool,
     read: Read<'a>,
 }
@@ -251,7 +263,8 @@ impl ExpectedTopic<'_> {
         TopicPartition::new(self.name.clone(), number)
     }
 
-    /// The values of a register that are possible, beside those with which the topic was created.
+    /// The possible values of a register, in addition to the values with which the topic was
+    /// created.
     fn possible<T: Clone>(
         &self,
         changes: &Register<T>,
@@ -269,10 +282,10 @@ impl ExpectedTopic<'_> {
 
     fn is_deleted(&self) -> bool {
         let states = self.requested.creations.possible(self.read);
-        self.may_be_deleted && !self.is_automatic && states.iter().all(|it| it.is_none())
+        self.may_be_deleted && !self.is_automatic && states.iter().all(|state| state.is_none())
     }
 
-    /// The first difference in one broker's description.
+    /// Returns the first discrepancy in one broker's description of the topic.
     fn compare(
         &self,
         found: Option<&Vec<PartitionInfo>>,
@@ -282,11 +295,11 @@ impl ExpectedTopic<'_> {
         let creations = &self.requested.creations;
         let states = creations.possible(self.read);
         let Some(partitions) = found else {
-            let must_exist =
-                !creations.may_be_unwritten(self.read) && states.iter().all(|it| it.is_some());
+            let must_exist = !creations.may_be_unwritten(self.read)
+                && states.iter().all(|state| state.is_some());
             let message = message!(
                 "created-topic-missing",
-                "{name} does not exist, although its creation has succeeded"
+                "{name} does not exist, although it was created successfully"
             );
             let count = self.origins.iter().map(|origin| origin.partitions).min().unwrap_or(0);
             let absent_partitions = (0..).take(count).collect();
@@ -302,7 +315,7 @@ impl ExpectedTopic<'_> {
         if self.is_deleted() {
             let message = message!(
                 "deleted-topic-exists",
-                "{name} exists, although its deletion has succeeded"
+                "{name} exists, although it was deleted successfully"
             );
             return Some(self.finding(message).unless_outdated());
         }
@@ -331,12 +344,14 @@ impl ExpectedTopic<'_> {
         );
         let requested = possible.into_iter().filter(|requested| *requested > count).min();
         let mut absent_partitions: Vec<i32> = (0..).take(requested.unwrap_or(0)).collect();
-        absent_partitions.retain(|number| partitions.iter().all(|it| it.number != *number));
+        absent_partitions
+            .retain(|number| partitions.iter().all(|partition| partition.number != *number));
         Some(Finding { absent_partitions, ..self.finding(message).unless_outdated() })
     }
 
-    /// How many replicas a partition may have at any time. During a reassignment it has the old and
-    /// the new ones. A partition that is added gets as many as the first one has then.
+    /// The range of replica counts that a partition may have at any time. During a reassignment it
+    /// has both the old and the new replicas. An added partition gets as many replicas as partition
+    /// 0 has at that time.
     fn replica_counts(&self, number: i32) -> Option<RangeInclusive<usize>> {
         let factors = self.origins.iter().map(|origin| origin.replication_factor);
         let mut counts = factors.clone().min()?..=factors.max()?;
@@ -379,7 +394,7 @@ impl ExpectedTopic<'_> {
         Finding::new(Guarantee::ReplicationFactor, Subject::Partition(partition), message)
     }
 
-    /// A partition that was given its brokers by hand stays on them.
+    /// Verifies that a manually assigned partition stays on its assigned brokers.
     fn wrong_brokers(&self, partition: &PartitionInfo) -> Option<Finding> {
         let [origin] = &self.origins[..] else { return None };
         let requested = origin.assignment.get(&partition.number)?;
@@ -391,14 +406,14 @@ impl ExpectedTopic<'_> {
         let name = self.partition(partition.number);
         Some(self.finding(message!(
             "replicas-differ",
-            "{name} is on {replicas} instead of {requested}",
+            "{name} is assigned to {replicas} instead of {requested}",
             replicas = list(&partition.replicas),
             requested = list(requested)
         )))
     }
 
-    /// Old replicas stay only until all new ones are in sync. Where a cancellation returns to is
-    /// only certain after a single reassignment.
+    /// Verifies that old replicas are removed once all new replicas are in sync. The assignment
+    /// that a cancellation restores is only certain if there was a single reassignment.
     fn unfinished_reassignment(&self, partition: &PartitionInfo) -> Option<Finding> {
         let PartitionInfo { number, replicas, isr, .. } = partition;
         let requests = self.requested.reassignments.get(number)?;
@@ -410,21 +425,27 @@ impl ExpectedTopic<'_> {
             target.iter().all(|id| replicas.contains(id))
                 && target.iter().any(|id| !isr.contains(id))
         };
-        if possible.iter().copied().flatten().any(|it| it == replicas || is_under_way(it)) {
+        if possible
+            .iter()
+            .copied()
+            .flatten()
+            .any(|target| target == replicas || is_under_way(target))
+        {
             return None;
         }
         let name = self.partition(*number);
         let targets: Vec<_> = possible.iter().copied().flatten().collect();
         if targets.len() < possible.len() {
             let finding = self.wrong_cancellation(partition, requests)?;
-            // The cancellation may also have come first, and then the reassignment is at fault.
+            // The cancellation may have taken effect before the reassignment. In that case, report
+            // the unfinished reassignment instead.
             if !targets.iter().any(|target| target.iter().all(|id| replicas.contains(id))) {
                 return Some(finding);
             }
         }
         let message = message!(
             "reassignment-not-applied",
-            "{name} is on {replicas}, although it was reassigned to {target}",
+            "{name} is assigned to {replicas}, although it was reassigned to {target}",
             replicas = list(replicas),
             target = list(targets[0])
         );
@@ -451,8 +472,8 @@ impl ExpectedTopic<'_> {
         Some(finding.unless_outdated())
     }
 
-    /// A partition spans as many racks as it can (KIP-36). The racks that were available are known
-    /// from the other partitions that were created with it.
+    /// Verifies that a partition spans as many racks as possible (KIP-36). The available racks are
+    /// inferred from the other partitions that were created with it.
     fn too_few_racks(
         &self,
         partitions: &[PartitionInfo],
@@ -477,13 +498,14 @@ impl ExpectedTopic<'_> {
         let name = self.partition(*number);
         Some(self.finding(message!(
             "too-few-racks",
-            "{name} is in {count} racks instead of {possible}",
+            "{name} is spread over only {count} of {possible} possible racks",
             count = used.len()
         )))
     }
 
-    /// With ZooKeeper, a change reads all configs of the topic and writes them back, whatever has
-    /// happened in between (`AdminZkClient.changeTopicConfig`).
+    /// Whether a concurrent change may have overwritten these changes. In ZooKeeper mode, a config
+    /// change is a non-atomic read-modify-write of all the topic's configs
+    /// (`AdminZkClient.changeTopicConfig`).
     fn may_be_overwritten(&self, changes: &Register<String>) -> bool {
         let mut all = self.requested.configs.values().flat_map(Register::writes);
         all.any(|(other, _)| {
@@ -499,13 +521,14 @@ impl ExpectedTopic<'_> {
             let value = found.get(key)?;
             let changes = self.requested.configs.get(key).unwrap_or(&no_changes);
             let may_be_initial = self.may_be_deleted || changes.may_be_unwritten(self.read);
-            let may_be_default = self.origins.iter().any(|it| !it.configs.contains_key(key));
-            let initial = self.origins.iter().filter_map(|it| it.configs.get(key).cloned());
+            let may_be_default =
+                self.origins.iter().any(|origin| !origin.configs.contains_key(key));
+            let initial = self.origins.iter().filter_map(|origin| origin.configs.get(key).cloned());
             let possible = self.possible(changes, initial);
             if may_be_initial && may_be_default
                 || self.requested.has_throttles_of_tool && key.ends_with(".throttled.replicas")
                 || self.may_be_overwritten(changes)
-                || possible.iter().any(|it| is_same_value(it, value))
+                || possible.iter().any(|candidate| is_same_value(candidate, value))
             {
                 return None;
             }
@@ -521,15 +544,16 @@ impl ExpectedTopic<'_> {
     }
 }
 
-/// Brokers answer with the parsed value: `0.50` becomes `0.5`, `a, b` becomes `a,b`.
+/// Compares config values, allowing for broker normalisation: `0.50` becomes `0.5`, and `a, b`
+/// becomes `a,b`.
 fn is_same_value(requested: &str, found: &str) -> bool {
     let normal = |text: &str| text.replace(' ', "").to_lowercase();
     let number = |text: &str| text.trim().parse::<f64>().ok();
     normal(requested) == normal(found)
-        || number(requested).is_some_and(|it| Some(it) == number(found))
+        || number(requested).is_some_and(|parsed| Some(parsed) == number(found))
 }
 
-/// `[1,2,3]`
+/// Formats broker ids as `[1,2,3]`.
 fn list(ids: &[BrokerId]) -> String {
     format!("[{}]", ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(","))
 }

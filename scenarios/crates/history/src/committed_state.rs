@@ -25,13 +25,13 @@ pub struct CommittedState {
     proposed: BTreeMap<Zxid, u64>,
     /// The first established leader of each epoch.
     pub established_leaders: BTreeMap<Epoch, NodeId>,
-    /// All versions of every znode, with the zxids that created them; `None` if it was deleted.
+    /// All versions of every znode, with the zxids that created them. `None` represents a deletion.
     pub znode_versions: BTreeMap<Arc<str>, Vec<(Zxid, Option<ZnodeVersion>)>>,
     /// The zxids that opened and closed each session.
     pub sessions: BTreeMap<SessionId, (Zxid, Option<Zxid>)>,
-    /// Existing ephemeral znodes by session.
+    /// The existing ephemeral znodes, keyed by session.
     ephemerals: BTreeMap<SessionId, Vec<Arc<str>>>,
-    /// The zxids that created or deleted a child, by parent path.
+    /// The zxids that created or deleted a child, keyed by parent path.
     child_changes: BTreeMap<Arc<str>, Vec<Zxid>>,
     /// The number of ephemeral znodes deleted by each closeSession.
     pub ephemerals_removed: BTreeMap<Zxid, u32>,
@@ -45,7 +45,7 @@ pub struct CommittedState {
 pub struct ZnodeVersion {
     pub data: Option<Bytes>,
     pub version: i32,
-    /// The transaction that last set its data.
+    /// The transaction that last set the znode's data.
     pub mzxid: Zxid,
     pub ephemeral_owner: SessionId,
 }
@@ -83,7 +83,7 @@ impl CommittedState {
         self.txns.last().map_or(Zxid::ZERO, |(zxid, _)| *zxid)
     }
 
-    /// `None` if the zxid was never committed.
+    /// The digest of a committed transaction, or `None` if the zxid was never committed.
     pub fn digest(&self, zxid: Zxid) -> Option<u64> {
         let index = self.txns.binary_search_by_key(&zxid, |(zxid, _)| *zxid).ok()?;
         Some(self.txns[index].1)
@@ -98,7 +98,7 @@ impl CommittedState {
         self.records.get(&(zxid, self.digest(zxid)?))
     }
 
-    /// The znode after this transaction, if it existed.
+    /// The state of a znode as of transaction `zxid`, if it existed then.
     pub fn znode_at(&self, path: &str, zxid: Zxid) -> Option<&ZnodeVersion> {
         let states = self.znode_versions.get(path)?;
         let end = states.partition_point(|(changed, _)| *changed <= zxid);
@@ -120,13 +120,13 @@ impl CommittedState {
         changes.get(next).copied().filter(|changed| *changed <= until)
     }
 
-    /// The versions of a znode after this transaction; `None` for a deletion.
+    /// The versions of a znode written after transaction `zxid`. `None` represents a deletion.
     pub fn versions_after(&self, path: &str, zxid: Zxid) -> &[(Zxid, Option<ZnodeVersion>)] {
         let states = self.znode_versions.get(path).map_or(&[][..], Vec::as_slice);
         &states[states.partition_point(|(changed, _)| *changed <= zxid)..]
     }
 
-    /// The sorted names of a znode's children after this transaction.
+    /// The sorted names of a znode's children as of transaction `zxid`.
     pub fn children_at(&self, path: &str, zxid: Zxid) -> Vec<Arc<str>> {
         let prefix = if path == "/" { String::from("/") } else { format!("{path}/") };
         let below = self.znode_versions.range::<str, _>((
@@ -139,7 +139,7 @@ impl CommittedState {
         there.map(|(child, _)| Arc::from(&child[prefix.len()..])).collect()
     }
 
-    /// Applies an event of `server`, whose state is already updated.
+    /// Applies an event from `server`, whose state has already been updated.
     pub(super) fn apply_event(
         &mut self,
         node: NodeId,
@@ -157,8 +157,8 @@ impl CommittedState {
                     self.commit(&record);
                 }
             }
-            // This does not prove that the transaction is committed: a follower that synchronises
-            // applies everything that its leader has.
+            // This does not prove that the transaction is committed, because a synchronising
+            // follower applies everything that its leader has.
             QuorumPeerEvent::Applied { record, .. } => self.remember_record(record),
             QuorumPeerEvent::LeaderEstablished { epoch, .. } => {
                 self.established_leaders.entry(*epoch).or_insert(node);
@@ -169,13 +169,13 @@ impl CommittedState {
         }
     }
 
-    /// Forgets what was committed, and begins again with the history of this leader.
+    /// Discards the committed state and rebuilds it from this leader's history.
     pub(super) fn replace_with_history_of(&mut self, leader: &ObservedZkServer) {
         let former = std::mem::take(self);
         self.records = former.records;
         self.session_timeouts_ms = former.session_timeouts_ms;
         self.commit_leader_history(leader);
-        // Sessions that the leader does not know have ended with the data.
+        // Sessions unknown to the leader were lost along with the data.
         let known = former.sessions.into_keys().chain(former.closing_sessions);
         let is_open = |id: &SessionId| matches!(self.sessions.get(id), Some((_, None)));
         self.closing_sessions = known.filter(|id| !is_open(id)).collect();
@@ -196,8 +196,8 @@ impl CommittedState {
         }
     }
 
-    /// The whole history of an established leader is committed, even if no quorum had acknowledged
-    /// a part of it before.
+    /// An established leader's entire history is committed, including any part that no quorum had
+    /// acknowledged before.
     fn commit_leader_history(&mut self, leader: &ObservedZkServer) {
         let last = self.last_zxid();
         let start = leader.history.partition_point(|entry| entry.zxid <= last);
@@ -208,7 +208,8 @@ impl CommittedState {
         }
     }
 
-    /// Only the first transaction with a zxid is committed. Checks report a second one.
+    /// Only the first transaction with a given zxid is committed. The invariants report a second
+    /// one.
     fn commit(&mut self, record: &TxnLogEntry) {
         let header = record.header;
         if header.zxid <= self.last_zxid() {

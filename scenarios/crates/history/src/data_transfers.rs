@@ -1,8 +1,8 @@
-//! Brokers that are busy with the old data of their partitions, or held back by a throttle. How
-//! long that takes depends on sizes and speeds, and not on any timeout.
+//! Tracks brokers that are throttled or are busy with their partitions' pre-existing data. The
+//! resulting delay depends on data sizes and hardware speeds, not on any timeout.
 //!
-//! A broker's report alone does not count. Old data must shrink, and a throttle must be in the
-//! committed config of the topic.
+//! A broker's own events are not sufficient evidence. The amount of data left to replicate must
+//! decrease, and a throttle must be in the topic's committed config.
 
 use broker::event::BrokerEvent;
 use kafka_wire::id::TopicPartition;
@@ -11,8 +11,8 @@ use world::NodeId;
 
 use super::kafka::KafkaState;
 
-/// Time limits apply again to a follower that has neither copied old data nor met a throttle for
-/// this long.
+/// Time limits apply again once a follower has neither replicated pre-existing data nor been
+/// throttled for this duration.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 const THROTTLED_REPLICAS: [&str; 2] =
@@ -21,12 +21,13 @@ const THROTTLED_REPLICAS: [&str; 2] =
 #[derive(Clone, Debug, Default)]
 pub struct DataTransfers {
     recovering: SortedSet<NodeId>,
-    /// The old bytes that each follower still lacks.
+    /// The bytes of pre-existing data that each follower has yet to replicate.
     remaining: SortedMap<(NodeId, TopicPartition), u64>,
-    /// Old data delays all partitions of a follower, because they share its fetches.
+    /// Replicating pre-existing data delays all of a follower's partitions, because they share its
+    /// fetch requests.
     copying_until: SortedMap<NodeId, Instant>,
     throttled_until: SortedMap<(NodeId, TopicPartition), Instant>,
-    /// The partitions whose last copy of any old data was wiped.
+    /// The partitions whose last copy of the pre-existing data was wiped.
     lost: SortedSet<TopicPartition>,
 }
 
@@ -54,7 +55,7 @@ impl DataTransfers {
             }
             BrokerEvent::ReplicationThrottled { partition, follower } => {
                 let is_set = |key: &&str| {
-                    kafka.topic_config(&partition.topic, key).is_some_and(|it| !it.is_empty())
+                    kafka.topic_config(&partition.topic, key).is_some_and(|value| !value.is_empty())
                 };
                 if let Some(follower) = kafka.node_of(*follower)
                     && THROTTLED_REPLICAS.iter().any(is_set)
@@ -89,7 +90,8 @@ impl DataTransfers {
         }
     }
 
-    /// Whether no broker has all the old data of a partition any more, if it had any.
+    /// Whether no broker has a complete copy of the partition's pre-existing data any more, if it
+    /// had any.
     pub fn has_lost_old_data(&self, partition: &TopicPartition) -> bool {
         self.lost.contains(partition)
     }
@@ -98,7 +100,8 @@ impl DataTransfers {
         self.recovering.contains(&node)
     }
 
-    /// Whether a follower is held back in this partition, or with `None` in any.
+    /// Whether a follower is still catching up or throttled in `partition`, or in any partition if
+    /// `None`.
     pub fn is_catching_up(
         &self,
         node: NodeId,
@@ -107,7 +110,9 @@ impl DataTransfers {
     ) -> bool {
         self.copying_until.get(&node).is_some_and(|until| now < *until)
             || self.throttled_until.iter().any(|((follower, throttled), until)| {
-                *follower == node && now < *until && partition.is_none_or(|it| it == throttled)
+                *follower == node
+                    && now < *until
+                    && partition.is_none_or(|wanted| wanted == throttled)
             })
     }
 }

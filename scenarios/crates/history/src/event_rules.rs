@@ -1,4 +1,5 @@
-//! The rule of Kafka or ZooKeeper behind an event, in one sentence, for explanations.
+//! One-sentence descriptions of the Kafka or ZooKeeper behaviour behind an event, for use in
+//! explanations.
 
 use broker::event::{BrokerEvent, GroupEvent, StateChangeReason};
 use kafka_client::event::KafkaClientEvent;
@@ -10,8 +11,8 @@ use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 use crate::node_event::NodeEvent;
 
 impl NodeEvent {
-    /// Why this happens, as the documentation of Kafka or ZooKeeper would say it; `None` for events
-    /// that explain themselves.
+    /// Explains why this event happens, in the terms of the Kafka or ZooKeeper documentation.
+    /// `None` for self-explanatory events.
     pub fn rule(&self) -> Option<Phrase> {
         match self {
             Self::ZooKeeper(event) => zookeeper_rule(event),
@@ -31,8 +32,8 @@ fn zookeeper_rule(event: &QuorumPeerEvent) -> Option<Phrase> {
         QuorumPeerEvent::SessionExpired { .. } => {
             phrase!(
                 "rule-session-expiry",
-                "ZooKeeper expires a session and deletes its ephemeral znodes after a \
-                     session timeout without heartbeats. It checks once per tickTime."
+                "ZooKeeper expires a session and deletes its ephemeral znodes after a session \
+                 timeout without heartbeats. It checks for expired sessions once per tickTime."
             )
         }
         QuorumPeerEvent::LeaderEstablished { .. } => {
@@ -98,7 +99,8 @@ fn raft_rule(event: &RaftEvent) -> Option<Phrase> {
         RaftEvent::Transitioned { role: RaftRole::Leader, .. } => {
             phrase!(
                 "rule-raft-votes",
-                "A candidate needs a majority of the votes. Voters with a newer log reject it."
+                "A candidate needs a majority of the votes. A voter rejects any candidate whose \
+                 log is behind its own."
             )
         }
         RaftEvent::CheckQuorumFailed => {
@@ -137,7 +139,7 @@ fn broker_rule(event: &BrokerEvent) -> Option<Phrase> {
             phrase!(
                 "rule-active-controller",
                 "The leader of the metadata log is the active controller. It gives every \
-                     unfenced broker a new session, even a dead one."
+                     unfenced broker a new session, even if that broker is dead."
             )
         }
         BrokerEvent::Controller(ControllerEvent::BrokerFenced { is_expired: true, .. }) => {
@@ -150,8 +152,9 @@ fn broker_rule(event: &BrokerEvent) -> Option<Phrase> {
         BrokerEvent::Controller(ControllerEvent::ElrChanged { .. }) => {
             phrase!(
                 "rule-elr",
-                "Nothing is committed below min.insync.replicas, so replicas that leave the \
-                     ISR in that state remain eligible to lead, unless they shut down uncleanly."
+                "Nothing is committed while the ISR is smaller than min.insync.replicas, so \
+                 replicas that leave the ISR during that time remain eligible to lead, unless \
+                 they shut down uncleanly."
             )
         }
         BrokerEvent::ControllerElected { .. } => {
@@ -171,7 +174,8 @@ fn broker_rule(event: &BrokerEvent) -> Option<Phrase> {
             StateChangeReason::Unclean => {
                 phrase!(
                     "rule-unclean-election",
-                    "unclean.leader.election.enable allows a leader that lacks records."
+                    "unclean.leader.election.enable allows the election of an out-of-sync \
+                     replica, which may lack records."
                 )
             }
             StateChangeReason::EligibleReplica => {
@@ -191,8 +195,8 @@ fn broker_rule(event: &BrokerEvent) -> Option<Phrase> {
             StateChangeReason::ReplicaOffline => {
                 phrase!(
                     "rule-isr-shrink",
-                    "Dead replicas are removed from the ISR, except the last one: only that \
-                         one is sure to have all records."
+                    "Dead replicas are removed from the ISR, except for the last member, which \
+                     is the only replica guaranteed to have all records."
                 )
             }
             StateChangeReason::Preferred => {
@@ -228,15 +232,15 @@ fn broker_rule(event: &BrokerEvent) -> Option<Phrase> {
         BrokerEvent::Group(_, GroupEvent::RebalanceStarted { .. }) => {
             phrase!(
                 "rule-rebalance",
-                "Members learn of a rebalance from their next heartbeat, and then wait for \
-                     each other."
+                "Members learn of a rebalance from their next heartbeat, and then wait until all \
+                 members have rejoined."
             )
         }
         BrokerEvent::Group(_, GroupEvent::EpochBumped { .. }) => {
             phrase!(
                 "rule-reconciliation",
-                "A partition moves after its owner has revoked it. Each step waits for a \
-                     heartbeat."
+                "A partition is assigned to its new owner only after the old owner has revoked \
+                 it. The revocation and the assignment each wait for a heartbeat."
             )
         }
         BrokerEvent::Group(_, GroupEvent::OffsetsRemoved { have_expired: true, .. }) => {

@@ -1,33 +1,33 @@
-//! Every fault of a run as an interval on its node: what was wrong where, when, and by how much.
+//! Records every fault in a run as a time interval on a node, with its kind and magnitude.
 
 use machine::{Duration, Instant};
 use world::{ClockFault, DiskFault, Fault, HostId, NodeId};
 
-/// What is wrong with a node.
+/// A kind of fault on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultKind {
-    /// Killed or stopped, until it is started again.
+    /// The node was killed or stopped. Ends when it restarts.
     Down,
-    /// Until it is started again.
+    /// The node lost power. Ends when it restarts.
     PowerLoss,
     Paused,
-    /// Its packets to this host are lost.
+    /// The node's packets to this host are dropped.
     Cut(HostId),
-    /// Its name leads the others to its former address.
+    /// Other nodes resolve the node's name to its previous address.
     OldAddress,
-    /// Its packets to this host take up to this long.
+    /// The node's packets to this host have up to the given latency.
     Latency(HostId, Duration),
-    /// Some of its packets to this host are lost, or the link is narrow.
+    /// The node's link to this host is lossy or has limited bandwidth.
     BadLink(HostId),
-    /// Its syncs take up to this long.
+    /// The node's syncs have up to the given latency.
     SyncLatency(Duration),
-    /// Each of its inputs takes this long, with a kilobyte of data.
+    /// The time the node takes to handle each input, assuming a kilobyte of data.
     ServiceTime(Duration),
-    /// Its syncs make nothing durable.
+    /// The node's syncs make nothing durable.
     IgnoredSyncs,
-    /// Its wall clock has jumped forwards by this many microseconds.
+    /// The node's wall clock jumped forwards by this many microseconds.
     ClockJump(i64),
-    /// Its clocks run fast by this many parts per million.
+    /// The node's clocks run fast by this many parts per million.
     ClockDrift(i64),
 }
 
@@ -36,13 +36,13 @@ pub struct FaultInterval {
     pub node: NodeId,
     pub kind: FaultKind,
     pub from: Instant,
-    /// [`Instant::NEVER`] while it lasts.
+    /// The end time, or [`Instant::NEVER`] while the fault is active.
     pub to: Instant,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct Faults {
-    /// By node.
+    /// The host of each node, indexed by node id.
     hosts: Vec<HostId>,
     /// ZooKeeper servers, controllers and brokers.
     cluster_nodes: Vec<NodeId>,
@@ -51,26 +51,26 @@ pub struct Faults {
     disk_errors: Vec<DiskErrors>,
 }
 
-/// A time in which operations of a disk can fail, or return wrong data.
+/// An interval during which a disk's operations can fail or return corrupt data.
 #[derive(Clone, Debug)]
 struct DiskErrors {
     node: NodeId,
-    /// The fault that ends it; `None` if only an empty disk does.
+    /// The action that ends the interval, or `None` if only wiping the disk does.
     ended_by: Option<DiskFault>,
-    /// [`Instant::NEVER`] while it lasts.
+    /// The end time, or [`Instant::NEVER`] while the fault is active.
     to: Instant,
 }
 
-/// The shortest and the longest latency of a network link without a fault.
+/// The minimum and maximum latency of a fault-free network link.
 pub const DEFAULT_LINK_LATENCY: (Duration, Duration) =
     (Duration::from_micros(250), Duration::from_micros(750));
 
-/// The same for the syncs of a disk.
+/// The minimum and maximum sync latency of a fault-free disk.
 pub const DEFAULT_SYNC_LATENCY: (Duration, Duration) =
     (Duration::from_millis(1), Duration::from_millis(4));
 
 impl Faults {
-    /// Nodes are added in the order of their ids.
+    /// Adds a node. Nodes must be added in id order.
     pub fn add_node(&mut self, node: NodeId, host: HostId) {
         assert_eq!(node.0 as usize, self.hosts.len(), "nodes are numbered from 0");
         self.hosts.push(host);
@@ -155,7 +155,8 @@ impl Faults {
                     self.begin(now, node, ClockDrift(ppm));
                 }
             }
-            // The world tells whether a disk works, and the logs record what they have lost.
+            // Disk health is queried from the simulator, and lost data is tracked separately for
+            // each log.
             Fault::Disk { .. } | Fault::Wipe { .. } | Fault::CorruptPacket { .. } => {}
         }
     }
@@ -166,7 +167,7 @@ impl Faults {
             Fault::Wipe { node } => (*node, None),
             _ => return,
         };
-        for errors in self.disk_errors.iter_mut().filter(|it| it.node == node) {
+        for errors in self.disk_errors.iter_mut().filter(|errors| errors.node == node) {
             if errors.ended_by.as_ref() == fault {
                 errors.to = errors.to.min(now);
             }
@@ -180,12 +181,12 @@ impl Faults {
         self.disk_errors.push(DiskErrors { node, ended_by, to: Instant::NEVER });
     }
 
-    /// Whether the disk of a node has been full, failing or corrupt at some time since then.
+    /// Whether the node's disk has been full, failing or corrupt at any time since `since`.
     pub fn has_disk_errors_since(&self, node: NodeId, since: Instant) -> bool {
         self.disk_errors.iter().any(|errors| errors.node == node && since <= errors.to)
     }
 
-    /// A process that has ended is no longer paused.
+    /// Ends any pause of the node, because its process has exited.
     pub(super) fn process_exited(&mut self, now: Instant, node: NodeId) {
         self.end(now, node, |kind| kind == FaultKind::Paused);
     }
@@ -216,25 +217,26 @@ impl Faults {
         self.ended.extend(ended.map(|fault| FaultInterval { to: now, ..fault }));
     }
 
-    // -- questions
+    // -- queries
 
-    /// The faults that last.
+    /// The currently active faults.
     pub fn active(&self) -> impl Iterator<Item = &FaultInterval> {
         self.active.iter()
     }
 
-    /// What is wrong with a node now.
+    /// The currently active faults on a node.
     pub fn active_on(&self, node: NodeId) -> impl Iterator<Item = FaultKind> {
         self.active.iter().filter(move |fault| fault.node == node).map(|fault| fault.kind)
     }
 
-    /// The faults that lasted at some time from `from` to `to`.
+    /// The faults that were active at any time between `from` and `to`.
     pub fn between(&self, from: Instant, to: Instant) -> impl Iterator<Item = &FaultInterval> {
         let all = self.ended.iter().chain(&self.active);
         all.filter(move |fault| fault.from <= to && from <= fault.to)
     }
 
-    /// Whether a node of the cluster was down, paused or cut off at some time from `from` to `to`.
+    /// Whether any cluster node was down, paused or partitioned at any time between `from` and
+    /// `to`.
     pub fn was_cluster_disrupted(&self, from: Instant, to: Instant) -> bool {
         use FaultKind::{Cut, Down, OldAddress, Paused, PowerLoss};
         self.between(from, to).any(|fault| {
@@ -243,8 +245,8 @@ impl Faults {
         })
     }
 
-    /// Whether a fault from `from` to `to` can have failed a request of a running `client` to one
-    /// of `servers`.
+    /// Whether a fault between `from` and `to` could have caused a request from a running `client`
+    /// to one of `servers` to fail.
     pub(super) fn can_fail_request(
         &self,
         client: NodeId,
@@ -262,8 +264,8 @@ impl Faults {
         })
     }
 
-    /// Whether the node's disk has ignored syncs after `from`, and since the power loss before the
-    /// one at `now`.
+    /// Whether the node's disk ignored syncs at any time after both `from` and the last power loss
+    /// before `now`.
     pub(super) fn has_ignored_syncs(&self, node: NodeId, from: Instant, now: Instant) -> bool {
         let own = || self.between(Instant::ZERO, now).filter(|fault| fault.node == node);
         let losses = own().filter(|fault| fault.kind == FaultKind::PowerLoss && fault.from < now);
@@ -271,7 +273,7 @@ impl Faults {
         own().any(|fault| fault.kind == FaultKind::IgnoredSyncs && fault.to > since)
     }
 
-    /// The most by which a node's wall clock can have gained or lost from `from` to `to`.
+    /// The maximum amount that a node's wall clock can have gained or lost between `from` and `to`.
     pub fn clock_shift(&self, node: NodeId, from: Instant, to: Instant) -> Duration {
         let mut shift = Duration::ZERO;
         for fault in self.between(from, to).filter(|fault| fault.node == node) {
@@ -289,11 +291,11 @@ impl Faults {
         shift
     }
 
-    /// The most by which an age can be too high, and too low, if one of these clocks has given a
-    /// timestamp from `from` on, and one of them reads it by `to`.
+    /// The maximum overestimate and underestimate of a timestamp's age, if one of `clocks` assigned
+    /// the timestamp at or after `from` and one of them evaluates it by `to`.
     pub fn age_errors(&self, clocks: &[NodeId], from: Instant, to: Instant) -> [Duration; 2] {
         let changes = self.between(from, to).filter(|fault| clocks.contains(&fault.node));
-        let mut times: Vec<_> = changes.flat_map(|it| [it.from, it.to]).collect();
+        let mut times: Vec<_> = changes.flat_map(|fault| [fault.from, fault.to]).collect();
         times.extend(times.clone().iter().map(|at| *at - Duration::from_micros(1)));
         times.retain(|at| (from..=to).contains(at));
         times.extend([from, to]);
@@ -304,13 +306,15 @@ impl Faults {
             let offsets = || clocks.iter().map(|node| self.clock_offset(*node, at));
             slowest = offsets().fold(slowest, i64::min);
             fastest = offsets().fold(fastest, i64::max);
-            too_high = offsets().map(|it| it.saturating_sub(slowest)).fold(too_high, i64::max);
-            too_low = offsets().map(|it| fastest.saturating_sub(it)).fold(too_low, i64::max);
+            too_high =
+                offsets().map(|offset| offset.saturating_sub(slowest)).fold(too_high, i64::max);
+            too_low =
+                offsets().map(|offset| fastest.saturating_sub(offset)).fold(too_low, i64::max);
         }
         [too_high, too_low].map(|micros| Duration::from_micros(micros.unsigned_abs()))
     }
 
-    /// By how many microseconds a node's wall clock is ahead at this time.
+    /// How many microseconds ahead a node's wall clock is at time `at`.
     fn clock_offset(&self, node: NodeId, at: Instant) -> i64 {
         let own = self.between(Instant::ZERO, at).filter(|fault| fault.node == node);
         let changes = own.map(|fault| match fault.kind {
@@ -324,7 +328,8 @@ impl Faults {
         changes.fold(0, i64::saturating_add)
     }
 
-    /// How long the node's faults now delay this work with the slowest of `peers`.
+    /// The delay that the node's current faults add to an exchange (`work`) with the slowest of
+    /// `peers`.
     pub fn delay(&self, node: NodeId, peers: &[NodeId], work: Work) -> Duration {
         let mut local = Duration::ZERO;
         let mut link = Duration::ZERO;
@@ -353,7 +358,7 @@ impl Faults {
     }
 }
 
-/// The steps of an exchange between nodes, for [`Faults::delay`].
+/// The operations involved in an exchange between nodes, for [`Faults::delay`].
 #[derive(Clone, Copy, Debug)]
 pub struct Work {
     pub inputs: u64,
@@ -366,7 +371,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_age_is_only_wrong_in_the_direction_of_a_jump_between_its_two_readings() {
+    fn age_error_follows_the_direction_of_a_clock_jump_between_readings() {
         let [first, second] = [NodeId(0), NodeId(1)];
         let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
         let mut faults = Faults::default();

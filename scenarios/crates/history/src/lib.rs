@@ -1,17 +1,18 @@
-//! The history of a run: what the events of all nodes and the faults add up to, with the times in
-//! which it held. It is updated after every step.
+//! The history of a run: the state derived from all node events and faults, and the times at which
+//! it held. It is updated after every step.
 //!
-//! Nodes cannot access it, and it is never built from their internal state. Checks, conditions,
-//! diagnoses and reports ask it. It does not judge.
+//! Nodes cannot access the history, and it is never built from their internal state. Invariants,
+//! conditions, diagnoses and reports query it. It records facts and does not evaluate them.
 //!
 //! - `faults.rs` records faults as intervals on nodes.
-//! - `waits.rs` records how long clients wait, and has the only definition of an outage.
-//! - `kafka/metadata.rs` has Kafka's metadata. During a migration, the history reads both ZooKeeper
-//!   and the metadata log, and uses the one that owns the metadata (`kafka/migration.rs`).
-//! - `raft.rs` has the tree of all batches of the metadata log. `kafka/metadata_log.rs` replays the
-//!   committed ones.
+//! - `waits.rs` records how long clients wait, and contains the only definition of an outage.
+//! - `kafka/metadata.rs` tracks Kafka's metadata. During a migration, the history reads both
+//!   ZooKeeper and the metadata log, and uses whichever owns the metadata (`kafka/migration.rs`).
+//! - `raft.rs` holds the tree of all metadata log batches. `kafka/metadata_log.rs` replays the
+//!   committed batches.
 //!
-//! Logs are recorded as they were written: a compacted batch is mapped back to its first checksum.
+//! Logs are recorded as they were written: a compacted batch is mapped back to its original
+//! checksum.
 
 pub mod committed_state;
 pub mod data_transfers;
@@ -45,7 +46,7 @@ use metadata_wipes::{MetadataStore, MetadataWipes};
 pub use node_event::NodeEvent;
 pub use raft::RaftState;
 pub use real_event::{RealEvent, ZkServerMode};
-use waits::{Interruption, Moment, Wait, WaitLog};
+use waits::{ClientOutage, Moment, Wait, WaitLog};
 pub use zk_client::ObservedZkClient;
 pub use zk_server::{ObservedServerState, ObservedZkServer};
 
@@ -53,13 +54,13 @@ pub use zk_server::{ObservedServerState, ObservedZkServer};
 pub trait WorldQuery {
     /// Whether the process is running and not paused.
     fn is_up(&self, node: NodeId) -> bool;
-    /// Whether packets arrive in this direction.
+    /// Whether packets from `from` reach `to`.
     fn can_reach(&self, from: NodeId, to: NodeId) -> bool;
     /// Whether the node is up, its disk works and its CPU is not slowed down.
     fn is_healthy(&self, node: NodeId) -> bool {
         self.is_up(node)
     }
-    /// Whether the latency is low and hardly any packets are lost, in this direction.
+    /// Whether the link from `from` to `to` has low latency and negligible packet loss.
     fn has_healthy_link(&self, from: NodeId, to: NodeId) -> bool {
         self.can_reach(from, to)
     }
@@ -67,15 +68,16 @@ pub trait WorldQuery {
     fn has_healthy_connection(&self, a: NodeId, b: NodeId) -> bool {
         self.has_healthy_link(a, b) && self.has_healthy_link(b, a)
     }
-    /// Whether a connection between them still waits to retransmit what a cut has lost.
+    /// Whether a connection between the two nodes is still waiting to retransmit data lost in a
+    /// network partition.
     fn is_retransmitting(&self, _a: NodeId, _b: NodeId) -> bool {
         false
     }
-    /// Whether `from` cannot open a connection to `to`, because it uses a former address of that.
+    /// Whether `from` cannot connect to `to` because it is using a stale address.
     fn has_old_address(&self, _from: NodeId, _to: NodeId) -> bool {
         false
     }
-    /// Whether a step drops, delays or refuses requests of this client now.
+    /// Whether a scenario step is currently dropping, delaying or rejecting this client's requests.
     fn has_request_fault(&self, _node: NodeId) -> bool {
         false
     }
@@ -96,15 +98,15 @@ pub trait WorldQuery {
     }
 }
 
-/// After a fault, a ZooKeeper client reconnects and repeats its requests within this time.
+/// After a fault, a ZooKeeper client reconnects and retries its requests within this time.
 const RECONNECTION_TIME_MAX: machine::Duration = machine::Duration::from_secs(30);
 
 /// What a client needs from the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Service {
-    /// Whatever its workload does: it produces, consumes, writes, or runs a command.
+    /// The client's workload: producing, consuming, writing or running a command.
     Operations,
-    /// The connection of a ZooKeeper client.
+    /// A ZooKeeper client's connection.
     Session,
 }
 
@@ -112,58 +114,65 @@ pub enum Service {
 pub struct History {
     /// The time of the last step.
     pub now: Instant,
-    /// The number of the last step of the simulated world that had events.
+    /// The number of the last simulation step that emitted events.
     pub step: u32,
     pub faults: Faults,
     pub transfers: data_transfers::DataTransfers,
     pub servers: SortedMap<NodeId, ObservedZkServer>,
-    /// ZooKeeper's clients.
+    /// The ZooKeeper clients.
     pub clients: SortedMap<NodeId, ObservedZkClient>,
-    /// The ZooKeeper sessions of processes that have ended.
+    /// The ZooKeeper sessions of processes that have exited.
     pub abandoned_sessions: SortedSet<SessionId>,
     pub ensembles: Vec<CommittedState>,
     pub raft: RaftState,
     pub kafka: KafkaState,
     pub metadata_wipes: MetadataWipes,
-    /// The servers that have exited with an error after they had started, in order.
+    /// The servers that exited with an error after starting successfully, in order.
     pub crashes: Vec<ServerCrash>,
-    /// The migration controllers that have not yet reached ZooKeeper, which is part of their start.
+    /// The migration controllers that are still starting up and have not yet connected to
+    /// ZooKeeper.
     pub connecting_drivers: SortedSet<NodeId>,
     /// When each migration controller last had to reconnect to ZooKeeper.
     pub driver_reconnected_at: SortedMap<NodeId, Instant>,
-    /// Whether a test's own programs take part. They have no events.
+    /// Whether the run includes guest programs supplied by a test. Guests emit no events.
     pub has_guests: bool,
 }
 
-/// The exit of a ZooKeeper server, controller or broker that no step has asked for.
+/// An exit of a ZooKeeper server, controller or broker that no scenario step requested.
 #[derive(Clone, Debug)]
 pub struct ServerCrash {
     pub node: NodeId,
     pub name: String,
     pub at: Instant,
     pub reason: String,
-    /// Whether its release or its settings did not fit the committed metadata.
+    /// Whether the server's release or config was incompatible with the committed metadata.
     pub is_incompatible: bool,
 }
 
 impl History {
-    /// A Kafka node is about to start with other settings, or another release.
+    /// Called when a Kafka node is about to start with a different config or release.
     pub fn node_reconfigured(&mut self, node: NodeId, config: &broker::config::KafkaConfig) {
         self.kafka.limits.add_broker_config(config);
-        if let Some(broker) = self.kafka.brokers.iter_mut().find(|it| it.node == node) {
-            broker.metadata_version_max = config.release.kraft.map(|it| it.metadata_versions.1);
+        if let Some(broker) = self.kafka.brokers.iter_mut().find(|broker| broker.node == node) {
+            broker.metadata_version_max =
+                config.release.kraft.map(|kraft| kraft.metadata_versions.1);
         }
-        if let Some(controller) = self.kafka.controllers.iter_mut().find(|it| it.node == node) {
+        if let Some(controller) =
+            self.kafka.controllers.iter_mut().find(|controller| controller.node == node)
+        {
             controller.session_timeout = config.broker_session_timeout;
-            controller.metadata_version_max = config.release.kraft.map(|it| it.metadata_versions.1);
+            controller.metadata_version_max =
+                config.release.kraft.map(|kraft| kraft.metadata_versions.1);
         }
         let has_metadata_log = config.roles.is_some() || config.migration.is_some();
         self.raft.node_reconfigured(node, has_metadata_log.then(|| config.raft_config()));
     }
 
-    /// A process of a broker is about to start with this config.
+    /// Called when a broker process is about to start with `config`.
     pub fn broker_starts(&mut self, node: NodeId, config: &broker::config::KafkaConfig) {
-        let Some(broker) = self.kafka.brokers.iter_mut().find(|it| it.node == node) else { return };
+        let Some(broker) = self.kafka.brokers.iter_mut().find(|broker| broker.node == node) else {
+            return;
+        };
         broker.catch_up_time = config.catch_up_time;
         let Some(migration) = &mut self.kafka.migration else { return };
         migration.brokers_of_rollback.remove(&node);
@@ -174,18 +183,22 @@ impl History {
             }
         } else {
             migration.zk_brokers.insert(node);
-            // It deletes its metadata log.
+            // The broker deletes its metadata log.
             if config.migration.is_some() {
                 self.raft.add_node(node, &config.raft_config());
             }
         }
     }
 
-    /// Controllers that lose all their disks while ZooKeeper is in charge begin a new history.
+    /// Starts a new quorum history if all controller disks are wiped while ZooKeeper owns the
+    /// metadata.
     fn maybe_replace_quorum(&mut self) {
         let kafka = &mut self.kafka;
-        if let Some(migration) = kafka.migration.as_mut().filter(|it| !it.is_claimed)
-            && kafka.controllers.iter().all(|it| self.metadata_wipes.has_empty_disk(it.node))
+        if let Some(migration) = kafka.migration.as_mut().filter(|migration| !migration.is_claimed)
+            && kafka
+                .controllers
+                .iter()
+                .all(|controller| self.metadata_wipes.has_empty_disk(controller.node))
         {
             migration.replaced_quorums += 1;
             migration.unwritten = None;
@@ -194,15 +207,16 @@ impl History {
         }
     }
 
-    /// Only counts once KRaft is in charge.
+    /// Loss of the metadata log only counts once KRaft owns the metadata.
     fn note_lost_metadata_log(&mut self) {
         self.kafka.may_have_lost_metadata |=
             self.raft.has_lost_metadata() && self.kafka.metadata_owner() == MetadataOwner::KRaft;
     }
 
-    /// Whether a client may be unable to use a topic because it has known a deleted one of that
-    /// name. It ignores metadata with lower leader epochs than it has seen (KAFKA-12257), and its
-    /// positions and sequence numbers do not fit. That ends once it has used the new topic.
+    /// Whether a client may be unable to use a topic because it used a deleted topic with the same
+    /// name. Such a client ignores metadata with lower leader epochs than it has seen
+    /// (KAFKA-12257), and its positions and sequence numbers are stale. This ends once it has used
+    /// the new topic.
     pub fn keeps_state_of_deleted_topic(
         &self,
         client: NodeId,
@@ -214,11 +228,12 @@ impl History {
             return false;
         };
         let success = self.wait_log(client, Service::Operations).and_then(WaitLog::last_success_at);
-        // For some time, brokers that have not heard of the deletion still serve the old topic.
+        // Brokers that have not learnt of the deletion keep serving the old topic for a while.
         let has_used_new_topic = success > Some(deleted_at + kafka.limits.max_failover_time());
-        let mut partitions = kafka.partitions.iter().filter(|it| *it.name.topic == *topic);
+        let mut partitions =
+            kafka.partitions.iter().filter(|partition| *partition.name.topic == *topic);
         let Some(client) = kafka.client_on(client) else { return false };
-        // Only fetches carry the epoch.
+        // Only fetch requests carry the leader epoch.
         let is_misled = |partition: &kafka::ObservedPartition| {
             partition.is_behind_deleted_topic()
                 && (client.is_consumer() || !knows_leader(partition))
@@ -226,7 +241,7 @@ impl History {
         client.started_at < deleted_at && (!has_used_new_topic || partitions.any(is_misled))
     }
 
-    /// Must be called for every event, in order and before the checks.
+    /// Must be called for every event, in order and before the invariants are evaluated.
     pub fn apply_event(&mut self, now: Instant, node: NodeId, event: &NodeEvent) {
         self.now = now;
         self.kafka.begin_event(self.moment());
@@ -249,14 +264,14 @@ impl History {
                     MigrationEvent::Reconnected => _ = self.driver_reconnected_at.insert(node, now),
                     _ => _ = self.connecting_drivers.remove(&node),
                 }
-                // A fault of a server fails a request only by ending the connection.
+                // A server fault can only fail a request by closing the connection.
                 let since = now - RECONNECTION_TIME_MAX;
                 let has_reconnected = self.driver_reconnected_at.get(&node) >= Some(&since);
                 let servers = self.members(self.kafka.ensemble).map(|(node, _)| node);
                 let servers: Vec<_> = servers.filter(|_| has_reconnected).collect();
-                let was_disturbed = self.faults.can_fail_request(node, &servers, since, now);
+                let was_faulted = self.faults.can_fail_request(node, &servers, since, now);
                 if let Some(migration) = &mut self.kafka.migration {
-                    migration.on_event(event, was_disturbed);
+                    migration.on_event(event, was_faulted);
                 }
             }
             NodeEvent::Broker(event) => {
@@ -321,7 +336,7 @@ impl History {
         committed.apply_event(node, event, server);
         if ensemble == self.kafka.ensemble {
             for (zxid, _) in &committed.txns[known..] {
-                let record = committed.record(*zxid).expect("committed with its content");
+                let record = committed.record(*zxid).expect("a committed transaction has a record");
                 self.kafka.apply_committed(record);
             }
         }
@@ -334,7 +349,7 @@ impl History {
         }
     }
 
-    /// After the disks of a quorum were wiped, ZooKeeper has only what its new leader has.
+    /// After a quorum of disks is wiped, ZooKeeper's state is whatever its new leader has.
     #[cold]
     fn adopt_history_after_wipe(&mut self, node: NodeId) {
         let leader = &self.servers[&node];
@@ -353,14 +368,14 @@ impl History {
         }
     }
 
-    /// Whether no member has a transaction that is not committed.
+    /// Whether every transaction on every ensemble member is committed.
     fn has_one_history(&self, ensemble: usize) -> bool {
         let committed = &self.ensembles[ensemble];
         let mut entries = self.members(ensemble).flat_map(|(_, server)| server.history.iter());
         entries.all(|entry| committed.digest(entry.zxid) == Some(entry.digest))
     }
 
-    /// Notes when the servers with empty disks have become a quorum.
+    /// Records when the servers with wiped disks form a quorum.
     fn metadata_disk_wiped(&mut self, node: NodeId) {
         self.metadata_wipes.disk_wiped(node);
         let is_empty = |node: NodeId| self.metadata_wipes.has_empty_disk(node);
@@ -380,7 +395,8 @@ impl History {
         Moment { at: self.now, step: self.step }
     }
 
-    /// Must be called for every fault, after the processes that it ends have been reported.
+    /// Must be called for every fault, after reporting the exits of the processes that it
+    /// terminates.
     pub fn apply_fault(&mut self, fault: &Fault, world: &dyn WorldQuery) {
         let now = self.moment();
         self.kafka.begin_event(now);
@@ -414,19 +430,21 @@ impl History {
         }
     }
 
-    /// For what a client is waiting now.
+    /// The client's currently open waits.
     pub fn open_waits(&self, node: NodeId, service: Service) -> Vec<Wait> {
         match (self.clients.get(&node), service) {
             (Some(client), Service::Operations) => client.open_waits(),
             (Some(client), Service::Session) => client.open_session_waits(),
-            (None, Service::Operations) => {
-                self.kafka.client_on(node).map(|it| it.open_waits(self.now)).unwrap_or_default()
-            }
+            (None, Service::Operations) => self
+                .kafka
+                .client_on(node)
+                .map(|client| client.open_waits(self.now))
+                .unwrap_or_default(),
             (None, Service::Session) => Vec::new(),
         }
     }
 
-    /// `None` if the node is no client with this service.
+    /// The client's wait log, or `None` if the node is not a client of this service.
     pub fn wait_log(&self, node: NodeId, service: Service) -> Option<&WaitLog> {
         match (self.clients.get(&node), service) {
             (Some(client), Service::Operations) => Some(&client.waits),
@@ -436,14 +454,14 @@ impl History {
         }
     }
 
-    /// All waits of a client so far.
+    /// All of a client's waits so far.
     pub fn waits(&self, node: NodeId, service: Service) -> impl Iterator<Item = Wait> {
         let ended = self.wait_log(node, service).into_iter().flat_map(WaitLog::ended);
         ended.copied().chain(self.open_waits(node, service))
     }
 
-    pub fn interruptions(&self, node: NodeId, service: Service) -> Vec<Interruption> {
-        waits::interruptions(self.waits(node, service), &self.faults, self.now)
+    pub fn outages(&self, node: NodeId, service: Service) -> Vec<ClientOutage> {
+        waits::outages(self.waits(node, service), &self.faults, self.now)
     }
 
     pub fn process_started(&mut self, node: NodeId) {
@@ -459,7 +477,8 @@ impl History {
         self.kafka.process_started(node);
     }
 
-    /// A process is about to exit with an error. Call it before [`Self::process_exited`].
+    /// Records that a process is about to exit with an error. Call this before
+    /// [`Self::process_exited`].
     pub fn process_fails(&mut self, node: NodeId, name: &str, reason: &str) {
         self.kafka.client_crashes(node, self.now);
         let has_started = match (self.servers.get(&node), self.kafka.broker_on(node)) {
@@ -467,9 +486,10 @@ impl History {
                 !matches!(server.state, ObservedServerState::Recovering | ObservedServerState::Down)
             }
             (None, Some(broker)) => broker.is_serving,
-            (None, None) => {
-                self.raft.replica(node).is_some_and(|it| it.state.and(it.high_watermark).is_some())
-            }
+            (None, None) => self
+                .raft
+                .replica(node)
+                .is_some_and(|replica| replica.state.and(replica.high_watermark).is_some()),
         };
         if has_started && !self.connecting_drivers.contains(&node) {
             self.crashes.push(ServerCrash {
@@ -490,7 +510,7 @@ impl History {
         self.faults.process_exited(now.at, node);
         self.transfers.process_exited(node);
         if let Some(server) = self.servers.get_mut(&node) {
-            // What a power loss has taken is found by the first recovery that succeeds.
+            // Data lost in a power loss is detected by the first successful recovery.
             server.has_lost_power &= server.state == ObservedServerState::Recovering
                 || server.state == ObservedServerState::Down
                 || server.startup_failure.is_some();
@@ -507,7 +527,7 @@ impl History {
         self.kafka.process_exited(node);
     }
 
-    /// From when on a node has had something to lose. A broker without a metadata log has only
+    /// The time since which a node has had data to lose. A broker without a metadata log has only
     /// its records.
     fn has_data_since(&self, node: NodeId) -> Instant {
         if self.raft.replica(node).is_some() {
@@ -517,7 +537,7 @@ impl History {
         broker.map_or(Instant::ZERO, |broker| broker.first_append_at.unwrap_or(self.now))
     }
 
-    /// Whether ZooKeeper or the KRaft quorum has lost committed metadata with its disks.
+    /// Whether disk loss has caused ZooKeeper or the KRaft quorum to lose committed metadata.
     pub fn has_lost_metadata(&self) -> bool {
         let is_empty = |ensemble| {
             let mut members = self.members(ensemble).peekable();
@@ -529,7 +549,7 @@ impl History {
             || self.kafka.metadata_owner() != MetadataOwner::KRaft && is_empty(self.kafka.ensemble)
     }
 
-    /// A disk may have lost data, in the files whose paths contain `path`.
+    /// Records that a disk may have lost data in the files whose paths contain `path`.
     pub fn disk_damaged(&mut self, node: NodeId, how: DiskDamage, path: &str) {
         if how == DiskDamage::Wiped {
             if let Some(server) = self.servers.get_mut(&node) {
@@ -541,7 +561,7 @@ impl History {
             let wiped = self
                 .members(ensemble)
                 .filter(|(node, _)| self.metadata_wipes.has_empty_disk(*node));
-            let wiped = wiped.map(|(_, one)| one.sid);
+            let wiped = wiped.map(|(_, server)| server.sid);
             self.kafka.may_have_lost_metadata |= self.voters(ensemble).is_quorum(wiped);
         }
 
@@ -563,16 +583,18 @@ impl History {
         members.map(|(node, server)| (*node, server))
     }
 
-    /// The voting members of an ensemble: all members if their configuration is unknown.
+    /// The voting members of an ensemble, or all members if their configuration is unknown.
     pub fn voters(&self, ensemble: usize) -> Cow<'_, Voters> {
-        let configured = self.members(ensemble).map(|(_, one)| &one.ensemble_config.voters);
+        let configured = self.members(ensemble).map(|(_, server)| &server.ensemble_config.voters);
         match configured.max_by_key(|voters| voters.len()).filter(|voters| !voters.is_empty()) {
             Some(voters) => Cow::Borrowed(voters),
-            None => Cow::Owned(Voters::majority(self.members(ensemble).map(|(_, one)| one.sid))),
+            None => {
+                Cow::Owned(Voters::majority(self.members(ensemble).map(|(_, server)| server.sid)))
+            }
         }
     }
 
-    /// The leader of an ensemble that serves and is connected to a quorum, regardless of what other
+    /// The ensemble's leader, if it is serving and connected to a quorum, regardless of what other
     /// nodes believe. A standalone server is its own leader.
     pub fn leader(&self, ensemble: usize, world: &dyn WorldQuery) -> Option<NodeId> {
         let members: Vec<_> = self.members(ensemble).collect();

@@ -1,11 +1,11 @@
-//! The times in which the disks of a quorum of ZooKeeper servers or KRaft voters were empty, and
-//! whether committed metadata was lost then. Wiping servers one by one is no such time, if each
-//! gets the data back before the next.
+//! Tracks the intervals during which a quorum of ZooKeeper servers or KRaft voters had wiped disks,
+//! and whether committed metadata was lost as a result. Wiping servers one at a time does not count
+//! if each recovers its data before the next is wiped.
 
 use machine::{Instant, SortedSet};
 use world::NodeId;
 
-/// Who keeps metadata.
+/// A system that stores metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetadataStore {
     /// An index into [`super::History::ensembles`].
@@ -18,18 +18,18 @@ pub struct MetadataWipe {
     pub store: MetadataStore,
     /// When the last disk of the quorum was wiped.
     pub from: Instant,
-    /// When the servers had one history again; `None` until then.
+    /// When the servers converged on a single history again, or `None` until then.
     pub to: Option<Instant>,
-    /// The first leader that served without committed metadata, and when.
+    /// The first leader that served without the committed metadata, and when it did so.
     pub loss: Option<(NodeId, Instant)>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct MetadataWipes {
-    /// Servers that were wiped, and have not got the committed data back.
+    /// Servers that were wiped and have not yet recovered the committed data.
     empty: SortedSet<NodeId>,
     wipes: Vec<MetadataWipe>,
-    /// How often the history of a leader has replaced the committed one.
+    /// The number of times that a leader's history replaced the committed history.
     replacements: u64,
 }
 
@@ -42,7 +42,7 @@ impl MetadataWipes {
         self.replacements
     }
 
-    /// Whether a wipe of this store lasts at this time, including its end.
+    /// Whether `at` falls within a wipe of this store, including the wipe's end time.
     pub fn covers(&self, store: MetadataStore, at: Instant) -> bool {
         let lasts = |wipe: &MetadataWipe| wipe.from <= at && wipe.to.is_none_or(|to| at <= to);
         self.wipes.iter().any(|wipe| wipe.store == store && lasts(wipe))

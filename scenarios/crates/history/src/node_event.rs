@@ -1,4 +1,4 @@
-//! The events of every kind of node as one type.
+//! A single event type for all kinds of node.
 
 use broker::event::BrokerEvent;
 use kafka_client::event::KafkaClientEvent;
@@ -19,16 +19,16 @@ pub enum NodeEvent {
     ZooKeeperClient(ClientCnxnEvent),
     Broker(BrokerEvent),
     KafkaClient(KafkaClientEvent),
-    /// A log line of a guest program, or of the application.
+    /// A log line from a guest program or from the application.
     Guest(String),
-    /// A client has reached the request for which a step waits.
+    /// A client sent the request that a scenario step was waiting for.
     Proxy(RuleFired),
-    /// Of a process of real Kafka.
+    /// An event from a real Kafka process.
     Real(RealEvent),
 }
 
 impl NodeEvent {
-    /// Its text for the timeline of a cluster of this release.
+    /// The event's timeline text for a cluster running `release`.
     pub fn message(&self, release: &KafkaRelease) -> Message {
         match self {
             Self::ZooKeeper(event) => event.message(),
@@ -41,7 +41,7 @@ impl NodeEvent {
         }
     }
 
-    /// The partition that an event of the timeline is about.
+    /// The partition that a timeline event refers to.
     pub fn partition(&self) -> Option<&TopicPartition> {
         use BrokerEvent::*;
         use KafkaClientEvent::{CorruptBatch, DeliveryFailed, PositionSet};
@@ -105,12 +105,12 @@ impl Event for NodeEvent {
     }
 
     #[inline]
-    fn coverage_mark(&self) -> Option<&'static str> {
+    fn coverage_point(&self) -> Option<&'static str> {
         match self {
-            Self::ZooKeeper(event) => event.coverage_mark(),
-            Self::ZooKeeperClient(event) => event.coverage_mark(),
-            Self::Broker(event) => event.coverage_mark(),
-            Self::KafkaClient(event) => event.coverage_mark(),
+            Self::ZooKeeper(event) => event.coverage_point(),
+            Self::ZooKeeperClient(event) => event.coverage_point(),
+            Self::Broker(event) => event.coverage_point(),
+            Self::KafkaClient(event) => event.coverage_point(),
             Self::Guest(_) | Self::Proxy(_) | Self::Real(_) => None,
         }
     }

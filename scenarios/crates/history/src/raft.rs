@@ -1,8 +1,8 @@
-//! The KRaft quorum as its events show it: every replica, all batches that leaders have written,
-//! and which of them are committed.
+//! The state of the KRaft quorum, derived from its events: every replica, all batches that leaders
+//! have written, and which of them are committed.
 //!
-//! The batches form a tree, because each epoch continues the log of its leader. The log of a
-//! replica is the path from the root to its last batch, so its end is all that has to be stored.
+//! The batches form a tree, because each epoch extends its leader's log. A replica's log is the
+//! path from the root to its last batch, so only its end needs to be stored.
 
 use std::sync::Arc;
 
@@ -16,13 +16,14 @@ use world::NodeId;
 
 use super::{DiskDamage, WorldQuery};
 
-/// A controller or a broker. All but its state is kept while it is down.
+/// The Raft replica on a controller or broker. Everything except `state` is kept while the node is
+/// down.
 #[derive(Clone, Debug)]
 pub struct RaftReplica {
     pub config: Arc<RaftConfig>,
     pub id: BrokerId,
     pub directory_id: Uuid,
-    /// `None` while it is down or reads its files.
+    /// The Raft role, or `None` while the node is down or loading its files.
     pub state: Option<RaftRole>,
     pub epoch: LeaderEpoch,
     pub leader: Option<BrokerId>,
@@ -32,14 +33,15 @@ pub struct RaftReplica {
     last_epoch: LeaderEpoch,
     pub flushed: OffsetAndEpoch,
     pub high_watermark: Option<Offset>,
-    /// When it entered its state.
+    /// When the replica entered its current state.
     pub state_since: Instant,
-    /// When it first appended records in its state.
+    /// When the replica first appended records in its current state.
     pub appends_since: Option<Instant>,
-    /// Whether its disk was corrupted, or was replaced and lacks committed records since.
+    /// Whether the replica's disk was corrupted, or was replaced and has not recovered the
+    /// committed records yet.
     pub is_damaged: bool,
     is_corrupted: bool,
-    /// Whether its timer stands still because its clock was set back.
+    /// Whether the replica's timer is stalled because its clock was set back.
     pub is_timer_stalled: bool,
 }
 
@@ -66,14 +68,15 @@ impl RaftReplica {
 
 /// Batches that have just been committed.
 pub struct CommittedMetadata<'a> {
-    /// Committed batches were lost. These begin at offset 0 and replace all earlier ones.
+    /// Whether committed batches were lost. If so, `batches` starts at offset 0 and replaces all
+    /// earlier batches.
     pub is_rewritten: bool,
     pub batches: &'a [Batch],
 }
 
 #[derive(Clone, Debug, Default)]
 struct EpochHistory {
-    /// The end of the log that the epoch continues.
+    /// The end of the log that this epoch extends.
     parent: OffsetAndEpoch,
     batches: Vec<Batch>,
     checksums: Vec<u32>,
@@ -89,17 +92,18 @@ impl EpochHistory {
 #[derive(Clone, Debug, Default)]
 pub struct RaftState {
     replicas: SortedMap<NodeId, RaftReplica>,
-    /// The replica of the last event as it was before it; `None` once no rule of Raft applies.
+    /// The state of the replica before it emitted the last event. `None` once Raft's guarantees no
+    /// longer apply.
     pub before: Option<RaftReplica>,
     epochs: SortedMap<LeaderEpoch, EpochHistory>,
     committed: OffsetAndEpoch,
     newly_committed: Vec<Batch>,
-    /// A second leader of a committed epoch has replaced its batches.
+    /// Whether a second leader in a committed epoch replaced that epoch's batches.
     is_committed_replaced: bool,
     last_leader: Option<(LeaderEpoch, NodeId)>,
     has_lost_metadata: bool,
-    /// Whether a voter has found its log corrupt while the disks of a majority were damaged. It
-    /// ends with the next commit that keeps all metadata.
+    /// Whether a voter found its log corrupt while a majority had damaged disks. Cleared by the
+    /// next commit that preserves all metadata.
     has_corrupt_majority: bool,
 }
 
@@ -144,7 +148,7 @@ impl RaftState {
         self.replicas.insert(node, replica);
     }
 
-    /// Returns each batch once, when the high watermark of a leader passes it.
+    /// Applies a Raft event. Returns each batch once, when a leader's high watermark passes it.
     pub(crate) fn apply(
         &mut self,
         now: Instant,
@@ -154,7 +158,7 @@ impl RaftState {
         if let RaftEvent::Recovered(recovered) = event
             && self
                 .replica(node)
-                .is_some_and(|it| it.is_corrupted && recovered.log_end < it.flushed)
+                .is_some_and(|replica| replica.is_corrupted && recovered.log_end < replica.flushed)
         {
             self.has_corrupt_majority |= self.has_damaged_majority();
         }
@@ -164,7 +168,7 @@ impl RaftState {
         let end = replica.end();
         match event {
             RaftEvent::Recovered(recovered) => {
-                // An only voter commits records before it has flushed them.
+                // A sole voter commits records before flushing them.
                 self.has_lost_metadata |= replica.voters.len() == 1
                     && replica.leader == Some(replica.id)
                     && (replica.flushed..self.committed).contains(&recovered.log_end)
@@ -181,7 +185,7 @@ impl RaftState {
                 replica.state = Some(*role);
                 replica.epoch = election.epoch;
                 replica.leader = election.leader;
-                replica.voted = election.voted.map(|it| it.id);
+                replica.voted = election.voted.map(|candidate| candidate.id);
                 if replica.leads() {
                     replica.high_watermark = None;
                     self.last_leader = self.last_leader.max(Some((election.epoch, node)));
@@ -266,17 +270,17 @@ impl RaftState {
         Some(CommittedMetadata { is_rewritten, batches: &self.newly_committed })
     }
 
-    /// Returns whether the real controller leads.
+    /// Applies a real controller's new election state. Returns whether it is the leader.
     pub(super) fn real_election_state_changed(
         &mut self,
         node: NodeId,
         state: ElectionState,
         voters: &[BrokerId],
     ) -> bool {
-        let replica = self.replicas.get_mut(&node).expect("it is a controller");
+        let replica = self.replicas.get_mut(&node).expect("the node is a controller");
         let role = match state.leader {
             Some(leader) if leader != replica.id => RaftRole::Follower,
-            // After a restart, the file of a former leader still names it.
+            // After a restart, a former leader's state file still names it as the leader.
             Some(_) if replica.state.is_none() && replica.epoch == state.epoch => {
                 RaftRole::Resigned
             }
@@ -298,7 +302,7 @@ impl RaftState {
 
     pub(super) fn real_batch_committed(&mut self, batch: &Batch) {
         self.committed = batch.end();
-        for replica in self.replicas.values_mut().filter(|it| it.epoch == batch.epoch) {
+        for replica in self.replicas.values_mut().filter(|replica| replica.epoch == batch.epoch) {
             replica.high_watermark = Some(self.committed.offset);
         }
     }
@@ -311,8 +315,8 @@ impl RaftState {
         }
     }
 
-    /// Nobody promises anything once a majority has lost its logs. Corruption takes effect only
-    /// when a log is read.
+    /// Records disk damage. No guarantees hold once a majority has lost its logs. Corruption only
+    /// takes effect when a log is read.
     pub(crate) fn disk_damaged(&mut self, node: NodeId, how: DiskDamage) {
         if let Some(replica) = self.replicas.get_mut(&node) {
             replica.is_damaged = true;
@@ -322,10 +326,10 @@ impl RaftState {
     }
 
     fn has_damaged_majority(&self) -> bool {
-        self.is_majority(self.voter_keys(), &|_, it| it.is_damaged)
+        self.is_majority(self.voter_keys(), &|_, replica| replica.is_damaged)
     }
 
-    /// The end of the first `offset` records of a log.
+    /// The end offset and epoch of the prefix of `log` that ends at `offset`.
     pub fn prefix(&self, mut log: OffsetAndEpoch, offset: Offset) -> OffsetAndEpoch {
         while let Some(history) = self.epochs.get(&log.epoch)
             && history.parent.offset >= offset
@@ -335,7 +339,7 @@ impl RaftState {
         OffsetAndEpoch { epoch: log.epoch, offset: offset.min(log.offset) }
     }
 
-    /// Whether a log begins with all records of another one.
+    /// Whether `other` is a prefix of `log`.
     pub fn contains(&self, log: OffsetAndEpoch, other: OffsetAndEpoch) -> bool {
         self.prefix(log, other.offset) == other
     }
@@ -344,7 +348,8 @@ impl RaftState {
         self.contains(self.committed, log)
     }
 
-    /// What precedes the batch that ends here in the log of its leader, and its checksum.
+    /// For the batch that ends at `end`, returns the preceding position in its leader's log and its
+    /// checksum.
     pub fn written_batch(&self, end: OffsetAndEpoch) -> Option<(OffsetAndEpoch, u32)> {
         let history = self.epochs.get(&end.epoch)?;
         let index = history.count_below(end.offset).checked_sub(1)?;
@@ -360,22 +365,25 @@ impl RaftState {
         controllers.map(|(node, replica)| (*node, replica))
     }
 
-    /// Whether the condition holds for the nodes of more than half of these voters.
+    /// Whether `condition` holds for a majority of `voters`.
     pub fn is_majority(
         &self,
         voters: &[ReplicaKey],
         condition: &dyn Fn(NodeId, &RaftReplica) -> bool,
     ) -> bool {
         let counts = |voter: &&ReplicaKey| {
-            self.controllers().any(|(node, one)| one.id == voter.id && condition(node, one))
+            self.controllers()
+                .any(|(node, replica)| replica.id == voter.id && condition(node, replica))
         };
         2 * voters.iter().filter(counts).count() > voters.len()
     }
 
-    /// The leader that has committed in its epoch and is connected to a majority that follows it.
+    /// The leader, if it has committed in its epoch and is connected to a majority that follows it.
     pub fn leader(&self, world: &dyn WorldQuery) -> Option<NodeId> {
         let (epoch, node) = self.last_leader?;
-        let leader = self.replica(node).filter(|it| it.leads() && it.high_watermark.is_some())?;
+        let leader = self
+            .replica(node)
+            .filter(|replica| replica.leads() && replica.high_watermark.is_some())?;
         let follows = |other, replica: &RaftReplica| {
             other == node
                 || ((replica.state, replica.epoch) == (Some(RaftRole::Follower), epoch)
@@ -387,9 +395,11 @@ impl RaftState {
         (world.is_up(node) && self.is_majority(&leader.voters, &follows)).then_some(node)
     }
 
-    /// Why these controllers need not elect a leader, even if they are healthy and connected.
-    pub fn election_obstacle(&self, takes_part: &dyn Fn(NodeId) -> bool) -> Option<Phrase> {
-        let members = || self.controllers().filter(|(node, _)| takes_part(*node)).map(|it| it.1);
+    /// The reason the participating controllers are not expected to elect a leader, even if they
+    /// are healthy and connected.
+    pub fn election_blocker(&self, takes_part: &dyn Fn(NodeId) -> bool) -> Option<Phrase> {
+        let members =
+            || self.controllers().filter(|(node, _)| takes_part(*node)).map(|member| member.1);
         let can_win = |candidate: &RaftReplica, compares_logs: bool| {
             self.is_majority(&candidate.voters, &|node, voter| {
                 takes_part(node)
@@ -403,15 +413,18 @@ impl RaftState {
                     takes_part(node) && !voter.is_timer_stalled && voter.end() <= candidate.end()
                 })
         };
-        if !members().max_by_key(|it| it.end()).is_some_and(|it| can_win(it, false)) {
+        if !members().max_by_key(|member| member.end()).is_some_and(|member| can_win(member, false))
+        {
             Some(phrase!("quorum-lost", "a majority of the voters is lost"))
-        } else if !members().any(|it| it.is_one_of(&it.voters) && can_win(it, true)) {
+        } else if !members().any(|member| member.is_one_of(&member.voters) && can_win(member, true))
+        {
             Some(phrase!(
                 "quorum-longest-log",
                 "the controller with the longest log is no longer a voter, and cannot be \
                      elected"
             ))
-        } else if members().any(|it| it.is_timer_stalled) && !members().any(can_win_in_time) {
+        } else if members().any(|member| member.is_timer_stalled) && !members().any(can_win_in_time)
+        {
             Some(phrase!(
                 "quorum-clock",
                 "a controller's clock was set back, which stalls its election timer"
@@ -434,7 +447,7 @@ impl RaftState {
         self.committed.offset
     }
 
-    /// The voters of the last leader, or else of the first controller that knows any.
+    /// The voter set of the last leader, or else of the first controller that has one.
     pub(super) fn voter_keys(&self) -> &[ReplicaKey] {
         let leader = self.last_leader.and_then(|(_, node)| self.replica(node));
         let mut sources = leader.into_iter().chain(self.controllers().map(|(_, replica)| replica));
@@ -445,10 +458,14 @@ impl RaftState {
         self.voter_keys().len()
     }
 
-    /// In a dynamic quorum, a controller with a new disk is not one of them.
+    /// The nodes that are voters. In a dynamic quorum, a controller with a replaced disk is not a
+    /// voter.
     pub fn voters(&self) -> Vec<NodeId> {
         let keys = self.voter_keys();
-        self.controllers().filter(|(_, one)| one.is_one_of(keys)).map(|(node, _)| node).collect()
+        self.controllers()
+            .filter(|(_, replica)| replica.is_one_of(keys))
+            .map(|(node, _)| node)
+            .collect()
     }
 
     /// Whether committed metadata was lost, or a wipe has left a majority with damaged disks.
@@ -456,7 +473,7 @@ impl RaftState {
         self.has_lost_metadata
     }
 
-    /// Whether a majority may elect a leader without committed metadata, because of corrupt logs.
+    /// Whether corrupt logs may cause a majority to elect a leader that lacks committed metadata.
     pub fn has_corrupt_majority(&self) -> bool {
         self.has_corrupt_majority
     }

@@ -1,5 +1,5 @@
-//! What can be seen of real Kafka from outside: in the files of its servers, and in their answers.
-//! Real clients have the events of simulated ones.
+//! Events observed from outside real Kafka, in its servers' files and responses. Real clients emit
+//! the same events as simulated clients.
 
 use std::sync::Arc;
 
@@ -18,13 +18,13 @@ pub enum RealEvent {
     MetadataCommitted(Box<Batch>),
     /// A majority of the ZooKeeper servers has logged this transaction.
     TxnCommitted(#[serde(skip)] Arc<TxnLogEntry>),
-    /// The file `quorum-state` of a controller has changed.
+    /// A controller's `quorum-state` file changed.
     ElectionStateChanged { state: ElectionState, voters: Arc<[BrokerId]> },
-    /// A ZooKeeper server answers `srvr` with another mode.
+    /// A ZooKeeper server reported a different mode in response to `srvr`.
     ModeChanged(ZkServerMode),
-    /// The log of a partition's leader ends at another offset.
+    /// A partition leader's log end offset changed.
     LogEndMoved { partition: TopicPartition, end: Offset },
-    /// What was read after the run, with one batch for each record.
+    /// The cluster contents read after the run, with one batch per record.
     LogsRead(#[serde(skip)] Arc<ClusterContents>),
 }
 

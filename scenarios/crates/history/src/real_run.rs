@@ -1,5 +1,5 @@
-//! Real Kafka as the source of the history. It tells less than simulated nodes: nothing of what a
-//! broker believes, and nothing of the logs of followers.
+//! Builds the history from real Kafka, which reveals less than simulated nodes do. A broker's
+//! internal view and follower logs are not observable.
 
 use kafka_wire::id::ControllerEpoch;
 use world::NodeId;
@@ -20,7 +20,9 @@ impl History {
             RealEvent::ElectionStateChanged { state, voters } => {
                 let leads = self.raft.real_election_state_changed(node, *state, voters);
                 let mut controllers = self.kafka.controllers.iter_mut();
-                let controller = controllers.find(|it| it.node == node).expect("it votes");
+                let controller = controllers
+                    .find(|controller| controller.node == node)
+                    .expect("the node is a voter");
                 controller.active_epoch = leads.then_some(ControllerEpoch(state.epoch.0));
             }
             RealEvent::ModeChanged(mode) => self.real_mode_changed(node, *mode),
@@ -31,7 +33,8 @@ impl History {
         }
     }
 
-    /// A follower does not tell whom it follows. That is taken to be the latest leader.
+    /// A follower does not report which leader it follows, so it is assumed to follow the latest
+    /// one.
     fn real_mode_changed(&mut self, node: NodeId, mode: ZkServerMode) {
         let server = self.servers.get_mut(&node).expect("only servers have a mode");
         server.state = match mode {
@@ -46,7 +49,7 @@ impl History {
             }
         };
         let latest = self.servers.values().map(|server| (server.current_epoch, server.sid)).max();
-        let (epoch, leader) = latest.expect("there is this one");
+        let (epoch, leader) = latest.expect("the ensemble includes this server");
         for server in self.servers.values_mut() {
             if matches!(server.state, ObservedServerState::Following { .. }) {
                 server.state = ObservedServerState::Following { leader, epoch };

@@ -1,39 +1,38 @@
-//! How long the application of a client has waited, and the one definition of an interruption.
+//! Tracks how long a client application waits, and provides the single definition of an outage.
 //!
-//! A record waits from `send` until it is acknowledged, wherever it lies meanwhile. One that fails
-//! waits on until the next acknowledgement of its partition. A consumer waits for each record that
-//! a leader has appended to a partition that it knows, and for each fetch that fails or is overdue.
-//! Nobody waits while the client's own process is paused or killed, but one that exits with an
-//! error waits until it is started again. If a member of a group is gone, another one waits for its
-//! partitions.
+//! A record waits from `send` until it is acknowledged, wherever it is in the meantime. If it
+//! fails, the wait continues until the next acknowledgement in its partition. A consumer waits for
+//! each record that a leader appends to a partition that the consumer knows about, and for each
+//! fetch that fails or is overdue. No wait accrues while the client's own process is paused or
+//! killed, but a client that exits with an error waits until it is restarted. If a group member is
+//! gone, the wait for its partitions is attributed to another member.
 //!
-//! A client is **interrupted** during every wait that fails or is longer than
-//! [`INTERRUPTION_MIN`] beyond what the settings ask for. Such waits are one interruption if less
-//! than `STABLE_TIME` lies between them. Only the first success of a process may take longer: see
-//! `Wait::tolerance`.
+//! A client has an *outage* during every wait that fails, or that exceeds its configured delay by
+//! more than [`OUTAGE_MIN`]. Such waits merge into one outage if they are less than `STABLE_TIME`
+//! apart. Only a process's first success may take longer: see `Wait::tolerance`.
 
 use machine::{Duration, Instant};
 use report::run::Symptom;
 
 use super::faults::Faults;
 
-/// Longer waits are interruptions.
-pub const INTERRUPTION_MIN: Duration = Duration::from_secs(1);
+/// Waits longer than this are outages.
+pub const OUTAGE_MIN: Duration = Duration::from_secs(1);
 
-/// An interruption that begins within this time after another one continues it.
+/// An outage that starts within this time after the previous one is merged with it.
 const STABLE_TIME: Duration = Duration::from_secs(5);
 
-/// How long the first success may take in an undisturbed cluster, which may still be creating its
+/// The time allowed for the first success in a fault-free cluster, which may still be creating its
 /// internal topics.
 const STARTUP_TIME: Duration = Duration::from_secs(30);
 
-/// How long it takes to join a new group (`group.initial.rebalance.delay.ms` is 3 s).
+/// The time allowed for joining a new group (`group.initial.rebalance.delay.ms` is 3 s).
 const JOIN_TIME: Duration = Duration::from_secs(5);
 
-/// Shorter waits that succeed are not recorded.
+/// Successful waits shorter than this are not recorded.
 const RECORDED_MIN: Duration = Duration::from_millis(100);
 
-/// A time, with the step of the simulated world that is being handled.
+/// A point in time and the simulation step being handled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
     pub at: Instant,
@@ -42,15 +41,16 @@ pub struct Moment {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wait {
-    /// An index into the partitions of the history; `None` if it is about none of them.
+    /// An index into the history's partitions, or `None` if the wait does not concern a partition.
     pub partition: Option<usize>,
     pub symptom: Symptom,
     pub from: Instant,
-    /// `None` if the client is still waiting.
+    /// The end of the wait, or `None` if the client is still waiting.
     pub to: Option<Moment>,
-    /// Whether it began before the first success of the process.
+    /// Whether the wait started before the process's first success.
     pub is_startup: bool,
-    /// How long the settings make it wait: `linger.ms`, or the length of a transaction.
+    /// The delay that the configuration itself imposes: `linger.ms`, or the duration of a
+    /// transaction.
     pub configured: Duration,
 }
 
@@ -59,54 +59,54 @@ impl Wait {
         self.to.map_or(now, |to| to.at).duration_since(self.from)
     }
 
-    /// Whether it has failed or is too long, if the start of a process is no excuse.
+    /// Whether the wait failed or is too long, without any allowance for process startup.
     pub fn is_overdue(&self, now: Instant) -> bool {
-        self.symptom.is_failure() || self.length(now) > self.configured + INTERRUPTION_MIN
+        self.symptom.is_failure() || self.length(now) > self.configured + OUTAGE_MIN
     }
 
-    pub fn is_interruption(&self, faults: &Faults, now: Instant) -> bool {
+    pub fn is_outage(&self, faults: &Faults, now: Instant) -> bool {
         self.symptom.is_failure()
             || self.length(now) > self.configured + self.tolerance(faults, now)
     }
 
-    /// A process that starts may wait for a cluster that does so, too, but not for one that is
-    /// broken.
+    /// The longest acceptable wait. A starting process gets extra time for a cluster that is also
+    /// starting, but not for a cluster with faults.
     fn tolerance(&self, faults: &Faults, now: Instant) -> Duration {
         if !self.is_startup {
-            return INTERRUPTION_MIN;
+            return OUTAGE_MIN;
         }
         let is_disrupted = faults.was_cluster_disrupted(self.from, self.from + self.length(now));
         match (is_disrupted, self.to) {
             (false, Some(_)) => STARTUP_TIME,
-            (true, _) if self.symptom != Symptom::NotInGroup => INTERRUPTION_MIN,
+            (true, _) if self.symptom != Symptom::NotInGroup => OUTAGE_MIN,
             _ => JOIN_TIME,
         }
     }
 }
 
-/// The waits of one client that have ended.
+/// The completed waits of one client.
 #[derive(Clone, Debug, Default)]
 pub struct WaitLog {
-    /// `None` while the process is paused or down.
+    /// When the process started or resumed, or `None` while it is paused or down.
     running_since: Option<Instant>,
-    /// The first success of the process.
+    /// The time of the current process's first success.
     worked_at: Option<Instant>,
-    /// The last success of this process or an earlier one.
+    /// The time of the last success in this or an earlier process.
     last_success_at: Option<Instant>,
     ended: Vec<Wait>,
-    /// `linger.ms` of a producer.
+    /// A producer's `linger.ms`.
     pub(super) linger: Duration,
-    /// How long the transactions stay open whose records a `read_committed` consumer reads.
+    /// For a `read_committed` consumer, how long the transactions that it reads stay open.
     pub(super) transaction_time: Duration,
 }
 
 impl WaitLog {
-    /// The process has started, or continues after a pause.
+    /// Records that the process started, or resumed after a pause.
     pub(super) fn runs(&mut self, now: Instant) {
         self.running_since.get_or_insert(now);
     }
 
-    /// The process is paused or has ended. `open` are its waits.
+    /// Records that the process was paused or exited. `open` lists its open waits.
     pub(super) fn stops(&mut self, open: Vec<Wait>, now: Moment) {
         self.close(open, now);
         self.running_since = None;
@@ -133,7 +133,7 @@ impl WaitLog {
         self.running_since.is_some()
     }
 
-    /// The first success of the current process.
+    /// The time of the current process's first success.
     pub fn worked_at(&self) -> Option<Instant> {
         self.worked_at
     }
@@ -150,7 +150,8 @@ impl WaitLog {
         self.last_success_at
     }
 
-    /// A wait that has not ended; `None` while the process does not run.
+    /// Starts timing a period in which the client is blocked, or returns `None` if the process is
+    /// not running.
     pub(super) fn open(
         &self,
         partition: Option<usize>,
@@ -160,14 +161,15 @@ impl WaitLog {
         let from = since.max(self.running_since?);
         let is_startup = self.worked_at.is_none_or(|at| from < at);
         let configured = match symptom {
-            Symptom::NoAnswer if partition.is_some() => self.linger,
+            Symptom::NoResponse if partition.is_some() => self.linger,
             Symptom::NothingCommitted | Symptom::ReadsLate => self.transaction_time,
             _ => Duration::ZERO,
         };
         Some(Wait { partition, symptom, from, to: None, is_startup, configured })
     }
 
-    /// The process is refused for good. Its waits are no longer those of a start.
+    /// Records that the client was permanently rejected. Its waits no longer count as startup
+    /// waits.
     pub(super) fn was_refused(&mut self) {
         self.worked_at = self.worked_at.or(self.running_since);
     }
@@ -191,19 +193,19 @@ impl WaitLog {
     }
 }
 
-/// A time in which a client could not do its work.
+/// An interval during which a client could not do its work.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Interruption {
+pub struct ClientOutage {
     pub from: Instant,
-    /// `None` if it lasts.
+    /// The end of the outage, or `None` if it is ongoing.
     pub to: Option<Moment>,
-    /// Ordered by their beginning.
+    /// The waits that make up the outage, ordered by start time.
     pub waits: Vec<Wait>,
 }
 
-impl Interruption {
-    /// What the application noticed: the most severe symptom of those that account for half of
-    /// the time that the commonest one does. An exit is always told.
+impl ClientOutage {
+    /// The symptom that the application noticed: the most severe symptom that lasted at least half
+    /// as long as the longest-lasting one. An exit is always reported.
     pub fn symptom(&self, now: Instant) -> Symptom {
         let time_of = |symptom: Symptom| {
             let mut sum = Duration::ZERO;
@@ -222,27 +224,26 @@ impl Interruption {
         let is_common = |symptom: &Symptom| {
             *symptom == Symptom::Exited || time_of(*symptom).saturating_mul(2) >= longest
         };
-        symptoms.into_iter().find(is_common).expect("an interruption has a wait")
+        symptoms.into_iter().find(is_common).expect("an outage has at least one wait")
     }
 }
 
-/// The interruptions that these waits of one client amount to, in order.
-pub fn interruptions(
+/// Merges one client's waits into outages, in order.
+pub fn outages(
     waits: impl IntoIterator<Item = Wait>,
     faults: &Faults,
     now: Instant,
-) -> Vec<Interruption> {
-    let mut waits: Vec<_> =
-        waits.into_iter().filter(|wait| wait.is_interruption(faults, now)).collect();
+) -> Vec<ClientOutage> {
+    let mut waits: Vec<_> = waits.into_iter().filter(|wait| wait.is_outage(faults, now)).collect();
     waits.sort_by_key(|wait| wait.from);
-    let mut all: Vec<Interruption> = Vec::new();
+    let mut all: Vec<ClientOutage> = Vec::new();
     for wait in waits {
         match all.last_mut() {
             Some(last) if last.to.is_none_or(|to| wait.from < to.at + STABLE_TIME) => {
-                last.to = last.to.zip(wait.to).map(|(one, other)| one.max(other));
+                last.to = last.to.zip(wait.to).map(|(first, other)| first.max(other));
                 last.waits.push(wait);
             }
-            _ => all.push(Interruption { from: wait.from, to: wait.to, waits: vec![wait] }),
+            _ => all.push(ClientOutage { from: wait.from, to: wait.to, waits: vec![wait] }),
         }
     }
     all

@@ -17,21 +17,20 @@ pub struct ObservedZkClient {
     /// The negotiated session timeout.
     pub timeout_ms: u64,
     pub state: SessionState,
-    /// The server it is connected to (`host:port`).
+    /// The server that the client is connected to (`host:port`).
     pub server: Option<Arc<str>>,
-    /// The node of this server; `None` if no server has this address.
+    /// The node of that server, or `None` if no server has the address.
     pub server_node: Option<NodeId>,
-    /// The server to which it last tried to connect.
+    /// The server that the client last tried to connect to.
     pub last_tried: Option<NodeId>,
-    /// The servers at the addresses of its connect string.
+    /// The server at each address in the client's connect string.
     pub server_addresses: SortedMap<Arc<str>, NodeId>,
     /// The last completed operation, with its number.
     pub last_completed: Option<(u64, PendingOperation)>,
-    /// Pending operations by number.
+    /// The pending operations, keyed by number.
     pub pending: SortedMap<u64, PendingOperation>,
     pub holds_lock: bool,
-    /// The number of completed operations, including those that failed with an error of the data
-    /// model.
+    /// The number of completed operations, including those that failed with a data model error.
     pub acked: u64,
     /// The number of operations that ended with a lost connection or session.
     pub failed: u64,
@@ -39,14 +38,14 @@ pub struct ObservedZkClient {
     longest_wait: Duration,
     pub watch_events: u64,
     pub expirations: u64,
-    /// The waits for operations, and for the connection.
+    /// The waits for operations and the waits for a connection.
     pub waits: WaitLog,
     pub session_waits: WaitLog,
-    /// Since when the process waits for its first connection.
+    /// When the process started waiting for its first connection.
     starting_since: Option<Instant>,
-    /// When it began its first operation, until one succeeds.
+    /// When the client started its first operation. Cleared once an operation succeeds.
     first_attempt_at: Option<Instant>,
-    /// When an operation was lost since the last one that succeeded.
+    /// When an operation was lost after the last successful one, if any.
     failing_since: Option<Instant>,
     disconnected_since: Option<Instant>,
 }
@@ -85,7 +84,7 @@ impl ObservedZkClient {
         }
     }
 
-    /// The time since which it has been waiting for a reply.
+    /// When the client started waiting for its oldest pending reply.
     pub fn waiting_since(&self) -> Option<Instant> {
         self.pending.values().map(|pending| pending.invoked_at).min()
     }
@@ -99,7 +98,7 @@ impl ObservedZkClient {
     pub fn open_waits(&self) -> Vec<Wait> {
         let since = [
             (
-                Symptom::NoAnswer,
+                Symptom::NoResponse,
                 self.starting_since.or(self.first_attempt_at).or(self.waiting_since()),
             ),
             (Symptom::Fails, self.failing_since),
@@ -161,7 +160,7 @@ impl ObservedZkClient {
                     self.session_waits.end(None, Symptom::Disconnected, since, moment);
                 }
                 if let Some(since) = self.starting_since.take() {
-                    self.waits.end(None, Symptom::NoAnswer, since, moment);
+                    self.waits.end(None, Symptom::NoResponse, since, moment);
                 }
             }
             ClientCnxnEvent::Disconnected(_) => {
@@ -190,7 +189,7 @@ impl ObservedZkClient {
                 if let Some((_, completed)) = &self.last_completed {
                     let waited = now.duration_since(completed.invoked_at);
                     self.longest_wait = self.longest_wait.max(waited);
-                    self.waits.end(None, Symptom::NoAnswer, completed.invoked_at, moment);
+                    self.waits.end(None, Symptom::NoResponse, completed.invoked_at, moment);
                 }
                 match outcome {
                     OperationOutcome::ConnectionLoss | OperationOutcome::SessionExpired => {
@@ -202,7 +201,7 @@ impl ObservedZkClient {
                     _ => {
                         self.acked += 1;
                         if let Some(since) = self.first_attempt_at.take() {
-                            self.waits.end(None, Symptom::NoAnswer, since, moment);
+                            self.waits.end(None, Symptom::NoResponse, since, moment);
                         }
                         self.waits.succeeded(now);
                         if let Some(since) = self.failing_since.take() {

@@ -15,45 +15,45 @@ pub struct ObservedZkServer {
     pub sid: ServerId,
     /// An index into [`super::History::ensembles`].
     pub ensemble: usize,
-    /// According to the server.
+    /// The server's state, according to the server itself.
     pub state: ObservedServerState,
-    /// As stored on disk.
+    /// The accepted and current epochs, as stored on disk.
     pub accepted_epoch: Epoch,
     pub current_epoch: Epoch,
-    /// The transactions in its log, in a snapshot or in memory. Kept when the process ends.
+    /// The transactions in the server's log, snapshot or memory. Kept when the process exits.
     pub history: TxnHistory,
     /// The known transactions just before the last recovery.
     pub history_before_recovery: TxnHistory,
     /// The last transaction that was applied in this incarnation, or recovered.
     pub last_processed: Zxid,
-    /// How many times its disk was wiped.
+    /// The number of times the server's disk was wiped.
     pub wipe_count: u64,
 
-    /// Whether its machine has lost power since its last process that could read its files.
+    /// Whether the host has lost power since a process last loaded the server's files successfully.
     pub has_lost_power: bool,
-    /// Why it did not start, until it does.
+    /// The reason for the last startup failure, until the server starts successfully.
     pub startup_failure: Option<String>,
     pub ensemble_config: EnsembleConfig,
     pub incarnation: u64,
-    /// Set while a snapshot of the leader is installed but not yet on disk: its last transaction,
-    /// and the history on disk.
+    /// Set while a snapshot from the leader is installed but not yet saved. Holds the snapshot's
+    /// last zxid and the history that is on disk.
     unsaved_snapshot: Option<(Zxid, TxnHistory)>,
-    /// The transactions removed by the last truncation, until something is logged. An old snapshot
-    /// may restore them.
+    /// The transactions removed by the last truncation. They are kept until the next transaction is
+    /// logged. An old snapshot may restore them.
     truncated_entries: Vec<TxnEntry>,
 }
 
-/// The ensemble of a server, and its settings.
+/// A server's view of its ensemble, and the related settings.
 #[derive(Clone, Debug, Default)]
 pub struct EnsembleConfig {
-    /// The voting members: itself for a standalone server. Empty if unknown.
+    /// The voting members, or just the server itself if it is standalone. Empty if unknown.
     pub voters: Voters,
     pub tick_time: Duration,
-    /// In ticks.
+    /// `initLimit` and `syncLimit`, in ticks.
     pub init_limit: u64,
     pub sync_limit: u64,
-    /// Whether its version and settings promise that its whole history is on disk when it votes or
-    /// acknowledges NEWLEADER.
+    /// Whether the server's version and config guarantee that its entire history is on disk when it
+    /// votes or acknowledges NEWLEADER.
     pub syncs_history: bool,
     /// The other members that actually run at the configured addresses.
     pub peers: SortedSet<NodeId>,
@@ -68,7 +68,7 @@ pub enum ObservedServerState {
     Synchronizing,
     Leading {
         epoch: Epoch,
-        /// Whether a quorum has its history, so that it serves clients.
+        /// Whether a quorum has the leader's history, so that it serves clients.
         established: bool,
     },
     Following {
@@ -118,7 +118,8 @@ impl ObservedZkServer {
         self.history.entry(zxid)
     }
 
-    /// A snapshot of the leader replaced its tree, so far only in memory.
+    /// Records that a snapshot from the leader replaced the server's data tree, so far only in
+    /// memory.
     pub(super) fn install_snapshot(&mut self, zxid: Zxid, history: TxnHistory) {
         self.last_processed = history.last_zxid();
         let own = std::mem::replace(&mut self.history, history);
@@ -127,7 +128,7 @@ impl ObservedZkServer {
         self.truncated_entries.clear();
     }
 
-    /// Whether the tree that it got from a leader is only in memory.
+    /// Whether the data tree received from a leader exists only in memory.
     pub fn has_unsaved_snapshot(&self) -> bool {
         self.unsaved_snapshot.is_some()
     }
@@ -179,7 +180,8 @@ impl ObservedZkServer {
                 self.truncated_entries.clear();
                 self.history.insert(*zxid, *digest, Some((file.clone(), *end_offset)));
             }
-            // If it is not in the log yet, it is in memory and will be part of the next snapshot.
+            // If the transaction is not in the log yet, it is in memory and will be part of the
+            // next snapshot.
             QuorumPeerEvent::Applied { record, .. } => {
                 self.last_processed = record.header.zxid;
                 self.truncated_entries.clear();
@@ -199,7 +201,8 @@ impl ObservedZkServer {
         }
     }
 
-    /// The server has recovered from disk: its known transactions are confirmed or were lost.
+    /// Called when the server has recovered from disk. Its known transactions are either confirmed
+    /// or found to be lost.
     fn recovered(&mut self, snapshot: Zxid, replayed: &[(Zxid, u64)]) {
         let mut known = std::mem::take(&mut self.history);
         if let Some((installed, on_disk)) = self.unsaved_snapshot.take()
@@ -258,7 +261,7 @@ impl TxnHistory {
         self.0.partition_point(|entry| entry.zxid <= zxid)
     }
 
-    /// 0 if there is no transaction up to this one.
+    /// The fingerprint of the history up to `zxid`, or 0 if that prefix is empty.
     pub fn fingerprint_at(&self, zxid: Zxid) -> u64 {
         self.0[..self.count_up_to(zxid)].last().map_or(0, |entry| entry.fingerprint)
     }
@@ -293,7 +296,7 @@ impl TxnHistory {
         Self(self.0[..self.count_up_to(zxid)].to_vec())
     }
 
-    /// The history that another server receives in a snapshot with this last transaction.
+    /// The history that another server receives in a snapshot that ends at `zxid`.
     pub(super) fn as_snapshot(&self, zxid: Zxid) -> Self {
         let Self(mut entries) = self.up_to(zxid);
         entries.iter_mut().for_each(|entry| entry.log_position = None);
@@ -322,15 +325,19 @@ mod tests {
 
     #[test]
     fn equal_prefixes_have_equal_fingerprints() {
-        let one = history(&[1, 2, 3, 4]);
-        assert_eq!(one, history(&[4, 2, 1, 3]), "whatever the order of insertion");
-        assert_eq!(one.fingerprint_at(Zxid(3)), history(&[1, 2, 3]).fingerprint_at(Zxid(9)));
+        let first = history(&[1, 2, 3, 4]);
+        assert_eq!(first, history(&[4, 2, 1, 3]), "insertion order does not matter");
+        assert_eq!(first.fingerprint_at(Zxid(3)), history(&[1, 2, 3]).fingerprint_at(Zxid(9)));
         let with_gap = history(&[1, 2, 4]);
-        assert_ne!(one.fingerprint_at(Zxid(4)), with_gap.fingerprint_at(Zxid(4)));
-        let mut other = one.clone();
+        assert_ne!(first.fingerprint_at(Zxid(4)), with_gap.fingerprint_at(Zxid(4)));
+        let mut other = first.clone();
         other.insert(Zxid(2), 99, None);
-        assert_ne!(one.fingerprint_at(Zxid(4)), other.fingerprint_at(Zxid(4)), "other content");
-        assert_eq!(one.fingerprint_at(Zxid(1)), other.fingerprint_at(Zxid(1)));
+        assert_ne!(
+            first.fingerprint_at(Zxid(4)),
+            other.fingerprint_at(Zxid(4)),
+            "the content differs"
+        );
+        assert_eq!(first.fingerprint_at(Zxid(1)), other.fingerprint_at(Zxid(1)));
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! Batches ordered by offset, for the log of a replica or the committed records. A batch takes 24
-//! bytes.
+//! Batches ordered by offset, representing a replica's log or the committed records. Each batch
+//! takes 24 bytes.
 //!
 //! Lookups check the end first, because most batches are found there, and then use a binary search.
 
@@ -12,7 +12,7 @@ pub struct BatchInfo {
     pub count: u32,
     /// A checksum that represents the content.
     pub crc: u32,
-    /// [`LeaderEpoch::UNKNOWN`] if only the offsets are known.
+    /// The leader epoch, or [`LeaderEpoch::UNKNOWN`] if only the offsets are known.
     pub epoch: LeaderEpoch,
     pub acked: AckLevel,
 }
@@ -40,8 +40,8 @@ impl BatchInfo {
         Offset(self.base_offset.0 + i64::from(self.count))
     }
 
-    /// Whether both contain the same records at the same offsets. The epoch in the header is
-    /// ignored, because the checksum does not cover it.
+    /// Whether both batches contain the same records at the same offsets. The epoch in the header
+    /// is ignored, because the checksum does not cover it.
     pub fn has_same_records(&self, other: &Self) -> bool {
         (self.base_offset, self.count, self.crc) == (other.base_offset, other.count, other.crc)
     }
@@ -171,13 +171,13 @@ impl Batches {
 
     /// Whether the log contains these records, with any epoch.
     pub fn has_records(&self, batch: &BatchInfo) -> bool {
-        self.containing(batch.base_offset).is_some_and(|one| one.has_same_records(batch))
+        self.containing(batch.base_offset).is_some_and(|stored| stored.has_same_records(batch))
     }
 
     /// Marks a batch as acknowledged. Returns `false` if it is missing.
     pub fn mark_acked(&mut self, batch: &BatchInfo, level: AckLevel) -> bool {
         let index = self.index_of(batch.base_offset);
-        let Some(known) = self.batches.get_mut(index).filter(|one| *one == batch) else {
+        let Some(known) = self.batches.get_mut(index).filter(|stored| *stored == batch) else {
             return false;
         };
         known.acked = known.acked.union(level);
@@ -217,7 +217,7 @@ impl Batches {
         self.end = end;
     }
 
-    /// The epochs from this offset on, with their start offsets; empty if a batch is unknown.
+    /// The epochs from `start` onwards, with their start offsets. Empty if any batch is unknown.
     pub fn epoch_start_offsets(&self, start: Offset) -> Vec<(LeaderEpoch, Offset)> {
         let mut epochs: Vec<(LeaderEpoch, Offset)> = Vec::new();
         for batch in self.from_index(self.index_of(start)) {
@@ -245,20 +245,20 @@ mod tests {
         let mut batches = Batches::starting_at(Offset(3));
         (0..20).for_each(|number| batches.push(batch(3 + number * 2, 2)));
         for offset in 3..43 {
-            let found = batches.containing(Offset(offset)).expect("it is inside");
+            let found = batches.containing(Offset(offset)).expect("the offset is in the log");
             assert!((found.base_offset.0..=found.last_offset().0).contains(&offset));
         }
         assert_eq!((batches.containing(Offset(2)), batches.containing(Offset(43))), (None, None));
     }
 
     #[test]
-    fn truncation_gives_the_removed_batches() {
+    fn truncation_returns_the_removed_batches() {
         let mut batches = Batches::starting_at(Offset(0));
         (0..10).for_each(|number| batches.push(batch(number * 3, 3)));
         assert_eq!(batches.truncate(Offset(9)).len(), 7);
         assert_eq!(batches.end(), Offset(9));
         batches.extend_to(Offset(12));
-        let unknown = batches.containing(Offset(10)).expect("it was extended");
+        let unknown = batches.containing(Offset(10)).expect("the log was extended");
         assert_eq!(unknown.epoch, LeaderEpoch::UNKNOWN);
         batches.push(batch(12, 1));
         assert_eq!(batches.len(), 5);

@@ -16,46 +16,50 @@ pub struct ObservedBroker {
     pub name: String,
     pub id: BrokerId,
     pub incarnation: u64,
-    /// Whether the process is running and has not refused to start.
+    /// Whether the process is running and has not failed during startup.
     pub is_alive: bool,
     pub is_serving: bool,
-    /// `catch-up-time` of its present process, and the end of that.
+    /// The current process's `catch-up-time`, and when that period ends.
     pub catch_up_time: machine::Duration,
     pub catches_up_until: Instant,
     /// Whether all request handlers are blocked.
     pub has_no_free_handler: bool,
     pub is_stopping: bool,
-    /// Why it did not start, until it does.
+    /// The reason for the last startup failure, until the broker starts successfully.
     pub startup_failure: Option<String>,
-    /// Whether its last process has refused to start while the session of an earlier one was alive.
-    pub has_met_former_session: bool,
-    /// The timeout that ZooKeeper has granted to its last session.
+    /// Whether the last process failed to start because an earlier process's session was still
+    /// alive.
+    pub was_blocked_by_old_session: bool,
+    /// The timeout that ZooKeeper negotiated for the broker's last session.
     pub granted_session_timeout_ms: Option<u64>,
-    /// The broker epoch of its registration, according to the broker.
+    /// The epoch of the broker's registration, according to the broker itself.
     pub broker_epoch: Option<BrokerEpoch>,
     pub registered_at: Instant,
-    /// Its controller epoch, if it believes that it is the controller.
+    /// The controller epoch, if this broker believes that it is the controller.
     pub controller_epoch: Option<ControllerEpoch>,
-    /// The highest controller epoch it has accepted in this incarnation, and since when.
+    /// The highest controller epoch that the broker has accepted in this incarnation, and when it
+    /// first did so.
     pub last_controller_epoch: ControllerEpoch,
     pub last_controller_epoch_at: Instant,
-    /// `None` while it has no connection to ZooKeeper.
+    /// When the broker connected to ZooKeeper, or `None` while it is disconnected.
     pub zk_connected_at: Option<Instant>,
-    /// Its current or last session.
+    /// The broker's current or most recent ZooKeeper session.
     pub zk_session: SessionId,
-    /// When it first stored a record.
+    /// When the broker first appended a record.
     pub first_append_at: Option<Instant>,
-    /// The last metadata record that it has applied, according to its last heartbeat.
+    /// The offset of the last metadata record that the broker applied, according to its last
+    /// heartbeat.
     pub metadata_offset: Offset,
-    /// According to the broker, when it last loaded its logs.
+    /// Whether the broker detected a clean shutdown when it last loaded its logs.
     pub was_shutdown_clean: bool,
     /// `log.dirs`
     pub log_dir: String,
-    /// The highest `metadata.version` of its release, once a step has changed it.
+    /// The highest `metadata.version` that the broker's release supports. Set once a step changes
+    /// the release.
     pub metadata_version_max: Option<i16>,
-    /// What happened to its disk since it last loaded its logs.
+    /// The damage to the broker's disk since it last loaded its logs.
     pub disk_damage: DiskDamage,
-    /// Whether its present disk has corrupted data, which any later recovery may find.
+    /// Whether the broker's current disk has corrupted data, which any later recovery may discover.
     pub was_disk_corrupted: bool,
 }
 
@@ -73,7 +77,7 @@ impl ObservedBroker {
             has_no_free_handler: false,
             is_stopping: false,
             startup_failure: None,
-            has_met_former_session: false,
+            was_blocked_by_old_session: false,
             granted_session_timeout_ms: None,
             broker_epoch: None,
             registered_at: Instant::ZERO,
@@ -133,7 +137,7 @@ impl ObservedBroker {
 }
 
 impl KafkaState {
-    /// The start, registration, load and shutdown of a broker.
+    /// Applies broker lifecycle events: startup, registration, load and shutdown.
     pub(super) fn on_lifecycle_event(&mut self, by: BrokerKey, event: &BrokerEvent) {
         let now = self.now;
         let broker = &mut self.brokers[by.index()];
@@ -149,7 +153,7 @@ impl KafkaState {
             BrokerEvent::StartupFailed(why) => {
                 broker.startup_failure = Some(why.clone());
                 broker.is_alive = false;
-                broker.has_met_former_session =
+                broker.was_blocked_by_old_session =
                     broker.incarnation > 1 && self.registered_brokers.contains(&broker.id);
             }
             BrokerEvent::Registered { epoch } => {
@@ -161,14 +165,15 @@ impl KafkaState {
                 broker.is_serving = true;
                 broker.catches_up_until = now + broker.catch_up_time;
                 broker.startup_failure = None;
-                broker.has_met_former_session = false;
+                broker.was_blocked_by_old_session = false;
                 self.changes.push(StateChange::BeganServing(by));
                 self.topology_version += 1;
             }
             BrokerEvent::ShuttingDown { .. } => {
                 broker.is_stopping = true;
                 self.changes.push(StateChange::ShutdownBegan(by));
-                // With ZooKeeper, no controller is left to record that.
+                // In ZooKeeper mode, no controller is left to record that the partitions are
+                // offline.
                 if self.brokers.iter().all(|broker| broker.is_stopping) {
                     self.note_redundancy(report::impact::Redundancy::Offline, None);
                 }
@@ -182,7 +187,7 @@ impl KafkaState {
         }
     }
 
-    /// What a broker does as the controller, or is told by the controller.
+    /// Applies events in which a broker acts as the controller or receives a controller request.
     pub(super) fn on_control_event(&mut self, by: BrokerKey, event: &BrokerEvent) {
         let now = self.now;
         let broker = &mut self.brokers[by.index()];
@@ -208,8 +213,9 @@ impl KafkaState {
                     from: *controller,
                     epoch: *controller_epoch,
                     previous_epoch: broker.last_controller_epoch,
-                    // That of a KRaft controller is of a second registration.
-                    broker_epoch: if self.controllers.iter().any(|it| it.id == *controller) {
+                    // The broker epoch sent by a KRaft controller belongs to a separate
+                    // registration.
+                    broker_epoch: if self.controllers.iter().any(|known| known.id == *controller) {
                         BrokerEpoch::UNKNOWN
                     } else {
                         *broker_epoch
@@ -225,7 +231,7 @@ impl KafkaState {
             BrokerEvent::MetadataUpdated(partitions) => {
                 self.changes.push(StateChange::MetadataUpdated(by, partitions.clone()));
             }
-            // On KRaft, the committed record has already told this.
+            // In KRaft mode, the committed metadata record already reported this.
             BrokerEvent::ReassignmentStarted { .. }
                 if self.metadata_owner() == MetadataOwner::KRaft => {}
             BrokerEvent::ReassignmentStarted { partition, target, change } => {

@@ -1,5 +1,5 @@
 //! The state of one Kafka client, derived from its events: its pending, acknowledged and consumed
-//! batches, and for what it waits.
+//! batches, and what it is waiting for.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -12,128 +12,136 @@ use report::run::Symptom;
 use world::NodeId;
 
 use super::PartitionKey;
-use crate::waits::{INTERRUPTION_MIN, Moment, Wait, WaitLog};
+use crate::waits::{Moment, OUTAGE_MIN, Wait, WaitLog};
 
 #[derive(Clone, Debug)]
 pub struct ObservedKafkaClient {
     pub node: NodeId,
     pub name: String,
     pub counts: ClientRecordCounts,
-    /// A producer that sends one request at a time.
+    /// The number of records that failed for each reason.
+    pub failed_records: Vec<(RequestFailure, u64)>,
+    /// Whether the client is a producer that sends one request at a time.
     pub keeps_order: bool,
-    /// A consumer with `isolation.level=read_committed`.
+    /// Whether the client is a consumer with `isolation.level=read_committed`.
     pub reads_committed: bool,
-    /// A consumer that writes what it reads to another topic.
+    /// Whether the client is a consumer that writes what it reads to another topic.
     pub has_output: bool,
-    /// A producer with acks=0 or acks=1.
+    /// Whether the client is a producer with acks=0 or acks=1.
     pub needs_only_leader: bool,
     /// `request.timeout.ms`; zero for admin tools.
     pub request_timeout: Duration,
-    /// The `fetch.max.wait.ms` of a consumer.
+    /// A consumer's `fetch.max.wait.ms`.
     fetch_wait: Duration,
-    /// The topic to which a producer sends, or from which a consumer reads.
+    /// The topic that the client produces to or consumes from.
     pub topic: Option<Arc<str>>,
-    /// The group of a consumer.
+    /// The consumer group id.
     pub group: Option<Arc<str>>,
     pub transactional_id: Option<Arc<str>>,
-    /// The topic to which it writes in transactions, and how long each stays open.
+    /// The topic that the client writes to transactionally, and how long each transaction stays
+    /// open.
     transactions: Option<(Arc<str>, Duration)>,
-    /// The `session.timeout.ms` of a member of a group.
+    /// A group member's `session.timeout.ms`.
     pub session_timeout: Duration,
     pub protocol: GroupProtocol,
-    /// The `max.poll.interval.ms` of a member, and when it has last exceeded that.
+    /// A group member's `max.poll.interval.ms`, and when it was last exceeded.
     pub poll_interval_max: Duration,
     pub poll_timer_expired_at: Option<Instant>,
-    /// When this process last asked to leave its group.
+    /// When the current process last asked to leave its group.
     pub(super) left_at: Option<Instant>,
-    /// How long the application of a consumer needs for a record, and until when it is busy.
+    /// The consumer application's processing time per record, and when its current work ends.
     pub processing_time: Duration,
     pub busy_until: Instant,
-    /// The `metadata.max.age.ms` of a consumer.
+    /// A consumer's `metadata.max.age.ms`.
     pub metadata_age_max: Duration,
-    /// Whether it has a `group.instance.id`.
+    /// Whether the client is a static member (it has a `group.instance.id`).
     pub is_static: bool,
-    /// KIP-848
+    /// Whether the client uses the consumer rebalance protocol (KIP-848).
     pub has_consumer_protocol: bool,
-    /// The brokers in its last metadata.
+    /// The brokers in the client's latest metadata.
     pub known_brokers: Option<Arc<[BrokerId]>>,
-    /// The generation of its last assignment.
+    /// The generation of the client's latest assignment.
     generation: i32,
-    /// Partitions of its group that no running member reads, each since its first new record.
+    /// The group's partitions that no running member is consuming, each with the arrival time of
+    /// its first new record.
     orphans: SortedMap<PartitionKey, Instant>,
-    /// The wait that began when its process ended with an error.
+    /// The wait that started when the client's process exited with an error.
     crash: Option<Wait>,
-    /// The books in which the records that a consumer reads are entered.
+    /// The index of the reader (consumer group or standalone consumer) in which this consumer's
+    /// records are counted.
     pub(super) reader: Option<usize>,
     pub waits: WaitLog,
-    /// Acknowledged batches that follow a later one of this producer.
+    /// The number of acknowledged batches that were appended after a later batch from this
+    /// producer.
     pub reordered_batches: u64,
-    /// The transactions that it has ended, by `TransactionResult`.
+    /// The number of transactions that the client completed, indexed by `TransactionResult`.
     pub ended_transactions: [u64; 2],
-    /// Since when it waits for the end of a transaction, or for its admin command.
+    /// When the client started waiting for a transaction or admin command to complete.
     call_since: Option<Instant>,
-    /// Since when `send` blocks.
+    /// When `send` started blocking.
     blocked_since: Option<Instant>,
-    /// Since when a consumer waits for its first partition, or to return to its group.
+    /// When the consumer started waiting for its first partition, or to rejoin its group.
     starting_since: Option<Instant>,
-    /// The longest time from `send` to the answer, or from the append to the consumption.
+    /// The longest latency from `send` to response, or from append to consumption.
     longest_wait: Duration,
-    /// The results of its admin commands, by step id.
+    /// The results of the client's admin commands, keyed by step id.
     pub admin_results: BTreeMap<Arc<str>, AdminCommandResult>,
-    /// Why a batch was sent again or given up last, or the last error of a group.
+    /// The most recent error that caused a batch to be retried or to fail, or the most recent group
+    /// error.
     pub last_error: Option<RequestFailure>,
-    /// The number of partitions that its group has given to a consumer.
+    /// The number of partitions that the group assigned to this consumer.
     pub assigned_partitions: u64,
-    /// The high watermarks when it started, of the partitions that it may read.
+    /// The high watermark of each partition that the client may read, at the time the client
+    /// started.
     pub committed_at_start: SortedMap<PartitionKey, Offset>,
-    /// When its current or last process started.
+    /// When the client's current or most recent process started.
     pub started_at: Instant,
-    /// Whether the current command of a tool has lost the connection of a request.
+    /// Whether an admin tool lost a connection with a request in flight during its current command.
     pub(super) has_abandoned_request: bool,
     producing: SortedMap<PartitionKey, ProducerPartition>,
     positions: SortedMap<PartitionKey, Offset>,
     consuming: SortedMap<PartitionKey, ConsumerPartition>,
 }
 
-/// Numbers of records. `offered` is the sum of `acknowledged`, `refused`, `given_up`, `stranded`
-/// and those of the pending batches.
+/// Record counts for one client. `offered` is the sum of `acknowledged`, `rejected`, `given_up`,
+/// `stranded` and the records in pending batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClientRecordCounts {
-    /// Passed to `send`.
+    /// Records passed to `send`.
     pub offered: u64,
     pub acknowledged: u64,
-    /// The broker has refused them with an error that is not retried.
-    pub refused: u64,
-    /// Without an answer, and not sent again. They may have been appended.
+    /// Records that the broker rejected with a non-retriable error.
+    pub rejected: u64,
+    /// Records that got no response and were not retried. They may have been appended.
     pub given_up: u64,
-    /// Those of `given_up` whose `delivery.timeout.ms` has passed.
+    /// The subset of `given_up` that exceeded `delivery.timeout.ms`.
     pub expired: u64,
-    /// Still in the producer when its process ended. They may have been appended.
+    /// Records still buffered in the producer when its process exited. They may have been appended.
     pub stranded: u64,
-    /// Acknowledged, and missing on a later leader.
+    /// Records that were acknowledged but are missing on a later leader.
     pub lost: u64,
-    /// Consumed, each counted once.
+    /// Distinct records consumed.
     pub read: u64,
-    /// Appended again by a retry, or consumed again.
+    /// Records that were appended again by a retry, or consumed again.
     pub duplicated: u64,
 }
 
-/// A partition with pending batches of a producer.
+/// A producer's state for one partition, including its pending batches.
 #[derive(Clone, Debug, Default)]
 struct ProducerPartition {
-    /// By the number that the client assigned to the batch.
+    /// The pending batches, keyed by the batch number that the client assigned.
     pending: SortedMap<u64, PendingBatch>,
 
-    /// The highest number of an acknowledged batch.
+    /// The highest acknowledged batch number.
     last_acknowledged: Option<u64>,
-    /// The number, base offset and CRC of the batch that was acknowledged last.
+    /// The number, base offset and CRC of the most recently acknowledged batch.
     last_acked: Option<(u64, Offset, u32)>,
-    /// When the oldest batch was offered that has failed since the last acknowledgement.
+    /// The send time of the oldest batch that has failed since the last acknowledgement.
     failing_since: Option<Instant>,
-    /// The number of records in each acknowledged batch that was not lost, by base offset and CRC.
-    /// Two leaders may use the same offset.
+    /// The record count of each acknowledged batch that was not lost, keyed by base offset and CRC
+    /// because two leaders may use the same offset.
     acknowledged: BTreeMap<(Offset, u32), u32>,
-    /// Later entries of `acknowledged`. They are sorted into it only when records are lost.
+    /// Recent additions to `acknowledged`. They are only merged into it when records are lost.
     recently_acknowledged: Vec<((Offset, u32), u32)>,
     /// The batches that were sent with acks=0.
     unanswered: Vec<UnansweredBatch>,
@@ -146,7 +154,7 @@ pub(super) struct UnansweredBatch {
     pub sent_at: Instant,
 }
 
-/// What the acknowledgement of a batch tells its producer.
+/// The information that a producer gets from a batch acknowledgement.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BatchAck {
     pub number: u64,
@@ -154,41 +162,43 @@ pub(super) struct BatchAck {
     pub crc: u32,
 }
 
-/// A batch that is neither acknowledged nor given up.
+/// A batch that has been neither acknowledged nor failed.
 #[derive(Clone, Copy, Debug)]
 pub struct PendingBatch {
     pub partition: PartitionKey,
     pub records: u32,
-    /// 0 until the batch is closed.
+    /// The checksum, or 0 until the batch is closed.
     pub crc: u32,
-    /// Differs from `crc` once the producer has given it other sequence numbers.
+    /// The original checksum. Differs from `crc` once the producer has assigned new sequence
+    /// numbers.
     pub(super) first_crc: u32,
     pub attempts: u32,
-    /// When the application sent its first record.
+    /// When the application sent the batch's first record.
     pub offered_at: Instant,
     pub closed_at: Option<Instant>,
     pub first_sent_at: Option<Instant>,
     /// When the batch was last sent, and to which broker; `None` while it waits for a retry.
     pub last_sent: Option<(Instant, BrokerId)>,
-    /// The number of batches on that broker at the time.
+    /// The number of batches in that broker's log at the time of sending.
     pub receiver_batches_before: usize,
 }
 
-/// For what a consumer waits in one partition.
+/// What a consumer is waiting for in one partition.
 #[derive(Clone, Debug)]
 struct ConsumerPartition {
-    /// When the next fetch should have succeeded.
+    /// The time by which the next fetch should succeed.
     fetch_due_at: Instant,
-    /// Whether a request has failed since the last fetch that succeeded.
+    /// Whether a request has failed since the last successful fetch.
     has_failed: bool,
-    /// When a fetch last found nothing to read.
+    /// When a fetch last returned no records.
     empty_at: Instant,
-    /// End offsets of records that the leader has appended and that were not consumed yet, each
-    /// with the time of the append.
+    /// The end offset and append time of records that the leader has appended but that have not
+    /// been consumed yet.
     unread: VecDeque<(Offset, Instant)>,
-    /// The group has given it to another member, and this one does not know that yet.
+    /// Whether the group has reassigned the partition to another member and this member does not
+    /// know yet.
     is_taken_over: bool,
-    /// The follower from which it reads, and until when.
+    /// The follower that the consumer fetches from, and when that choice expires.
     read_replica: Option<(BrokerId, Instant)>,
 }
 
@@ -199,46 +209,53 @@ impl ObservedKafkaClient {
             ClientKind::Consumer(consumer) => (consumer.output.as_deref(), Some(consumer)),
             ClientKind::Admin(_) => (None, None),
         };
-        let transactions = producer.and_then(|it| it.transactions.as_ref());
-        let group = consumer.and_then(|it| it.group.as_ref());
+        let transactions = producer.and_then(|producer| producer.transactions.as_ref());
+        let group = consumer.and_then(|consumer| consumer.group.as_ref());
         let mut waits = WaitLog::default();
-        waits.linger = producer.map(|it| it.linger).unwrap_or_default();
+        waits.linger = producer.map(|producer| producer.linger).unwrap_or_default();
         Self {
             node,
             name: config.id.clone(),
             counts: ClientRecordCounts::default(),
-            keeps_order: consumer.is_none() && producer.is_some_and(|it| it.in_flight_max <= 1),
-            reads_committed: consumer.is_some_and(|it| it.read_committed),
+            failed_records: Vec::new(),
+            keeps_order: consumer.is_none()
+                && producer.is_some_and(|producer| producer.in_flight_max <= 1),
+            reads_committed: consumer.is_some_and(|consumer| consumer.read_committed),
             has_output: consumer.is_some() && producer.is_some(),
-            needs_only_leader: producer.is_some_and(|it| it.acks != -1),
+            needs_only_leader: producer.is_some_and(|producer| producer.acks != -1),
             request_timeout: consumer
-                .map(|it| it.request_timeout)
-                .or(producer.map(|it| it.request_timeout))
+                .map(|consumer| consumer.request_timeout)
+                .or(producer.map(|producer| producer.request_timeout))
                 .unwrap_or_default(),
-            fetch_wait: consumer.map(|it| it.fetch_wait_max).unwrap_or_default(),
-            topic: consumer.map(|it| &it.topic).or(producer.map(|it| &it.topic)).cloned(),
-            group: group.map(|it| it.id.clone()),
-            session_timeout: group.map(|it| it.session_timeout).unwrap_or_default(),
-            is_static: group.is_some_and(|it| it.instance_id.is_some()),
-            has_consumer_protocol: group.is_some_and(|it| {
-                matches!(it.protocol, kafka_client::GroupProtocol::Consumer { .. })
+            fetch_wait: consumer.map(|consumer| consumer.fetch_wait_max).unwrap_or_default(),
+            topic: consumer
+                .map(|consumer| &consumer.topic)
+                .or(producer.map(|producer| &producer.topic))
+                .cloned(),
+            group: group.map(|group| group.id.clone()),
+            session_timeout: group.map(|group| group.session_timeout).unwrap_or_default(),
+            is_static: group.is_some_and(|group| group.instance_id.is_some()),
+            has_consumer_protocol: group.is_some_and(|group| {
+                matches!(group.protocol, kafka_client::GroupProtocol::Consumer { .. })
             }),
-            protocol: group.map(|it| it.protocol.clone()).unwrap_or_default(),
-            poll_interval_max: group.map(|it| it.poll_interval_max).unwrap_or_default(),
+            protocol: group.map(|group| group.protocol.clone()).unwrap_or_default(),
+            poll_interval_max: group.map(|group| group.poll_interval_max).unwrap_or_default(),
             poll_timer_expired_at: None,
             left_at: None,
-            processing_time: consumer.map(|it| it.processing_time).unwrap_or_default(),
+            processing_time: consumer.map(|consumer| consumer.processing_time).unwrap_or_default(),
             busy_until: Instant::ZERO,
-            metadata_age_max: consumer.map(|it| it.metadata_age_max).unwrap_or_default(),
+            metadata_age_max: consumer
+                .map(|consumer| consumer.metadata_age_max)
+                .unwrap_or_default(),
             known_brokers: None,
             generation: 0,
             orphans: SortedMap::new(),
             crash: None,
             transactions: producer
                 .zip(transactions)
-                .map(|(it, each)| (it.topic.clone(), each.duration + it.linger)),
+                .map(|(producer, each)| (producer.topic.clone(), each.duration + producer.linger)),
             transactional_id: transactions
-                .map(|it| it.id.as_ref().unwrap_or(&config.id)[..].into()),
+                .map(|transactions| transactions.id.as_ref().unwrap_or(&config.id)[..].into()),
             reader: None,
             waits,
             reordered_batches: 0,
@@ -271,7 +288,7 @@ impl ObservedKafkaClient {
         self.positions.iter().map(|(partition, offset)| (*partition, *offset))
     }
 
-    /// With `read_committed`, it is meant to wait for the transactions of this writer.
+    /// Records that a `read_committed` consumer is expected to wait for `writer`'s transactions.
     pub(super) fn expect_transactions_of(&mut self, writer: &Self) {
         if let Some((topic, open_for)) = &writer.transactions
             && self.reads_committed
@@ -281,9 +298,10 @@ impl ObservedKafkaClient {
         }
     }
 
-    // -- the process
+    // -- process lifecycle
 
-    /// `partitions` are those that a consumer without a group is going to read.
+    /// Records a process start. `partitions` lists the partitions that a consumer without a group
+    /// will read.
     pub(super) fn process_started(&mut self, partitions: &[PartitionKey], now: Moment) {
         if let Some(crash) = self.crash.take() {
             self.waits.close([crash], now);
@@ -306,7 +324,7 @@ impl ObservedKafkaClient {
         self.waits.runs(now);
     }
 
-    /// The process is about to end with an error, and no other has taken its place.
+    /// Records that the process is about to exit with an error and has no replacement.
     pub(super) fn crashes(&mut self, now: Instant) {
         self.crash = self.waits.open(None, Symptom::Exited, now);
     }
@@ -335,7 +353,7 @@ impl ObservedKafkaClient {
 
     // -- waits
 
-    /// The oldest wait of each kind for each partition.
+    /// The oldest open wait of each kind for each partition.
     pub fn open_waits(&self, now: Instant) -> Vec<Wait> {
         self.crash.map_or_else(|| self.waits_of_process(now), |crash| vec![crash])
     }
@@ -347,28 +365,30 @@ impl ObservedKafkaClient {
             let partition = partition.map(|key| key.index());
             waits.extend(since.and_then(|since| self.waits.open(partition, symptom, since)));
         };
-        add(None, Symptom::NoAnswer, self.call_since);
+        add(None, Symptom::NoResponse, self.call_since);
         add(None, Symptom::SendBlocks, self.blocked_since);
         add(None, self.starting_symptom(), self.starting_since);
-        for (key, one) in &self.producing {
-            let oldest = one.pending.values().next();
-            add(Some(key), Symptom::NoAnswer, oldest.map(|batch| batch.offered_at));
-            add(Some(key), Symptom::Fails, one.failing_since);
+        for (key, partition) in &self.producing {
+            let oldest = partition.pending.values().next();
+            add(Some(key), Symptom::NoResponse, oldest.map(|batch| batch.offered_at));
+            add(Some(key), Symptom::Fails, partition.failing_since);
         }
         for (key, since) in &self.orphans {
             add(Some(key), Symptom::NoMemberReads, Some(*since));
         }
-        for (key, one) in self.consuming.iter().filter(|(_, one)| !one.is_taken_over) {
-            add(Some(key), Symptom::CannotRead, Some(one.fetch_due_at));
-            if let Some((symptom, since)) = one.oldest_unread() {
+        for (key, partition) in
+            self.consuming.iter().filter(|(_, partition)| !partition.is_taken_over)
+        {
+            add(Some(key), Symptom::CannotRead, Some(partition.fetch_due_at));
+            if let Some((symptom, since)) = partition.oldest_unread() {
                 add(Some(key), symptom, Some(since));
             }
         }
         waits
     }
 
-    /// The longest time that a record has waited, including those that still wait at `now`, or for
-    /// which the client could do nothing after its first success.
+    /// The longest time that a record has waited, including records still waiting at `now`, or that
+    /// the client was unable to make progress after its first success.
     pub fn longest_wait(&self, now: Instant) -> Duration {
         let pending = self.pending_batches().map(|batch| batch.offered_at);
         let of_records = pending.map(|since| now.duration_since(since));
@@ -378,24 +398,27 @@ impl ObservedKafkaClient {
         lengths.fold(self.longest_wait, Duration::max)
     }
 
-    /// Whether the client, if it waits for a partition, waits for a request that went to another
-    /// broker than this leader. Of a fetch it is only known that it has not failed yet.
+    /// Whether the client's wait on `partition`, if any, is for a request sent to a broker other
+    /// than `leader`. The destination of a fetch is unknown, so any fetch that has not failed yet
+    /// counts.
     pub fn awaits_other_broker(&self, partition: PartitionKey, leader: BrokerId) -> bool {
-        let pending = self.producing.get(&partition).and_then(|one| one.pending.values().next());
+        let pending =
+            self.producing.get(&partition).and_then(|state| state.pending.values().next());
         match pending {
             Some(batch) => batch.last_sent.is_some_and(|(_, to)| to != leader),
-            None => self.consuming.get(&partition).is_some_and(|one| !one.has_failed),
+            None => self.consuming.get(&partition).is_some_and(|state| !state.has_failed),
         }
     }
 
-    /// The application calls `commitTransaction` or `abortTransaction`, or runs an admin command.
+    /// Records that the application called `commitTransaction` or `abortTransaction`, or ran an
+    /// admin command.
     pub(super) fn call_began(&mut self, now: Instant) {
         self.call_since.get_or_insert(now);
     }
 
     pub(super) fn call_ended(&mut self, now: Moment) {
         if let Some(since) = self.call_since.take() {
-            self.record_waited(None, Symptom::NoAnswer, since, now);
+            self.record_waited(None, Symptom::NoResponse, since, now);
         }
     }
 
@@ -411,18 +434,18 @@ impl ObservedKafkaClient {
         self.waits.end(partition.map(PartitionKey::index), symptom, since, now);
     }
 
-    // -- as a producer
+    // -- producer state
 
     pub fn pending_batches(&self) -> impl Iterator<Item = &PendingBatch> {
-        self.producing.values().flat_map(|one| one.pending.values())
+        self.producing.values().flat_map(|partition| partition.pending.values())
     }
 
-    /// The pending batches of one partition, each with its number, in order.
+    /// The pending batches for one partition with their numbers, in order.
     pub fn pending_batches_of(
         &self,
         partition: PartitionKey,
     ) -> impl Iterator<Item = (u64, &PendingBatch)> {
-        let pending = self.producing.get(&partition).into_iter().flat_map(|one| &one.pending);
+        let pending = self.producing.get(&partition).into_iter().flat_map(|state| &state.pending);
         pending.map(|(number, batch)| (*number, batch))
     }
 
@@ -469,7 +492,8 @@ impl ObservedKafkaClient {
         batch.records += records;
     }
 
-    /// An idempotent producer may close a batch again, with other sequence numbers.
+    /// Records that a batch was closed. An idempotent producer may close it again with new sequence
+    /// numbers.
     pub(super) fn batch_closed(
         &mut self,
         partition: PartitionKey,
@@ -487,14 +511,14 @@ impl ObservedKafkaClient {
         batch.last_sent = None;
     }
 
-    /// The offset and checksum of the batch that was acknowledged last, if batch `number` is its
-    /// direct successor: none between them is pending or was given up.
+    /// The offset and checksum of the most recently acknowledged batch, if batch `number` directly
+    /// follows it, with no pending or failed batch in between.
     pub fn acked_predecessor(&self, partition: PartitionKey, number: u64) -> Option<(Offset, u32)> {
         let known = self.producing.get(&partition)?;
         let (acked, base, crc) = known.last_acked?;
         let is_next = acked < number
             && known.pending.keys().next() == Some(&number)
-            && self.counts.refused + self.counts.given_up == 0;
+            && self.counts.rejected + self.counts.given_up == 0;
         is_next.then_some((base, crc))
     }
 
@@ -502,9 +526,10 @@ impl ObservedKafkaClient {
         self.producing.get(&partition)?.last_acked
     }
 
-    /// `copies` is how often the leader's log contains the batch. `is_lost` is true if the current
-    /// leader does not have it: the client learns of the acknowledgement later than the checks.
-    /// Returns the number of a later batch that was acknowledged before.
+    /// Records an acknowledgement. `copies` is the number of times the batch appears in the
+    /// leader's log. `is_lost` is true if the current leader does not have the batch, which is
+    /// possible because the client sees the acknowledgement later than the invariants do. Returns
+    /// the number of a later batch that was acknowledged earlier, if any.
     pub(super) fn batch_acked(
         &mut self,
         partition: PartitionKey,
@@ -551,8 +576,12 @@ impl ObservedKafkaClient {
         let Some(batch) = self.batch_done(partition, number, now) else { return };
         let records = u64::from(batch.records);
         match reason {
-            RequestFailure::Error(_) => self.counts.refused += records,
+            RequestFailure::Error(_) => self.counts.rejected += records,
             _ => self.counts.given_up += records,
+        }
+        match self.failed_records.iter_mut().find(|(known, _)| *known == reason) {
+            Some((_, count)) => *count += records,
+            None => self.failed_records.push((reason, records)),
         }
         if reason == RequestFailure::Expired {
             self.counts.expired += records;
@@ -564,25 +593,28 @@ impl ObservedKafkaClient {
     pub(super) fn unanswered_batches(
         &self,
     ) -> impl Iterator<Item = (PartitionKey, &[UnansweredBatch])> {
-        let all = self.producing.iter().map(|(key, one)| (*key, &one.unanswered[..]));
+        let all = self.producing.iter().map(|(key, partition)| (*key, &partition.unanswered[..]));
         all.filter(|(_, batches)| !batches.is_empty())
     }
 
-    /// The partitions whose last batches have failed.
+    /// The partitions whose most recent batches failed.
     pub(super) fn failing_partitions(&self) -> impl Iterator<Item = PartitionKey> {
-        let failing = self.producing.iter().filter(|(_, one)| one.failing_since.is_some());
+        let failing =
+            self.producing.iter().filter(|(_, partition)| partition.failing_since.is_some());
         failing.map(|(key, _)| *key)
     }
 
     pub(super) fn stop_failing(&mut self, key: PartitionKey, now: Moment) {
-        if let Some(since) = self.producing.get_mut(&key).and_then(|it| it.failing_since.take()) {
+        if let Some(since) =
+            self.producing.get_mut(&key).and_then(|partition| partition.failing_since.take())
+        {
             self.waits.end(Some(key.index()), Symptom::Fails, since, now);
         }
     }
 
     fn batch_done(&mut self, key: PartitionKey, number: u64, now: Moment) -> Option<PendingBatch> {
         let batch = self.producing.get_mut(&key)?.pending.remove(&number)?;
-        self.record_waited(Some(key), Symptom::NoAnswer, batch.offered_at, now);
+        self.record_waited(Some(key), Symptom::NoResponse, batch.offered_at, now);
         Some(batch)
     }
 
@@ -591,7 +623,7 @@ impl ObservedKafkaClient {
         self.call_ended(now);
     }
 
-    /// A batch is missing on a new leader.
+    /// Records that a batch is missing on a new leader.
     pub(super) fn batch_lost(&mut self, partition: PartitionKey, base: Offset, crc: u32) {
         if let Some(partition) = self.producing.get_mut(&partition)
             && let Some(records) = partition.remove_acknowledged(base, crc)
@@ -600,13 +632,14 @@ impl ObservedKafkaClient {
         }
     }
 
-    // -- as a consumer
+    // -- consumer state
 
     fn starting_symptom(&self) -> Symptom {
         if self.group.is_some() { Symptom::NotInGroup } else { Symptom::CannotRead }
     }
 
-    /// The consumer has its first position, or knows that it has nothing to read.
+    /// Ends the startup wait: the consumer has its first position, or knows that it has nothing to
+    /// read.
     fn has_started(&mut self, now: Moment) {
         if let Some(since) = self.starting_since.take() {
             self.waits.end(None, self.starting_symptom(), since, now);
@@ -614,7 +647,7 @@ impl ObservedKafkaClient {
         self.waits.succeeded(now.at);
     }
 
-    /// The member leaves its group, and waits until it has an assignment again.
+    /// Records a poll timeout. The member leaves its group and waits for a new assignment.
     pub(super) fn poll_timer_expired(&mut self, now: Instant) {
         self.poll_timer_expired_at = Some(now);
         self.starting_since.get_or_insert(now);
@@ -632,7 +665,7 @@ impl ObservedKafkaClient {
         })
     }
 
-    /// The group has given the other partitions to other members.
+    /// Records a new assignment. The group has given all other partitions to other members.
     pub(super) fn assigned(&mut self, partitions: &[PartitionKey], generation: i32, now: Moment) {
         let revoked: Vec<_> = self.consuming.keys().copied().collect();
         for key in revoked.into_iter().filter(|key| !partitions.contains(key)) {
@@ -654,7 +687,8 @@ impl ObservedKafkaClient {
         self.assigned_partitions = self.consuming.len() as u64;
     }
 
-    /// Another member has got these partitions. If that is news, nobody waits for this one.
+    /// Records that `partitions` were assigned to another member. If that happened in a generation
+    /// this member has not seen yet, its waits on those partitions end.
     pub(super) fn assigned_to_other(
         &mut self,
         partitions: &[PartitionKey],
@@ -668,35 +702,36 @@ impl ObservedKafkaClient {
             partitions.iter().filter(|key| self.consuming.contains_key(key)).collect::<Vec<_>>()
         {
             let mut waits = self.waits_of_process(now.at);
-            waits.retain(|it| {
-                it.partition == Some(key.index()) && it.symptom != Symptom::NoMemberReads
+            waits.retain(|wait| {
+                wait.partition == Some(key.index()) && wait.symptom != Symptom::NoMemberReads
             });
             self.waits.close(waits, now);
             self.consuming_mut(*key, now.at).is_taken_over = true;
         }
     }
 
-    /// Whether its process has run without a pause since then.
+    /// Whether the client's process has been running without a pause since `since`.
     pub(super) fn has_run_since(&self, since: Instant) -> bool {
         self.waits.running_since().is_some_and(|at| at <= since)
     }
 
-    /// Whether it runs, and is past its start.
-    pub fn is_at_work(&self) -> bool {
+    /// Whether the client is running and has finished starting up.
+    pub fn is_active(&self) -> bool {
         self.waits.is_running() && self.waits.has_worked()
     }
 
-    /// Whether it runs, and has this partition.
+    /// Whether the client is running and owns this partition.
     pub(super) fn reads(&self, key: PartitionKey) -> bool {
-        self.waits.is_running() && self.consuming.get(&key).is_some_and(|it| !it.is_taken_over)
+        self.waits.is_running()
+            && self.consuming.get(&key).is_some_and(|partition| !partition.is_taken_over)
     }
 
-    /// A record has arrived in a partition of its group that no member reads.
+    /// Records that a record arrived in a partition that no member of the group is consuming.
     pub(super) fn orphan_grew(&mut self, key: PartitionKey, now: Instant) {
         self.orphans.entry(key).or_insert(now);
     }
 
-    /// Some member reads this partition.
+    /// Records that some member is now consuming this partition.
     pub(super) fn orphan_adopted(&mut self, key: PartitionKey, now: Moment) {
         if let Some(since) = self.orphans.remove(&key) {
             self.record_waited(Some(key), Symptom::NoMemberReads, since, now);
@@ -716,7 +751,8 @@ impl ObservedKafkaClient {
         self.has_started(now);
     }
 
-    /// Ends the wait for the records before this offset. Returns the previous position.
+    /// Moves the position to `to` and ends the wait for earlier records. Returns the previous
+    /// position.
     fn move_to(&mut self, key: PartitionKey, to: Offset, now: Moment) -> Option<Offset> {
         let partition = self.consuming_mut(key, now.at);
         let oldest = if partition.is_taken_over { None } else { partition.oldest_unread() };
@@ -730,7 +766,7 @@ impl ObservedKafkaClient {
         self.positions.insert(key, to)
     }
 
-    /// Returns the previous position.
+    /// Records a consumed batch. Returns the previous position.
     pub(super) fn consumed(
         &mut self,
         partition: PartitionKey,
@@ -764,7 +800,7 @@ impl ObservedKafkaClient {
         self.consuming_mut(key, now).read_replica = Some((replica, until));
     }
 
-    /// The follower from which it reads a partition.
+    /// The follower from which the consumer fetches this partition, if any.
     pub fn read_replica(&self, key: PartitionKey, now: Instant) -> Option<BrokerId> {
         let (replica, until) = self.consuming.get(&key)?.read_replica?;
         (now < until).then_some(replica)
@@ -791,14 +827,15 @@ impl ObservedKafkaClient {
         }
     }
 
-    /// The log of the leader now ends at this offset.
+    /// Records that the leader's log end offset advanced to `end`.
     pub(super) fn appended(&mut self, key: PartitionKey, end: Offset, now: Instant) {
         if self.position(key).is_some_and(|position| position < end) {
             self.consuming_mut(key, now).unread.push_back((end, now));
         }
     }
 
-    /// The log of a new leader ends at this offset. Nobody waits for what it lacks.
+    /// Records that a new leader's log ends at `log_end`. The consumer stops waiting for records
+    /// beyond that offset.
     pub(super) fn truncated(&mut self, key: PartitionKey, log_end: Offset, now: Moment) {
         let Some(position) = self.position(key) else { return };
         for (end, _) in &mut self.consuming_mut(key, now.at).unread {
@@ -807,7 +844,8 @@ impl ObservedKafkaClient {
         self.move_to(key, position, now);
     }
 
-    /// Nobody waits for the records of a deleted topic. Its fetches fail.
+    /// Records a topic deletion. The consumer stops waiting for the topic's records, and its
+    /// fetches fail.
     pub(super) fn partition_removed(&mut self, key: PartitionKey, now: Moment) {
         self.truncated(key, Offset::ZERO, now);
         self.orphan_adopted(key, now);
@@ -825,11 +863,11 @@ impl ProducerPartition {
 }
 
 impl ConsumerPartition {
-    /// Since when a record that the leader has appended is missing. If a fetch has found nothing
-    /// long after that, the record was not committed.
+    /// The symptom and append time of the oldest record that has not been consumed. If a fetch
+    /// returned nothing long after the append, the record was not committed.
     fn oldest_unread(&self) -> Option<(Symptom, Instant)> {
         let (_, since) = *self.unread.front()?;
-        let is_withheld = self.empty_at > since + INTERRUPTION_MIN.divided_by(2);
+        let is_withheld = self.empty_at > since + OUTAGE_MIN.divided_by(2);
         Some((if is_withheld { Symptom::NothingCommitted } else { Symptom::ReadsLate }, since))
     }
 }

@@ -1,10 +1,11 @@
-//! Time limits and permissions, derived from the configurations of the brokers.
+//! Time limits and permitted behaviours, derived from the broker configs.
 
 use broker::config::KafkaConfig;
 use broker::mechanism::{HighWatermarkUnderMinIsr, IsrWrite, ProducerRetention};
 use machine::Duration;
 
-/// The largest values of all brokers, and the `tickTime` of their ZooKeeper.
+/// Limits derived from all brokers' configs (the maximum, unless stated otherwise) and from
+/// ZooKeeper's `tickTime`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterLimits {
     pub session_timeout: Duration,
@@ -12,29 +13,34 @@ pub struct ClusterLimits {
     pub replica_fetch_wait_max: Duration,
     /// The shortest and the longest `replica.lag.time.max.ms`.
     pub replica_lag_max: (Duration, Duration),
-    /// The longest timeout of a request between brokers.
+    /// The longest inter-broker request timeout.
     pub socket_timeout: Duration,
-    /// How often coordinators look for transactions that have timed out.
+    /// How often coordinators check for timed-out transactions.
     pub transaction_abort_interval: Duration,
-    /// `None` if automatic leader rebalancing is disabled on a broker.
+    /// The leader imbalance check interval, or `None` if any broker disables automatic leader
+    /// rebalancing.
     pub rebalance_interval: Option<Duration>,
     pub imbalance_percentage: u32,
-    /// The lowest and the highest of any broker.
+    /// The lowest and highest `min.insync.replicas` of any broker.
     pub min_insync_replicas: (u32, u32),
-    /// Since 3.7, a partition with fewer replicas than that needs only all of them.
+    /// Whether `min.insync.replicas` is capped at the partition's replication factor, as it is
+    /// since Kafka 3.7.
     pub is_min_isr_capped: bool,
-    /// Since 2.7, a leader needs the controller to change its ISR (KIP-497).
+    /// Whether a leader needs the controller to change its ISR, as it does since Kafka 2.7
+    /// (KIP-497).
     pub does_controller_write_isr: bool,
     pub unclean_leader_election: bool,
-    /// `log.flush.interval.messages=1` on all brokers: acknowledged records survive a power loss.
+    /// Whether all brokers set `log.flush.interval.messages=1`, so that acknowledged records
+    /// survive a power loss.
     pub flushes_every_batch: bool,
-    /// `log.retention.ms`, `None` if records also expire by size.
+    /// `log.retention.ms`, or `None` if size-based retention also applies.
     pub retention: Option<Duration>,
-    /// `offsets.commit.required.acks=-1` on all brokers.
+    /// Whether all brokers have `offsets.commit.required.acks=-1`.
     pub replicates_commits: bool,
-    /// The shortest time for which a log remembers an idle producer.
+    /// The shortest time for which a log retains the state of an idle producer.
     pub producer_expiration: Duration,
-    /// Whether a broker forgets a producer when retention deletes its records (before KIP-360).
+    /// Whether a broker drops a producer's state when retention deletes its records (before
+    /// KIP-360).
     pub forgets_deleted_producers: bool,
     /// The shortest `offsets.retention.minutes`.
     pub offsets_retention: Duration,
@@ -43,7 +49,7 @@ pub struct ClusterLimits {
 }
 
 impl Default for ClusterLimits {
-    /// The defaults of Kafka 2.5.
+    /// The Kafka 2.5 defaults.
     fn default() -> Self {
         Self {
             session_timeout: Duration::from_secs(18),
@@ -72,7 +78,8 @@ impl Default for ClusterLimits {
 }
 
 impl ClusterLimits {
-    /// Adds a broker or a controller. The first values for each role replace the defaults.
+    /// Adds the config of a broker or controller. The first config for each role replaces the
+    /// defaults.
     pub fn add_broker_config(&mut self, config: &KafkaConfig) {
         if config.roles.is_none_or(|roles| roles.controller) {
             self.add_controller_role(config);
@@ -82,8 +89,8 @@ impl ClusterLimits {
         }
     }
 
-    /// After a node has come back changed. Time limits keep the longest value that there has been,
-    /// but what protects records is judged as the nodes have it now.
+    /// Called after a node restarts with a different config. Time limits keep the longest value
+    /// seen so far, but durability settings are taken from the nodes' current configs.
     pub fn replace_topic_defaults<'c>(&mut self, configs: impl Iterator<Item = &'c KafkaConfig>) {
         let mut now = Self::default();
         configs.for_each(|config| now.add_broker_config(config));
@@ -104,7 +111,8 @@ impl ClusterLimits {
         self.session_timeout = self.session_timeout.max(session_timeout);
         self.imbalance_percentage = self.imbalance_percentage.max(imbalance_percentage);
         let interval = if config.auto_leader_rebalance { self.rebalance_interval } else { None };
-        self.rebalance_interval = interval.map(|it| it.max(config.imbalance_check_interval));
+        self.rebalance_interval =
+            interval.map(|interval| interval.max(config.imbalance_check_interval));
         self.unclean_leader_election |= config.topic_defaults.unclean_leader_election;
     }
 
@@ -158,13 +166,14 @@ impl ClusterLimits {
         };
     }
 
-    /// The time to replace a broker that fails silently: its session must expire, which ZooKeeper
-    /// checks once per tick, plus 5 s for the election.
+    /// The maximum time to fail over from a broker that fails silently: the session expiry, which
+    /// ZooKeeper checks once per tick, plus 5 s for the election.
     pub fn max_failover_time(&self) -> Duration {
         self.session_timeout + self.tick_time.saturating_mul(2) + Duration::from_secs(5)
     }
 
-    /// A fault of at most this length costs no session, so it delays the cluster only by itself.
+    /// A fault of at most this duration does not expire any session, so it delays the cluster only
+    /// for its own duration.
     pub fn brief_fault_time(&self) -> Duration {
         self.session_timeout.divided_by(4)
     }

@@ -1,4 +1,4 @@
-//! Applies the events of consumers: their fetches, positions and consumed batches.
+//! Applies consumer events: fetches, positions and consumed batches.
 
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_wire::id::Offset;
@@ -17,7 +17,7 @@ impl KafkaState {
                 let base = *base;
                 let last = *last;
                 let crc = self.partition(partition).original_crc(base, *crc);
-                // A response can be on its way while its topic is deleted and created again.
+                // A response can be in flight while its topic is deleted and recreated.
                 let former = self.partition(partition).committed_before_deletion.containing(base);
                 let is_of_former_topic = former.is_some_and(|batch| batch.crc == crc);
                 let differs_at = if is_of_former_topic || self.may_serve_deleted_topic(partition) {
@@ -55,7 +55,7 @@ impl KafkaState {
                     self.changes.push(StateChange::PositionRejected { client, partition, offset });
                 }
                 self.clients[index].set_position(partition, *offset, now);
-                // A backlog waits for a slow application from now on.
+                // If the application is slow, the wait for the existing backlog starts now.
                 if self.clients[index].processing_time > machine::Duration::ZERO {
                     let end = self.partition(partition).committed.end();
                     self.clients[index].appended(partition, end, now.at);
@@ -95,13 +95,13 @@ impl KafkaState {
             }
             KafkaClientEvent::FetchedNothing { partition, from } => {
                 let partition = self.key_or_insert(partition);
-                // A replaced leader answers, but will never have another record.
+                // A deposed leader still responds, but will never have new records.
                 let observed = self.partition(partition);
                 if let Some(from) = from.and_then(|id| self.broker_by_id(id))
                     && observed.confirmed_leader.is_some_and(|leader| leader != from)
                     && observed
                         .replica(from)
-                        .is_some_and(|it| it.role == super::ReplicaRole::Leading)
+                        .is_some_and(|replica| replica.role == super::ReplicaRole::Leading)
                 {
                     return;
                 }
@@ -112,8 +112,8 @@ impl KafkaState {
         }
     }
 
-    /// Whether consumers may get records of a former topic with this name. A KRaft broker leads
-    /// until it learns of the deletion.
+    /// Whether consumers may receive records from a deleted topic with the same name. A KRaft
+    /// broker keeps leading until it learns of the deletion.
     fn may_serve_deleted_topic(&self, key: PartitionKey) -> bool {
         let known = self.partition(key);
         let mut retired = self.retired_replicas.iter();
@@ -121,7 +121,7 @@ impl KafkaState {
             && (known.state.is_none()
                 || retired.any(|(&(broker, of), &partition)| {
                     let replica = self.replica(ReplicaKey { broker, partition });
-                    of == key && replica.is_some_and(|it| it.role == ReplicaRole::Leading)
+                    of == key && replica.is_some_and(|replica| replica.role == ReplicaRole::Leading)
                 }))
     }
 }

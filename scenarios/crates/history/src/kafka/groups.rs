@@ -1,5 +1,5 @@
-//! The state of consumer groups: what their coordinators have stored, and what their members have
-//! read together.
+//! Consumer group state: what the coordinators have stored, and what the members have consumed
+//! collectively.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use super::{BrokerKey, ClientKey, KafkaState, PartitionKey, StateChange};
 
 #[derive(Clone, Debug, Default)]
 pub struct ObservedGroups {
-    /// By group and partition: when the last commit but one, and the last, were acknowledged.
+    /// The acknowledgement times of the last two commits, keyed by group and partition.
     commit_times: SortedMap<(Arc<str>, TopicPartition), [Instant; 2]>,
     groups: SortedMap<Arc<str>, ObservedGroup>,
     group_of_client: SortedMap<ClientKey, Arc<str>>,
@@ -25,10 +25,10 @@ struct ObservedGroup {
     generation: i32,
     members: u32,
     is_rebalancing: bool,
-    /// When the sessions of members that have died without leaving end, at the latest.
+    /// The latest possible session expiry times of members that died without leaving the group.
     dead_sessions: Vec<Instant>,
     committed: SortedMap<TopicPartition, Offset>,
-    /// The furthest position of any member so far.
+    /// The highest position that any member has reached in each partition.
     reached: SortedMap<PartitionKey, Offset>,
     redelivered: u64,
     have_offsets_expired: bool,
@@ -37,8 +37,8 @@ struct ObservedGroup {
 }
 
 impl ObservedGroups {
-    /// No earlier loss of the group's state matters any more: since then, it has twice committed
-    /// every partition that it ever has.
+    /// The time of the oldest second-to-last offset commit among the group's partitions. Any
+    /// earlier loss of the group's state no longer matters.
     pub fn rewritten_at(&self, group: &str) -> Instant {
         let own = self.commit_times.iter().filter(|((id, _), _)| **id == *group);
         own.map(|(_, [before_last, _])| *before_last).min().unwrap_or_default()
@@ -55,7 +55,8 @@ impl ObservedGroups {
         }
     }
 
-    /// A partition without a committed offset lags by its whole log.
+    /// Computes a group metric. The lag of a partition without a committed offset is its entire
+    /// log.
     pub(super) fn metric(
         &self,
         group: &str,
@@ -76,7 +77,9 @@ impl ObservedGroups {
             GroupMetric::Generation => group.generation.unsigned_abs().into(),
             GroupMetric::Members => group.members.into(),
             GroupMetric::Redelivered => group.redelivered,
-            GroupMetric::Skipped => unreachable!("the books of readers have it"),
+            GroupMetric::Skipped => {
+                unreachable!("skipped records come from the readers' record accounting")
+            }
             GroupMetric::RejectedCommits => group.rejected_commits,
         })
     }
@@ -85,7 +88,7 @@ impl ObservedGroups {
         self.groups.get(group).is_some_and(|group| group.is_rebalancing)
     }
 
-    /// Whether it still counts a member whose process has ended.
+    /// Whether the group still includes a member whose process has exited.
     pub fn has_dead_member(&self, group: &str, now: Instant) -> bool {
         self.groups.get(group).is_some_and(|group| group.dead_sessions.iter().any(|end| now < *end))
     }
@@ -100,11 +103,12 @@ impl ObservedGroups {
         self.groups.keys()
     }
 
-    /// The group has a new coordinator, which has found this.
+    /// Records the state that the group's new coordinator loaded.
     pub(super) fn loaded(&mut self, id: Arc<str>, found: Option<&LoadedGroup>) {
         let group = self.groups.entry(id).or_default();
-        (group.generation, group.members) = found.map_or((0, 0), |it| (it.generation, it.members));
-        group.committed = found.into_iter().flat_map(|it| it.offsets.clone()).collect();
+        (group.generation, group.members) =
+            found.map_or((0, 0), |loaded| (loaded.generation, loaded.members));
+        group.committed = found.into_iter().flat_map(|loaded| loaded.offsets.clone()).collect();
     }
 
     pub(super) fn apply(&mut self, id: &Arc<str>, event: &GroupEvent) {
@@ -138,7 +142,8 @@ impl ObservedGroups {
         }
     }
 
-    /// A new topic with this name has other records at the same offsets.
+    /// Forgets the partition's positions, because a recreated topic has different records at the
+    /// same offsets.
     pub(super) fn partition_removed(&mut self, partition: PartitionKey) {
         for group in self.groups.values_mut() {
             group.reached.remove(&partition);
@@ -161,7 +166,8 @@ impl ObservedGroups {
         *reached = to.max(*reached);
     }
 
-    /// The committed records from this offset on are lost. Others will get their offsets.
+    /// Records that the committed records from offset `to` onwards were lost. Their offsets will be
+    /// reused.
     pub(super) fn truncated(&mut self, key: PartitionKey, to: Offset) {
         for reached in self.groups.values_mut().filter_map(|group| group.reached.get_mut(&key)) {
             *reached = to.min(*reached);
@@ -195,7 +201,7 @@ impl KafkaState {
         match event {
             BrokerEvent::GroupsLoaded { partition, groups } => {
                 let is_here = |id: &&Arc<str>| {
-                    self.offsets_partition(id).is_some_and(|it| it.name == *partition)
+                    self.offsets_partition(id).is_some_and(|offsets| offsets.name == *partition)
                 };
                 for id in self.groups.ids().filter(is_here).cloned().collect::<Vec<_>>() {
                     self.groups.loaded(id.clone(), groups.iter().find(|group| group.id == id));
@@ -204,8 +210,9 @@ impl KafkaState {
                 self.changes.push(StateChange::GroupsLoaded { at, groups: groups.clone() });
             }
             BrokerEvent::Group(group, event) => {
-                // A coordinator that was replaced may not know it yet.
-                let state = self.offsets_partition(group).and_then(|it| it.state.as_ref());
+                // A deposed coordinator may not know yet that it was replaced.
+                let state =
+                    self.offsets_partition(group).and_then(|partition| partition.state.as_ref());
                 if state.is_some_and(|state| state.leader == self.broker(by).id) {
                     self.groups.apply(group, event);
                     self.groups.note_commit(group, event, self.now);

@@ -1,5 +1,6 @@
-//! Which brokers and topics exist, and who leads. This has two sources, [`super::znodes`] and
-//! [`super::metadata_log`]. Only the one that owns the metadata changes it.
+//! Cluster metadata: which brokers and topics exist, and which broker leads each partition. It has
+//! two sources, [`super::znodes`] and [`super::metadata_log`], but only the current metadata owner
+//! updates it.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use report::impact::{LowestRedundancy, Redundancy};
 
 use super::{Assignment, BrokerKey, KafkaState, PartitionKey, StateChange};
 
-/// The system whose committed state says who leads, and which brokers and topics exist.
+/// The system whose committed state is authoritative for brokers, topics and partition leaders.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MetadataOwner {
     #[default]
@@ -23,22 +24,23 @@ pub struct ObservedTopic {
     pub exists: bool,
     pub assignment: Arc<Assignment>,
     pub reassignments: Reassignments,
-    /// `None` while none is stored.
+    /// The topic config, or `None` if none is stored.
     pub config: Option<SortedMap<String, String>>,
-    /// When the config of the existing topic was changed last.
+    /// When the config was last changed after the topic's creation.
     pub config_changed_at: Option<Instant>,
-    /// On KRaft, where its last change is in the metadata log.
+    /// In KRaft mode, the metadata log offset of the last config change.
     pub config_offset: Option<Offset>,
-    /// Whether brokers are told of this config: by the metadata log, or in `/config/changes`.
+    /// Whether brokers have been notified of this config, through the metadata log or
+    /// `/config/changes`.
     pub is_config_announced: bool,
     pub deletions: u32,
-    /// When it was deleted last, and where its partitions were then.
+    /// When the topic was last deleted, and its replica assignment at that time.
     pub deleted_at: Option<Instant>,
     pub deleted_assignment: Arc<Assignment>,
 }
 
 impl ObservedTopic {
-    /// The replicas of a partition, without those that a reassignment is removing.
+    /// A partition's replicas, excluding those that a reassignment is removing.
     pub fn target_replicas(&self, partition: i32) -> Vec<BrokerId> {
         let mut replicas = self.assignment.get(&partition).cloned().unwrap_or_default();
         if let Some(ongoing) = self.reassignments.get(&partition) {
@@ -49,7 +51,7 @@ impl ObservedTopic {
 }
 
 impl KafkaState {
-    /// From now on, what this owner commits is the state of the cluster.
+    /// Makes `owner`'s committed state the authoritative cluster metadata.
     pub fn hand_metadata_to(&mut self, owner: MetadataOwner) {
         if self.metadata_owner() != owner {
             self.owners.push((self.now, owner));
@@ -73,7 +75,8 @@ impl KafkaState {
         self.registration_history.push((self.now, now));
     }
 
-    /// `is_eligible`: the leader may be elected even if it was not in the ISR.
+    /// Applies a new partition state. `is_eligible` means that the leader may be elected even if it
+    /// was not in the ISR.
     pub(super) fn partition_state_changed(
         &mut self,
         partition: PartitionKey,
@@ -109,8 +112,8 @@ impl KafkaState {
         self.update_confirmed_leader(partition);
     }
 
-    /// A delayed request may add a broker whose dead process is still registered. For what its disk
-    /// has lost, that is the same as if it had joined just before the loss.
+    /// A delayed ISR expansion may add a broker whose dead process is still registered. For any
+    /// data that its disk lost, this is equivalent to joining the ISR just before the loss.
     fn note_late_expansion(&mut self, partition: PartitionKey, isr: &[BrokerKey]) {
         for key in isr {
             let broker = self.broker(*key);

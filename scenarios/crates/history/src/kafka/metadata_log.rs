@@ -1,5 +1,5 @@
-//! The KRaft quorum as the source of [`super::metadata`]: what its committed records say, and which
-//! controller is active.
+//! The KRaft quorum as the source of [`super::metadata`]: applies committed metadata records and
+//! tracks the active controller.
 
 use std::sync::Arc;
 
@@ -14,18 +14,18 @@ use world::NodeId;
 
 use super::{Assignment, BrokerKey, KafkaState, MetadataOwner, PartitionKey, StateChange};
 
-/// A process with the role `controller`.
+/// A process with the `controller` role.
 #[derive(Clone, Debug)]
 pub struct ObservedController {
     pub node: NodeId,
     pub name: String,
     pub id: BrokerId,
     pub incarnation: u64,
-    /// Its epoch, if it believes that it is the active controller.
+    /// The controller epoch, if this node believes that it is the active controller.
     pub active_epoch: Option<ControllerEpoch>,
     /// `broker.session.timeout.ms`
     pub session_timeout: machine::Duration,
-    /// The highest `metadata.version` that its release knows.
+    /// The highest `metadata.version` that the controller's release supports.
     pub metadata_version_max: Option<i16>,
 }
 
@@ -38,21 +38,22 @@ impl KafkaState {
             incarnation: 0,
             active_epoch: None,
             session_timeout: config.broker_session_timeout,
-            metadata_version_max: config.release.kraft.map(|it| it.metadata_versions.1),
+            metadata_version_max: config.release.kraft.map(|kraft| kraft.metadata_versions.1),
         });
     }
 
-    /// Whether a broker cannot register, because its release does not support `metadata.version`.
+    /// Whether a broker cannot register because its release does not support the cluster's
+    /// `metadata.version`.
     pub fn is_too_old(&self, node: NodeId) -> bool {
         let max = self.broker_on(node).and_then(|broker| broker.metadata_version_max);
         let version = || self.metadata.features.get(kraft::controller::METADATA_VERSION);
         max.is_some_and(|max| version() > Some(&max))
     }
 
-    /// Whether a controller cannot work with the committed metadata: its release is too old, or it
-    /// is to migrate a log that began without the migration.
+    /// Whether a controller is incompatible with the committed metadata: either its release is too
+    /// old, or it is configured for migration but the metadata log was created without a migration.
     pub(crate) fn is_incompatible_controller(&self, node: NodeId) -> bool {
-        let controller = self.controllers.iter().find(|it| it.node == node);
+        let controller = self.controllers.iter().find(|controller| controller.node == node);
         let version = self.metadata.features.get(kraft::controller::METADATA_VERSION);
         let (Some(controller), Some(version)) = (controller, version) else { return false };
         controller.metadata_version_max.is_some_and(|max| *version > max)
@@ -61,7 +62,9 @@ impl KafkaState {
     }
 
     pub(super) fn controller_exited(&mut self, node: NodeId) {
-        if let Some(controller) = self.controllers.iter_mut().find(|it| it.node == node) {
+        if let Some(controller) =
+            self.controllers.iter_mut().find(|controller| controller.node == node)
+        {
             controller.active_epoch = None;
             controller.incarnation += 1;
         }
@@ -69,7 +72,10 @@ impl KafkaState {
 
     #[cold]
     pub(crate) fn on_controller_event(&mut self, node: NodeId, event: &ControllerEvent) {
-        let Some(by) = self.controllers.iter().position(|it| it.node == node) else { return };
+        let Some(by) = self.controllers.iter().position(|controller| controller.node == node)
+        else {
+            return;
+        };
         match *event {
             ControllerEvent::Activated { epoch } => {
                 self.controllers[by].active_epoch = Some(ControllerEpoch(epoch.0));
@@ -88,7 +94,7 @@ impl KafkaState {
         self.changes.push(StateChange::ControllerActed { by, event: Box::new(event.clone()) });
     }
 
-    /// Applies batches of the metadata log at the moment in which they are committed.
+    /// Applies metadata log batches as they are committed.
     pub(crate) fn metadata_committed(&mut self, batches: &[Batch]) {
         for batch in batches {
             if self.metadata_owner() == MetadataOwner::KRaft {
@@ -102,7 +108,7 @@ impl KafkaState {
                 match MetadataRecord::decode(value) {
                     Ok(MetadataRecord::NoOp(_)) | Err(_) => {}
                     Ok(record) => {
-                        // One batch may have several decisions about the same partition.
+                        // One batch may contain several changes to the same partition.
                         if self.changes_again(&record, &delta) {
                             self.apply_delta(&std::mem::take(&mut delta), Offset(offset));
                         }
@@ -113,7 +119,8 @@ impl KafkaState {
                         let ends_transaction = matches!(record, MetadataRecord::EndTransaction(_));
                         self.changes
                             .push(StateChange::RecordCommitted(Offset(offset), record.into()));
-                        // The first decisions after a copy can be in its last batch.
+                        // The last batch of the metadata copy may also contain the first changes
+                        // made after the copy.
                         if ends_transaction && self.migration.is_some() {
                             self.apply_delta(&std::mem::take(&mut delta), Offset(offset));
                             self.maybe_hand_to_kraft();
@@ -126,14 +133,15 @@ impl KafkaState {
         }
     }
 
-    /// The change of the source is no decision of a controller, so checks see only what it costs.
+    /// Makes KRaft the metadata owner once it has taken over. This is not a controller decision, so
+    /// invariants only see any resulting losses.
     pub(super) fn maybe_hand_to_kraft(&mut self) {
         let has_copy = matches!(
             self.metadata.zk_migration_state,
             ZkMigrationState::Migration | ZkMigrationState::PostMigration
         );
         if !has_copy
-            || !self.migration.as_ref().is_some_and(|it| it.is_claimed)
+            || !self.migration.as_ref().is_some_and(|migration| migration.is_claimed)
             || self.metadata_owner() == MetadataOwner::KRaft
         {
             return;
@@ -145,13 +153,17 @@ impl KafkaState {
         self.topics_to_be_deleted.clear();
         self.registered_brokers.clear();
         let image = &self.metadata;
-        let gone =
-            self.topics.iter().filter(|(name, it)| it.exists && !image.topics.contains_key(*name));
+        let gone = self
+            .topics
+            .iter()
+            .filter(|(name, topic)| topic.exists && !image.topics.contains_key(*name));
         let delta = MetadataDelta {
             deleted_topics: gone.map(|(name, _)| (name.clone(), Default::default())).collect(),
             partitions: image
                 .partitions()
-                .map(|(topic, it)| TopicPartition::new(topic.clone(), it.partition_id))
+                .map(|(topic, partition)| {
+                    TopicPartition::new(topic.clone(), partition.partition_id)
+                })
                 .collect(),
             brokers: image.brokers.keys().copied().collect(),
             ..MetadataDelta::default()
@@ -175,8 +187,9 @@ impl KafkaState {
         }
     }
 
-    /// Committed records were lost, and these batches are now the whole log. The step back is not
-    /// a decision of a controller, so checks only see the records and topics that it costs.
+    /// Replaces the whole log with `batches` after committed records were lost. Reverting to this
+    /// older state is not a controller decision, so invariants only see the records and topics that
+    /// are lost as a result.
     pub(crate) fn metadata_rewritten(&mut self, batches: &[Batch]) {
         let is_owner = self.metadata_owner() == MetadataOwner::KRaft;
         self.may_have_lost_metadata |= is_owner;
@@ -214,7 +227,9 @@ impl KafkaState {
             for partition in &image.partitions {
                 let name = TopicPartition::new(topic.clone(), partition.partition_id);
                 let known = self.find_partition(topic, name.partition);
-                if let Some(lost @ 1..) = known.map(|it| self.records_without_copy(it)) {
+                if let Some(lost @ 1..) =
+                    known.map(|partition| self.records_without_copy(partition))
+                {
                     *self.lost_before_deletion.entry(topic.clone()).or_default() += lost;
                 }
                 self.retire_replicas(&name, image.id);
@@ -226,8 +241,8 @@ impl KafkaState {
         }
         for id in &delta.brokers {
             let broker = self.metadata.brokers.get(id);
-            self.racks.extend(broker.map(|it| (*id, it.rack.as_deref().map(Into::into))));
-            if broker.is_none_or(|it| it.fenced) {
+            self.racks.extend(broker.map(|broker| (*id, broker.rack.as_deref().map(Into::into))));
+            if broker.is_none_or(|broker| broker.fenced) {
                 self.registered_brokers.remove(id)
             } else {
                 self.registered_brokers.insert(*id)
@@ -242,23 +257,26 @@ impl KafkaState {
             self.changes.push(StateChange::ConfigAnnounced);
             known.config = Some(self.metadata.topics[topic].config.clone());
         }
-        for names in delta.partitions.chunk_by(|one, other| one.topic == other.topic) {
+        for names in delta.partitions.chunk_by(|first, other| first.topic == other.topic) {
             for name in names {
-                let now = self.metadata.partition(name).expect("it has changed").clone();
+                let now =
+                    self.metadata.partition(name).expect("a changed partition exists").clone();
                 self.registration_changed(name, &now);
             }
             let topic = &names[0].topic;
             let partitions = self.metadata.topics[topic].partitions.iter();
-            let now: Assignment =
-                partitions.map(|it| (it.partition_id, it.replicas.clone())).collect();
+            let now: Assignment = partitions
+                .map(|partition| (partition.partition_id, partition.replicas.clone()))
+                .collect();
             if *self.topics[topic].assignment != now {
                 self.assignment_changed(topic, now);
             }
         }
     }
 
-    /// Brokers delete the replicas of a deleted topic when they learn of it, which may be after its
-    /// name was used again. Until then, those replicas belong to a partition without a state.
+    /// Brokers delete a deleted topic's replicas when they learn of the deletion, possibly after
+    /// the name has been reused. Until then, those replicas belong to a retired partition that has
+    /// no state.
     fn retire_replicas(&mut self, name: &TopicPartition, topic_id: Uuid) {
         let key = self.key_or_insert(name);
         let mut retired = self.partition(key).clone();
@@ -272,18 +290,19 @@ impl KafkaState {
         self.partitions.push(retired);
     }
 
-    /// A broker may act on the creation of a topic after its deletion was committed.
+    /// A broker may process a topic's creation after its deletion has already been committed.
     pub(super) fn retire_late_replica(&mut self, by: BrokerKey, name: &TopicPartition, id: Uuid) {
         let Some(&retired) = self.retired_partitions.get(&(id, name.partition)) else { return };
-        // Lost metadata can undo a deletion.
+        // Metadata loss can undo a deletion.
         if self.metadata.topic_name(id).is_none() {
             let key = self.key_or_insert(name);
             self.retired_replicas.insert((by, key), retired);
         }
     }
 
-    /// A power loss can undo the deletion of a replica. The topic id tells that its log is not one
-    /// of the present topic. A log that has lost its id is adopted by that topic.
+    /// A power loss can undo a replica's deletion. The topic id then shows that the log does not
+    /// belong to the current topic. A log that has lost its topic id is adopted by the current
+    /// topic.
     pub(super) fn match_topic_id(&mut self, broker: BrokerKey, log: &RecoveredLog) {
         let Some(topic) = self.metadata.topics.get(&log.partition.topic) else { return };
         let is_present = log.topic_id == Uuid::ZERO || log.topic_id == topic.id;
@@ -292,7 +311,9 @@ impl KafkaState {
             self.retired_replicas.remove(&(broker, key));
             return;
         }
-        let retired = self.partition_keys().filter(|it| self.partition(*it).name == log.partition);
+        let retired = self
+            .partition_keys()
+            .filter(|candidate| self.partition(*candidate).name == log.partition);
         if let Some(retired) = retired.last().filter(|retired| *retired != key) {
             self.retired_replicas.entry((broker, key)).or_insert(retired);
         }
@@ -315,8 +336,8 @@ impl KafkaState {
         let has_joined = !previous.removing.is_empty()
             && !now.replicas.iter().any(|id| previous.removing.contains(id))
             && known.state.as_ref().is_some_and(|was| previous.removing.contains(&was.leader));
-        let is_eligible =
-            has_joined || self.broker_by_id(now.leader).is_some_and(|it| known.is_electable(it));
+        let is_eligible = has_joined
+            || self.broker_by_id(now.leader).is_some_and(|leader| known.is_electable(leader));
         if known.state.is_some() && (previous != change || known.assigned_replicas != now.replicas)
         {
             let kept = now.replicas.iter().filter(|id| !change.removing.contains(id));

@@ -1,5 +1,6 @@
-//! A cluster with both sources of [`super::metadata`]. KRaft owns it while its log has the copy and
-//! one of its controllers was the last to take `/controller`; otherwise ZooKeeper does.
+//! A cluster migrating from ZooKeeper to KRaft, which has both sources of [`super::metadata`].
+//! KRaft owns the metadata while its log contains the copied metadata and a KRaft controller was
+//! the last to claim `/controller`. Otherwise ZooKeeper owns it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,42 +15,44 @@ use machine::{Duration, Instant, SortedMap, SortedSet};
 use scenario::cluster_query::MigrationPhase;
 use world::NodeId;
 
-/// A driver that is further behind than this is blocked.
+/// A migration driver that lags by more than this counts as blocked.
 const WRITE_TIME_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug, Default)]
 pub struct ObservedMigration {
-    /// The data and the version of each znode, by its path below the chroot.
+    /// The data and version of each znode, keyed by its path under the chroot.
     pub znodes: BTreeMap<Arc<str>, (Bytes, i32)>,
     pub is_controller_ephemeral: bool,
-    /// Whether a KRaft controller was the last to create `/controller`.
+    /// Whether `/controller` was last created by a KRaft controller.
     pub is_claimed: bool,
-    /// Whether `/migration` has got a later offset since then.
+    /// Whether the offset in `/migration` has advanced since KRaft claimed `/controller`.
     pub is_dual_writing: bool,
-    /// The last committed record, and the last that was no NoOp.
+    /// The offsets of the last committed record, and of the last one that was not a NoOp.
     pub committed: Offset,
     pub last_change: Offset,
-    /// A committed record that `/migration` has not reached, and since when.
+    /// The offset and commit time of a record that `/migration` has not reached yet.
     pub unwritten: Option<(Offset, Instant)>,
-    /// The brokers whose last process was in ZooKeeper mode.
+    /// The brokers whose most recent process ran in ZooKeeper mode.
     pub zk_brokers: SortedSet<NodeId>,
     /// Brokers that have formatted a new disk in KRaft mode.
     pub formatted_brokers: SortedSet<NodeId>,
-    /// What drivers have reported since one last began with dual write. A failure counts only if a
-    /// fault can explain it.
+    /// Problems that migration drivers have reported since dual-write last started. A failure
+    /// counts only if a fault can explain it.
     pub has_failed_event: bool,
     pub is_copy_unrecorded: bool,
-    /// Whether the last takeover from a broker has found a `/migration` with a position.
+    /// Whether `/migration` already held an offset when KRaft last took over from a ZooKeeper
+    /// controller.
     pub has_skipped_copy: bool,
-    /// How the copy differed from the znodes, before any later record of the same commit.
+    /// The difference between the copied metadata and the znodes, determined before applying later
+    /// records in the same commit.
     pub copy_difference: Option<Message>,
-    /// The topics that KRaft has deleted while brokers were in ZooKeeper mode.
+    /// The topics that KRaft deleted while some brokers were in ZooKeeper mode.
     pub hybrid_deletions: SortedSet<Arc<str>>,
-    /// How often the disks of all controllers were emptied while ZooKeeper was in charge.
+    /// The number of times that all controller disks were wiped while ZooKeeper owned the metadata.
     pub replaced_quorums: u64,
-    /// The partitions whose epoch has jumped in a rollback.
+    /// The partitions whose epoch jumped in a rollback.
     pub jumped_partitions: SortedSet<TopicPartition>,
-    /// The brokers that have not started again since then.
+    /// The brokers that have not restarted since that rollback.
     pub brokers_of_rollback: SortedSet<NodeId>,
 }
 
@@ -62,7 +65,7 @@ impl ObservedMigration {
         MigrationZnode::from_json(self.data(znode::MIGRATION))
     }
 
-    /// `/controller_epoch`
+    /// The value of `/controller_epoch`.
     pub fn zk_epoch(&self) -> Option<ControllerEpoch> {
         znode::parse_controller_epoch(self.data(znode::CONTROLLER_EPOCH))
     }
@@ -83,12 +86,13 @@ impl ObservedMigration {
         }
     }
 
-    /// The number of committed records after the one in `/migration`.
+    /// The number of committed records after the offset stored in `/migration`.
     pub fn write_lag(&self) -> Option<u64> {
         u64::try_from(self.committed.0 - self.znode()?.kraft_metadata_offset).ok()
     }
 
-    /// Whether there are brokers in ZooKeeper mode to which no controller tells everything.
+    /// Whether ZooKeeper-mode brokers are missing metadata updates because KRaft has claimed
+    /// `/controller` but dual-write is not working.
     pub fn neglects_zk_brokers(&self, now: Instant) -> bool {
         let is_blocked = self.unwritten.is_some_and(|(_, since)| since + WRITE_TIME_MAX < now);
         self.is_claimed
@@ -96,10 +100,11 @@ impl ObservedMigration {
             && (is_blocked || self.has_failed_event || !self.is_dual_writing)
     }
 
-    /// `was_disturbed`: whether a fault has recently affected the driver's use of ZooKeeper.
-    pub(crate) fn on_event(&mut self, event: &MigrationEvent, was_disturbed: bool) {
+    /// Applies a migration event. `was_faulted` indicates whether a fault recently affected the
+    /// driver's access to ZooKeeper.
+    pub(crate) fn on_event(&mut self, event: &MigrationEvent, was_faulted: bool) {
         match event {
-            MigrationEvent::Failed(_) => self.has_failed_event |= was_disturbed,
+            MigrationEvent::Failed(_) => self.has_failed_event |= was_faulted,
             MigrationEvent::CopyUnrecorded => self.is_copy_unrecorded = true,
             MigrationEvent::Transitioned(DriverState::DualWrite) => {
                 self.has_failed_event = false;
@@ -130,9 +135,9 @@ impl ObservedMigration {
             );
             self.is_dual_writing = false;
             if self.is_claimed && !was_claimed {
-                self.has_skipped_copy = self
-                    .znode()
-                    .is_some_and(|it| it.kraft_controller_id.is_some() && it.is_copied());
+                self.has_skipped_copy = self.znode().is_some_and(|stored| {
+                    stored.kraft_controller_id.is_some() && stored.is_copied()
+                });
             }
         }
         let version = self.znodes.get(path).map_or(0, |(_, version)| version + 1);
@@ -152,8 +157,11 @@ impl ObservedMigration {
         }
         for (name, topic) in &image.topics {
             let json = self.data(&znode::topic_path(name));
-            let replicas: SortedMap<_, _> =
-                topic.partitions.iter().map(|it| (it.partition_id, it.replicas.clone())).collect();
+            let replicas: SortedMap<_, _> = topic
+                .partitions
+                .iter()
+                .map(|partition| (partition.partition_id, partition.replicas.clone()))
+                .collect();
             let config = znode::config_from_json(self.data(&znode::config_path(name)));
             if znode::topic_id_from_json(json) != topic.id {
                 return Some(message!("differs-only-kraft", "only KRaft has the topic {name}"));
@@ -171,8 +179,10 @@ impl ObservedMigration {
         }
         for (topic, known) in image.partitions() {
             let name = TopicPartition::new(topic.clone(), known.partition_id);
-            let stored = self.stored_state(&name).map(|it| (it.leader, it.leader_epoch, it.isr));
-            if stored.is_some_and(|it| it != (known.leader, known.leader_epoch, known.isr.clone()))
+            let stored =
+                self.stored_state(&name).map(|state| (state.leader, state.leader_epoch, state.isr));
+            if stored
+                .is_some_and(|state| state != (known.leader, known.leader_epoch, known.isr.clone()))
             {
                 return Some(message!(
                     "differs-leader",

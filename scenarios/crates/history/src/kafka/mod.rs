@@ -1,4 +1,4 @@
-//! The actual state of one Kafka cluster, independent of what single nodes believe.
+//! The ground-truth state of one Kafka cluster, regardless of what individual nodes believe.
 //!
 //! ```text
 //! committed transactions ─► znodes ───────┬► metadata  leaders, ISRs, assignments, brokers
@@ -8,9 +8,9 @@
 //!                             └─► which records are committed, which are lost, and why
 //! ```
 //!
-//! Every event adds its effects to [`KafkaState::changes`]. Checks read only these and the state.
-//! This is the hottest path of a run: partitions and brokers are identified by index, and frequent
-//! events allocate nothing.
+//! Every event adds its effects to [`KafkaState::changes`]. Invariants read only those changes and
+//! the state. This is the hottest path in a run, so partitions and brokers are identified by index,
+//! and frequent events do not allocate.
 
 pub mod batches;
 mod brokers;
@@ -61,11 +61,11 @@ pub use state_change::{
 };
 pub use transactions::{BatchKey, BatchOutcome, ObservedTransactionalId, ObservedTransactions};
 
-/// What the paths of the files of every partition contain.
+/// The path fragments that are common to the files of every partition.
 const LOG_FILE_NAMES: &str =
     "/kafka/ .log .index .timeindex .txnindex .snapshot leader-epoch-checkpoint partition.metadata";
 
-/// Three times the default of `group.consumer.heartbeat.interval.ms`.
+/// Three times the default `group.consumer.heartbeat.interval.ms`.
 const GROUP_FORMATION_TIME: machine::Duration = machine::Duration::from_secs(15);
 
 /// An index into [`KafkaState::brokers`].
@@ -106,21 +106,22 @@ pub type RackedBroker = (BrokerId, Option<Arc<str>>);
 /// One Kafka cluster. Brokers of other clusters are ignored.
 #[derive(Clone, Debug, Default)]
 pub struct KafkaState {
-    /// The ensemble that it uses, as an index into [`super::History::ensembles`].
+    /// The cluster's ZooKeeper ensemble, as an index into [`super::History::ensembles`].
     pub ensemble: usize,
-    /// Its chroot in ZooKeeper (`/kafka`; empty for the root).
+    /// The cluster's ZooKeeper chroot, such as `/kafka`. Empty for the root.
     pub chroot: String,
     pub limits: ClusterLimits,
     pub brokers: Vec<ObservedBroker>,
-    /// Empty with ZooKeeper.
+    /// The KRaft controllers. Empty in ZooKeeper mode.
     pub controllers: Vec<ObservedController>,
-    /// The result of all committed metadata records.
+    /// The metadata image built from all committed records.
     pub metadata: MetadataImage,
-    /// `None` unless the cluster has both ZooKeeper and controllers.
+    /// The migration state. `None` unless the cluster has both ZooKeeper and KRaft controllers.
     pub migration: Option<Box<ObservedMigration>>,
-    /// Replicas of topics that were deleted on KRaft, each with the partition that has taken it.
+    /// Replicas of topics that were deleted in KRaft mode, each mapped to the retired partition
+    /// that now holds it.
     pub retired_replicas: SortedMap<(BrokerKey, PartitionKey), PartitionKey>,
-    /// The partitions of those topics, by topic id and number.
+    /// The retired partitions of those topics, keyed by topic id and partition number.
     retired_partitions: SortedMap<(Uuid, i32), PartitionKey>,
     pub clients: Vec<ObservedKafkaClient>,
     pub readers: Vec<Reader>,
@@ -131,8 +132,8 @@ pub struct KafkaState {
     pub topics: SortedMap<Arc<str>, ObservedTopic>,
     /// The brokers that the controller may use: those in `/brokers/ids`, or the unfenced ones.
     pub registered_brokers: SortedSet<BrokerId>,
-    /// The history of the set of registered brokers, with the start time of each set. The last one
-    /// is current.
+    /// Every set of registered brokers so far, with the time at which it took effect. The last
+    /// entry is the current set.
     pub registration_history: Vec<(Instant, Vec<RackedBroker>)>,
     /// `/admin/delete_topics`
     pub topics_to_be_deleted: SortedSet<Arc<str>>,
@@ -143,29 +144,31 @@ pub struct KafkaState {
     pub has_foreign_brokers: bool,
     /// Whether ZooKeeper or the controllers may have lost committed data.
     pub may_have_lost_metadata: bool,
-    /// By topic: the records that had no copy left when it was deleted.
+    /// The number of records that had no surviving replica when their topic was deleted, keyed by
+    /// topic.
     lost_before_deletion: SortedMap<Arc<str>, u64>,
-    /// By topic: the committed records that it had when lost metadata made it vanish.
+    /// The number of committed records in each topic that disappeared because of metadata loss.
     pub lost_with_metadata: SortedMap<Arc<str>, u64>,
     pub lowest_redundancy: Option<report::impact::LowestRedundancy>,
     /// The changes made by the last event.
     pub changes: Vec<StateChange>,
     ephemerals: znodes::EphemeralZnodes,
-    /// Only for real Kafka.
+    /// Only set when running real Kafka.
     real_logs: Option<real_logs::RealLogs>,
     controller_epoch: Option<ControllerEpoch>,
-    /// The racks in the last registrations.
+    /// Each broker's rack, from its latest registration.
     racks: SortedMap<BrokerId, Option<Arc<str>>>,
-    /// Unclean elections that an operator has asked for, and that have not been confirmed.
+    /// Unclean elections that an operator requested and that have not been confirmed yet.
     unclean_requests: Vec<(ClientKey, Arc<Command>)>,
-    /// Who has owned the metadata since when. Before the first entry it is ZooKeeper.
+    /// The history of metadata owners, with the time each took over. ZooKeeper is the owner before
+    /// the first entry.
     owners: Vec<(Instant, MetadataOwner)>,
     losses: Vec<LostRecords>,
     node_roles: Vec<NodeRole>,
     partition_keys: PartitionMap<PartitionKey>,
     topology_version: u64,
     last_lookup: Option<(TopicPartition, PartitionKey)>,
-    /// The time of the event that is being applied, and its step.
+    /// The time and step of the event being applied.
     now: Instant,
     step: u32,
 }
@@ -178,9 +181,9 @@ pub struct LostRecords {
     pub first_offset: Offset,
     pub last_offset: Offset,
     pub records: u64,
-    /// Whether they were committed or acknowledged with acks=all.
+    /// Whether the records were committed or acknowledged with acks=all.
     pub is_committed: bool,
-    /// The reason why the loss is allowed; `None` for a defect.
+    /// The reason the loss is permitted, or `None` if it indicates a bug.
     pub cause: Option<LossCause>,
     pub detected_at: Instant,
     pub leader: BrokerId,
@@ -190,12 +193,13 @@ impl KafkaState {
     // -- nodes
 
     pub fn add_broker(&mut self, node: NodeId, name: &str, id: BrokerId) {
-        let key = BrokerKey(u16::try_from(self.brokers.len()).expect("far fewer brokers"));
+        let key =
+            BrokerKey(u16::try_from(self.brokers.len()).expect("the broker count fits in a u16"));
         self.set_role(node, NodeRole::Broker(key));
         self.brokers.push(ObservedBroker::new(node, name, id));
     }
 
-    /// The broker joins the cluster under another id.
+    /// Records that the broker joins the cluster under a different id.
     pub fn broker_id_changed(&mut self, node: NodeId, id: BrokerId) {
         if let NodeRole::Broker(key) = self.role_of(node) {
             self.brokers[key.index()].id = id;
@@ -204,12 +208,15 @@ impl KafkaState {
     }
 
     pub fn add_client(&mut self, node: NodeId, config: &ClientConfig) {
-        let key = ClientKey(u16::try_from(self.clients.len()).expect("far fewer clients"));
+        let key =
+            ClientKey(u16::try_from(self.clients.len()).expect("the client count fits in a u16"));
         self.set_role(node, NodeRole::Client(key));
         let mut client = ObservedKafkaClient::new(node, config);
         if let ClientKind::Consumer(consumer) = &config.kind {
             let new = Reader::new(&config.id, consumer);
-            let is_same = |it: &Reader| it.is_group && it.name == new.name && it.topic == new.topic;
+            let is_same = |reader: &Reader| {
+                reader.is_group && reader.name == new.name && reader.topic == new.topic
+            };
             client.reader = self.readers.iter().position(is_same).or(Some(self.readers.len()));
             if client.reader == Some(self.readers.len()) {
                 self.readers.push(new);
@@ -264,7 +271,7 @@ impl KafkaState {
                 let client = &mut self.clients[usize::from(key.0)];
                 let has_left =
                     client.left_at.take().is_some_and(|at| now.at < at + client.request_timeout);
-                // The next process of a static member takes its session over.
+                // A static member's next process takes over its session.
                 if !has_left && !client.is_static {
                     self.groups.member_died(key, now.at + client.session_timeout);
                 }
@@ -289,18 +296,21 @@ impl KafkaState {
         if how != DiskDamage::Corrupted {
             return;
         }
-        // The folder of a partition has its name.
+        // A partition's directory is named after the partition.
         let is_named = |partition: &ObservedPartition| {
-            let folder = format!("/{}/", partition.name);
-            folder.contains(path) || path.contains(&folder[1..])
+            let directory = format!("/{}/", partition.name);
+            directory.contains(path) || path.contains(&directory[1..])
         };
-        let is_in_any_folder = LOG_FILE_NAMES.contains(path) || path.parse::<u64>().is_ok();
-        let names_any = self.partitions.iter().any(is_named) && !is_in_any_folder;
-        for partition in self.partitions.iter_mut().filter(|it| it.replica(key).is_some()) {
+        let is_in_any_directory = LOG_FILE_NAMES.contains(path) || path.parse::<u64>().is_ok();
+        let names_any = self.partitions.iter().any(is_named) && !is_in_any_directory;
+        for partition in
+            self.partitions.iter_mut().filter(|partition| partition.replica(key).is_some())
+        {
             if !names_any || is_named(partition) {
                 partition.may_be_corrupt = true;
                 partition.corrupt_replicas.insert(key);
-                let end = partition.replica(key).map_or(Offset::ZERO, |it| it.max_log_end);
+                let end =
+                    partition.replica(key).map_or(Offset::ZERO, |replica| replica.max_log_end);
                 partition.corrupt_before = partition.corrupt_before.max(end);
             }
         }
@@ -310,7 +320,7 @@ impl KafkaState {
     pub fn broker_by_id(&self, id: BrokerId) -> Option<BrokerKey> {
         let found = self.brokers.iter().enumerate().filter(|(_, broker)| broker.id == id);
         let (index, _) = found.max_by_key(|(_, broker)| broker.broker_epoch)?;
-        Some(BrokerKey(u16::try_from(index).expect("as many as were added")))
+        Some(BrokerKey(u16::try_from(index).expect("the broker count fits in a u16")))
     }
 
     fn broker_keys(&self, ids: &[BrokerId]) -> Vec<BrokerKey> {
@@ -347,12 +357,12 @@ impl KafkaState {
         self.partition(at.partition).replica(at.broker)
     }
 
-    /// `kafka-1 (orders-0)`, for messages.
+    /// Formats a replica for messages: `kafka-1 (orders-0)`.
     pub fn describe_replica(&self, at: ReplicaKey) -> String {
         format!("{} ({})", self.broker(at.broker).name, self.partition(at.partition).name)
     }
 
-    /// The key of a partition. New partitions are added.
+    /// Returns the key of a partition, adding the partition if it is new.
     #[inline(always)]
     fn key_or_insert(&mut self, name: &TopicPartition) -> PartitionKey {
         if let Some((last, key)) = &self.last_lookup
@@ -385,14 +395,15 @@ impl KafkaState {
     }
 
     /// Increases whenever a role, an ISR, an assignment or the set of replicas changes, or a broker
-    /// starts or stops serving. Until then, the results of [`Self::is_settled`] and
-    /// [`Self::active_partitions`] do not change, and the maxima of replicas only increase.
+    /// starts or stops serving. While it is unchanged, the results of [`Self::is_settled`] and
+    /// [`Self::active_partitions`] do not change, and each replica's maximum high watermark and log
+    /// end offset only increase.
     pub fn topology_version(&self) -> u64 {
         self.topology_version
     }
 
-    /// Whether a partition is led by its preferred replica and followed by all others, and all of
-    /// them are serving and in sync.
+    /// Whether a partition is led by its preferred replica, and all its replicas are serving and in
+    /// sync, with the others following.
     pub fn is_settled(&self, partition: &ObservedPartition) -> bool {
         let preferred = partition.assigned_replicas.first().copied();
         let leader = partition.state.as_ref().map(|state| state.leader);
@@ -418,12 +429,12 @@ impl KafkaState {
         partition.may_be_corrupt && partition.has_batch_with_other_epoch(batch)
     }
 
-    /// In the order in which they were first seen.
+    /// All record losses, in order of detection.
     pub fn losses(&self) -> &[LostRecords] {
         &self.losses
     }
 
-    // -- events of brokers
+    // -- broker events
 
     pub(super) fn begin_event(&mut self, now: Moment) {
         self.now = now.at;
@@ -504,8 +515,8 @@ impl KafkaState {
         self.partitions[at.partition.index()].replica_mut(at.broker)
     }
 
-    /// A restarted broker has loaded its logs: the known state of its replicas is confirmed or was
-    /// lost.
+    /// Called when a restarted broker has loaded its logs. Each replica's known state is either
+    /// confirmed or found to be lost.
     fn logs_loaded(&mut self, by: BrokerKey, clean_shutdown: bool, recovered: &[RecoveredLog]) {
         self.topology_version += 1;
         let broker = &mut self.brokers[by.index()];
@@ -518,7 +529,7 @@ impl KafkaState {
         }
         let recovered: SortedMap<PartitionKey, &RecoveredLog> = recovered
             .iter()
-            .map(|one| (self.replica_key(by, &one.partition).partition, one))
+            .map(|log| (self.replica_key(by, &log.partition).partition, log))
             .collect();
         self.retired_replicas.retain(|(on, _), key| *on != by || recovered.contains_key(key));
         for (number, partition) in (0..).zip(&mut self.partitions) {
@@ -533,8 +544,8 @@ impl KafkaState {
         }
     }
 
-    /// Called when roles or the state in ZooKeeper have changed. Finds the leader that both agree
-    /// on; it must have all committed records.
+    /// Called when replica roles or the stored partition state change. Finds the leader that both
+    /// agree on, which must have all committed records.
     fn update_confirmed_leader(&mut self, key: PartitionKey) {
         self.topology_version += 1;
         let partition = self.partition(key);
@@ -545,7 +556,8 @@ impl KafkaState {
             leads.then_some((leader, replica.high_watermark))
         });
         let partition = &mut self.partitions[key.index()];
-        let before = std::mem::replace(&mut partition.confirmed_leader, leader.map(|(one, _)| one));
+        let before =
+            std::mem::replace(&mut partition.confirmed_leader, leader.map(|(broker, _)| broker));
         if let Some((leader, high_watermark)) = leader
             && before != Some(leader)
         {
@@ -572,11 +584,11 @@ impl KafkaState {
         if lost.is_empty() {
             return;
         }
-        // A sync protects against a power loss, not against a new disk.
+        // Flushing protects against a power loss, but not against disk replacement.
         let is_flushed = self.flushes_every_batch(&self.partition(key).name.topic)
-            && !self.partition(key).loss_events.iter().any(|it| it.is_disk_replaced);
+            && !self.partition(key).loss_events.iter().any(|event| event.is_disk_replaced);
         let leader = self.broker(leader).id;
-        let has_duplicate_id = self.brokers.iter().filter(|one| one.id == leader).count() > 1;
+        let has_duplicate_id = self.brokers.iter().filter(|broker| broker.id == leader).count() > 1;
         let external = self.may_have_lost_metadata || has_duplicate_id;
         let topic = &self.partitions[key.index()].name.topic;
         let partition = self.partition(key).name.partition;
@@ -621,15 +633,17 @@ impl KafkaState {
         }
     }
 
-    // -- events of clients
+    // -- client events
 
     pub(super) fn client_started(&mut self, node: NodeId) {
         let NodeRole::Client(client) = self.role_of(node) else { return };
-        // A leader that was replaced and does not know it may still answer.
+        // A deposed leader may still respond if it does not know that it was replaced.
         let lowest = |partition: &ObservedPartition| {
-            let leaders = partition.replicas.iter().filter(|one| one.role == ReplicaRole::Leading);
+            let leaders =
+                partition.replicas.iter().filter(|replica| replica.role == ReplicaRole::Leading);
             match (leaders.clone().count(), partition.leader_replica()) {
-                // It must not answer with less than its predecessors have committed (KIP-207).
+                // A leader must not return an offset below what its predecessors committed
+                // (KIP-207).
                 (1, Some(leader)) => leader.high_watermark.max(partition.committed.end()),
                 _ => leaders.map(|leader| leader.high_watermark).min().unwrap_or_default(),
             }
@@ -639,7 +653,8 @@ impl KafkaState {
         let ObservedKafkaClient { reader, topic, .. } = &self.clients[index];
         let topic = reader.map(|reader| &*self.readers[reader].topic).or(topic.as_deref());
         let partitions = (0..).map(PartitionKey).zip(&self.partitions);
-        let readable = partitions.filter(|(_, one)| topic.is_none_or(|it| *it == *one.name.topic));
+        let readable = partitions
+            .filter(|(_, partition)| topic.is_none_or(|name| *name == *partition.name.topic));
         self.clients[index].committed_at_start =
             readable.map(|(key, partition)| (key, lowest(partition))).collect();
         let mut assigned = Vec::new();
@@ -663,7 +678,8 @@ impl KafkaState {
         self.clients[index].process_started(&assigned, now);
     }
 
-    /// A client is about to exit with an error. That is no loss if it was fenced by its successor.
+    /// Records that a client is about to exit with an error. This does not count as an outage if
+    /// its successor fenced it.
     pub fn client_crashes(&mut self, node: NodeId, now: Instant) {
         let NodeRole::Client(key) = self.role_of(node) else { return };
         if self.client(key).topic.is_some() && !self.has_successor(node) {
@@ -671,44 +687,45 @@ impl KafkaState {
         }
     }
 
-    /// Whether another running client has the transactional id of the client on this node.
+    /// Whether another running client has the same transactional id as the client on `node`.
     pub fn has_successor(&self, node: NodeId) -> bool {
         let id = self.client_on(node).and_then(|client| client.transactional_id.as_ref());
-        let mut others = self.clients.iter().filter(|it| it.node != node && it.waits.is_running());
+        let mut others =
+            self.clients.iter().filter(|client| client.node != node && client.waits.is_running());
         id.is_some() && others.any(|other| other.transactional_id.as_ref() == id)
     }
 
-    /// Records have arrived. For each group that has lost the member with this partition, the first
-    /// member that is at work waits for them.
+    /// Called when records arrive. If a group has lost the member that owned this partition, the
+    /// wait for these records is attributed to the group's first active member.
     fn note_orphan(&mut self, key: PartitionKey) {
         for (index, reader) in self.readers.iter().enumerate() {
-            let is_member = |it: &ObservedKafkaClient| it.reader == Some(index);
-            // With KIP-848, the first member gets all partitions and hands most of them on over the
-            // next heartbeats. That is a part of the group's start, as the first rebalance is.
+            let is_member = |client: &ObservedKafkaClient| client.reader == Some(index);
+            // With KIP-848, the first member gets all partitions and hands most of them over during
+            // the next heartbeats. Like the first rebalance, this counts as part of group startup.
             let is_forming = reader.first_position_at().is_some_and(|began_at| {
                 self.now < began_at + GROUP_FORMATION_TIME
-                    && self.clients.iter().filter(|it| is_member(it)).all(|member| {
+                    && self.clients.iter().filter(|client| is_member(client)).all(|member| {
                         member.has_consumer_protocol && member.has_run_since(began_at)
                     })
             });
             if reader.is_group
                 && reader.has_begun(key)
                 && !is_forming
-                && !self.clients.iter().any(|it| is_member(it) && it.reads(key))
+                && !self.clients.iter().any(|client| is_member(client) && client.reads(key))
                 && let Some(member) =
-                    self.clients.iter_mut().find(|it| is_member(it) && it.is_at_work())
+                    self.clients.iter_mut().find(|client| is_member(client) && client.is_active())
             {
                 member.orphan_grew(key, self.now);
             }
         }
     }
 
-    /// The members of the group of a client, including itself. None if it has no group.
+    /// The members of a client's group, including the client itself. Empty if it has no group.
     fn members_with(&mut self, client: usize) -> impl Iterator<Item = &mut ObservedKafkaClient> {
         let ObservedKafkaClient { reader, group, .. } = &self.clients[client];
         let reader = *reader;
         let clients = if group.is_some() { &mut self.clients[..] } else { &mut [] };
-        clients.iter_mut().filter(move |it| it.reader == reader)
+        clients.iter_mut().filter(move |member| member.reader == reader)
     }
 
     /// The key of a partition that a client writes or reads.
@@ -765,7 +782,8 @@ impl KafkaState {
                 self.clients[index].has_abandoned_request = true;
             }
             KafkaClientEvent::AdminCommandFinished { id, result } => {
-                // A tool that takes longer may have repeated its request. A copy can still arrive.
+                // A tool that takes longer may have retried its request, so a duplicate can still
+                // arrive.
                 let is_single_attempt = !self.clients[index].has_abandoned_request
                     && now.at <= self.clients[index].started_at + guarantees::SINGLE_ATTEMPT_TIME;
                 self.clients[index].call_ended(now);

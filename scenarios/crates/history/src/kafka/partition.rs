@@ -21,64 +21,68 @@ use super::{BrokerKey, ClientKey};
 #[derive(Clone, Debug)]
 pub struct ObservedPartition {
     pub name: TopicPartition,
-    /// By [`BrokerKey`].
+    /// The replicas, indexed by [`BrokerKey`].
     pub replicas: Vec<ObservedReplica>,
-    /// The clients that have ever offered records for it, or had a position in it.
+    /// The clients that have ever sent records to this partition or had a position in it.
     pub clients: SortedSet<ClientKey>,
-    /// The leader registered in ZooKeeper; `None` without a `state` znode.
+    /// The stored leader and ISR, or `None` if there is no `state` znode.
     pub state: Option<Arc<TopicPartitionState>>,
     /// The brokers in `state.isr`.
     pub isr: Vec<BrokerKey>,
     /// The eligible leader replicas, and the last leader if the ISR is empty (KIP-966).
     pub elr: Vec<BrokerKey>,
     pub last_known_elr: Vec<BrokerKey>,
-    /// The first one is the preferred leader.
+    /// The assigned replicas. The first is the preferred leader.
     pub assigned_replicas: Vec<BrokerId>,
-    /// The replicas that the latest reassignment wants.
+    /// The target replicas of the latest reassignment.
     pub reassignment_target: Option<Arc<[BrokerId]>>,
     /// The broker that is the leader both in its own view and in ZooKeeper, in the same epoch.
     pub confirmed_leader: Option<BrokerKey>,
-    /// How often its stored ISR has shrunk, and its stored leader has changed.
+    /// The number of ISR shrinks and leader changes in the stored state.
     pub isr_shrinks: u64,
     pub leader_changes: u64,
-    /// The brokers that have ever led it.
+    /// The brokers that have ever led this partition.
     pub leaders: SortedSet<BrokerKey>,
-    /// The committed batches, without lost ones.
+    /// The committed batches, excluding any that were lost.
     pub committed: Batches,
-    /// The highest high watermark of any leader so far.
+    /// The maximum high watermark of any leader so far.
     pub max_high_watermark: Offset,
     pub loss_events: Vec<LossEvent>,
-    /// What `loss_events` have cost, and how many of them a confirmed leader has followed.
+    /// The offset ranges affected by `loss_events`, and how many of those events have been followed
+    /// by a confirmed leader.
     taints: Vec<Taint>,
     confirmed_loss_events: usize,
-    /// Whether a replica was on a disk when that corrupted data. Other replicas may have copied it.
+    /// Whether a replica's disk has corrupted data. Other replicas may have replicated the
+    /// corruption.
     pub may_be_corrupt: bool,
-    /// The end of the records that were on that disk.
+    /// The end offset of the records that were on the corrupted disk.
     pub corrupt_before: Offset,
     pub corrupt_replicas: SortedSet<BrokerKey>,
-    /// How many times its topic was deleted.
+    /// The number of times the topic was deleted.
     pub deletions: u32,
-    /// The highest leader epoch of this topic, and of the deleted topics with its name.
+    /// The highest leader epoch of this partition, including deleted topics with the same name.
     highest_epoch: LeaderEpoch,
-    /// What was committed when it was deleted last.
+    /// The committed batches at the time of the last deletion.
     pub(super) committed_before_deletion: Batches,
-    /// Acknowledged batches that are not committed yet, by base offset and checksum.
+    /// Acknowledged batches that are not committed yet, keyed by base offset and checksum.
     acked_uncommitted: BTreeMap<(Offset, u32), BatchInfo>,
     /// Acknowledged batches that were lost.
     lost_batches: BTreeSet<(Offset, u32)>,
     /// All records below this offset were deleted by retention.
     pub deleted_before: Offset,
-    /// Some replica has compacted its log up to this offset. The logs here stay as written.
+    /// The offset up to which some replica has compacted its log. The logs tracked here stay as
+    /// they were written.
     pub cleaned_before: Offset,
-    /// The first checksums of compacted batches, by base offset and later checksum.
+    /// The original checksums of compacted batches, keyed by base offset and checksum after
+    /// compaction.
     original_crcs: BTreeMap<(Offset, u32), u32>,
     consumed: Batches,
-    /// Records that were consumed before, or in gaps of `consumed`: counts and checksums.
+    /// The record count and checksum of consumed batches that lie before `consumed` or in its gaps.
     consumed_out_of_order: BTreeMap<Offset, (u32, u32)>,
 }
 
-/// An event that may cause the loss of acknowledged records: those of older epochs that end at or
-/// after this offset.
+/// An event that may cause acknowledged records to be lost. It covers records from epochs before
+/// `before_epoch` that end at or after `from_offset`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LossEvent {
     pub cause: LossCause,
@@ -87,12 +91,13 @@ pub struct LossEvent {
     pub is_disk_replaced: bool,
 }
 
-/// Offsets that some leader has committed, and at which a later one has other records or none,
-/// after a [`LossEvent`].
+/// A range of committed offsets at which a later leader has different records, or none, after a
+/// [`LossEvent`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Taint {
     pub offsets: Range<Offset>,
-    /// When it last grew. A replaced leader commits more until it learns of its successor.
+    /// When the range last grew. A deposed leader keeps committing until it learns of its
+    /// successor.
     pub until: Instant,
     /// The epoch of the leader that lacks the records.
     epoch: LeaderEpoch,
@@ -105,7 +110,8 @@ pub(super) struct LostBatch {
     pub(super) cause: Option<LossCause>,
 }
 
-/// The replica on one broker. Its role and epoch are those of the current incarnation.
+/// A partition's replica on one broker. The role and epoch refer to the broker's current
+/// incarnation.
 #[derive(Clone, Debug, Default)]
 pub struct ObservedReplica {
     pub exists: bool,
@@ -115,23 +121,25 @@ pub struct ObservedReplica {
     pub log: Batches,
     pub log_start: Offset,
     pub high_watermark: Offset,
-    /// The highest values in this incarnation.
+    /// The maximum high watermark and log end offset in this incarnation.
     pub max_high_watermark: Offset,
     pub max_log_end: Offset,
-    /// The base offsets of its latest segments.
+    /// The base offsets of the replica's most recent segments.
     pub segments: Vec<Offset>,
-    /// The ISR that it uses as leader.
+    /// The ISR that the replica uses while it is the leader.
     pub isr: Option<Arc<[BrokerId]>>,
     pub isr_keys: Vec<BrokerKey>,
     /// Whether the partition is blocked until ZooKeeper replies.
     pub isr_update_pending: bool,
-    /// The range that was lost with the disk's content, until the replica has caught up again.
+    /// The offset range that was lost from the disk. Cleared once the replica has caught up again.
     pub lost_range: Option<LostRange>,
-    /// The offsets that compaction had removed before the first batch of an epoch that it copied.
+    /// The offset ranges that compaction had already removed before the first batch that the
+    /// replica fetched in an epoch.
     pub gaps_before_epochs: Vec<Range<Offset>>,
-    /// What the last truncation in this incarnation has removed.
+    /// The batches removed by the last truncation in this incarnation.
     truncated: Vec<BatchInfo>,
-    /// The number of committed batches that were compared with its log, and the log index reached.
+    /// The number of committed batches compared with the replica's log so far, and the log index
+    /// reached.
     compared: (usize, usize),
     is_divergence_reported: bool,
 }
@@ -143,7 +151,7 @@ pub struct LostRange {
     pub to: Offset,
     pub is_disk_corrupted: bool,
     pub is_disk_replaced: bool,
-    /// Whether the replica has been in the ISR, or otherwise electable, ever since.
+    /// Whether the replica has stayed in the ISR, or otherwise electable, since the loss.
     pub still_in_isr: bool,
 }
 
@@ -196,7 +204,7 @@ impl ObservedPartition {
         self.replicas.get(broker.index()).filter(|replica| replica.exists)
     }
 
-    /// Adds the replica if it is new.
+    /// Returns the replica on `broker`, adding it if it is new.
     pub(super) fn replica_mut(&mut self, broker: BrokerKey) -> &mut ObservedReplica {
         if self.replicas.len() <= broker.index() {
             self.replicas.resize_with(broker.index() + 1, ObservedReplica::default);
@@ -217,8 +225,8 @@ impl ObservedPartition {
         self.replica(broker).is_some_and(|replica| replica.contains(leader, end))
     }
 
-    /// Where the lost records begin that `leader` still has, if they reach up to `end`. It did not
-    /// hear from the leader that lacked them.
+    /// The first offset of the lost records that `leader` still has, if they extend to `end`. This
+    /// happens if `leader` never fetched from the earlier leader that lacked them.
     pub fn revived_from(&self, leader: &ObservedReplica, end: Offset) -> Option<Offset> {
         let last = leader.log.containing(Offset(end.0 - 1))?;
         let taints = self.taints.iter().filter(|taint| {
@@ -227,10 +235,11 @@ impl ObservedPartition {
         taints.map(|taint| taint.offsets.start).min()
     }
 
-    /// Whether a deleted topic of this name had a higher leader epoch than this one has.
+    /// Whether a deleted topic with the same name reached a higher leader epoch than this
+    /// partition's current one.
     pub fn is_behind_deleted_topic(&self) -> bool {
         self.deletions > 0
-            && self.state.as_ref().is_none_or(|it| it.leader_epoch < self.highest_epoch)
+            && self.state.as_ref().is_none_or(|state| state.leader_epoch < self.highest_epoch)
     }
 
     // -- topics and processes
@@ -270,14 +279,14 @@ impl ObservedPartition {
 
     // -- elections
 
-    /// Whether the controller may elect this broker although unclean elections are disabled.
+    /// Whether the controller may elect this broker even if unclean leader election is disabled.
     pub fn is_electable(&self, broker: BrokerKey) -> bool {
         [&self.isr, &self.elr, &self.last_known_elr].iter().any(|list| list.contains(&broker))
     }
 
-    /// Called when the stored state changes. `leader` and `isr` are its brokers. `is_unclean` is
-    /// only true for an unclean election that is allowed. Any other is a defect, and does not
-    /// justify any loss.
+    /// Called when the stored state changes. `leader` and `isr` are the brokers in the new state.
+    /// `is_unclean` is only true for a permitted unclean election. Any other unclean election is a
+    /// bug and does not justify data loss.
     pub(super) fn state_changed(
         &mut self,
         now: Arc<TopicPartitionState>,
@@ -310,14 +319,14 @@ impl ObservedPartition {
             // A replica that is added to the ISR again must have caught up.
             if let Some(lost) = &mut replica.lost_range {
                 let mut electable = self.isr.iter().chain(&self.elr).chain(&self.last_known_elr);
-                lost.still_in_isr &= electable.any(|one| one.index() == index);
+                lost.still_in_isr &= electable.any(|broker| broker.index() == index);
             }
         }
         was
     }
 
-    /// Called when a replica that had lost data is elected or remains the leader. This explains the
-    /// losses that it causes.
+    /// Called when a replica that lost data is elected or remains the leader. Records a loss event
+    /// that accounts for the resulting losses.
     fn add_lossy_leader(&mut self, leader: BrokerKey, before_epoch: LeaderEpoch) {
         let lost = self.replicas.get(leader.index()).and_then(|replica| replica.lost_range);
         let Some(lost) = lost.filter(|lost| lost.still_in_isr) else { return };
@@ -348,7 +357,7 @@ impl ObservedPartition {
         }
         let log = &self.replicas[leader.index()].log;
         let committed = skipped.into_iter().chain(truncated);
-        let committed = committed.filter(|one| one.acked.is_acked() && !log.has_records(one));
+        let committed = committed.filter(|batch| batch.acked.is_acked() && !log.has_records(batch));
         let committed: Vec<_> = committed.collect();
         let acked = self.acked_uncommitted.extract_if(.., |_, batch| !log.has_records(batch));
         let acked: Vec<_> = acked.map(|(_, batch)| batch).collect();
@@ -358,10 +367,10 @@ impl ObservedPartition {
         lost
     }
 
-    /// Records what the loss events have cost, after [`Self::leader_confirmed`].
+    /// Records the offsets affected by the loss events. Call this after [`Self::leader_confirmed`].
     pub(super) fn taint(&mut self, epoch: LeaderEpoch, lost: &[LostBatch], now: Instant) {
-        let explained = lost.iter().filter(|it| it.is_committed && it.cause.is_some());
-        let first_lost = explained.map(|it| it.batch.base_offset).min();
+        let explained = lost.iter().filter(|lost| lost.is_committed && lost.cause.is_some());
+        let first_lost = explained.map(|lost| lost.batch.base_offset).min();
         let seen = std::mem::replace(&mut self.confirmed_loss_events, self.loss_events.len());
         if seen < self.loss_events.len() || first_lost.is_some() {
             let from = self.committed.end().min(first_lost.unwrap_or(Offset(i64::MAX)));
@@ -370,7 +379,7 @@ impl ObservedPartition {
         }
     }
 
-    /// A leader that is not the confirmed one has committed records up to this offset.
+    /// Records that a leader other than the confirmed one committed records up to offset `to`.
     pub(super) fn stale_leader_committed(&mut self, epoch: LeaderEpoch, to: Offset, now: Instant) {
         for taint in self.taints.iter_mut().filter(|taint| epoch < taint.epoch) {
             taint.offsets.end = taint.offsets.end.max(to);
@@ -378,8 +387,8 @@ impl ObservedPartition {
         }
     }
 
-    /// The offsets that allowed losses have affected. Until a leader is confirmed after a loss
-    /// event, those are all that the event can affect.
+    /// The offset ranges affected by permitted losses. Until a leader is confirmed after a loss
+    /// event, this includes every offset that the event could affect.
     pub fn taints(&self) -> impl Iterator<Item = Taint> {
         let unconfirmed =
             self.loss_events[self.confirmed_loss_events..].iter().map(|event| Taint {
@@ -390,13 +399,13 @@ impl ObservedPartition {
         self.taints.iter().cloned().chain(unconfirmed).filter(|taint| !taint.offsets.is_empty())
     }
 
-    /// Whether a batch is one of this topic, and not of a deleted one with the same name.
+    /// Whether a batch belongs to this topic rather than to a deleted topic with the same name.
     pub fn is_of_this_topic(&self, base: Offset, crc: u32) -> bool {
         self.deletions == 0 || self.committed.containing(base).is_some_and(|batch| batch.crc == crc)
     }
 
-    /// The committed batches before the start of a replica's log, except those deleted by
-    /// retention; and the start offset.
+    /// Returns the committed batches that precede a replica's log, except those deleted by
+    /// retention, along with the log's start offset.
     fn committed_before_log_of(&self, broker: BrokerKey) -> (Vec<BatchInfo>, Offset) {
         let log = &self.replicas[broker.index()].log;
         let start = log.get(0).map_or(log.end(), |batch| batch.base_offset);
@@ -439,8 +448,8 @@ impl ObservedPartition {
         self.batches_lost(lost, false)
     }
 
-    /// Called when a leader acknowledges records. Returns whether it has them, and those that are
-    /// already lost, with the leader that does not have them.
+    /// Called when a leader acknowledges records. Returns whether that leader has the records. Also
+    /// returns any of them that are already lost, and the leader that lacks those.
     pub(super) fn ack_sent(
         &mut self,
         broker: BrokerKey,
@@ -453,8 +462,8 @@ impl ObservedPartition {
             return (true, broker, Vec::new());
         };
         if !level.is_all() && replica.role != ReplicaRole::Leading {
-            // The response has waited for the flush of another partition, while the broker has
-            // become a follower of this one.
+            // The response was delayed by another partition's flush, and the broker has since
+            // become a follower of this partition.
             let is_acked = |batch: &&BatchInfo| (base..=last).contains(&batch.base_offset);
             let truncated = replica.truncated.iter().filter(is_acked);
             let lost: Vec<_> =
@@ -466,9 +475,11 @@ impl ObservedPartition {
         let mut lost = Vec::new();
         let has_them = [base, last].iter().all(|offset| replica.log.containing(*offset).is_some());
         if !has_them && last < self.deleted_before.min(replica.log_start) {
-            // The response has waited for another partition for longer than the retention.
+            // Another partition in the request delayed the response for longer than the retention
+            // time.
             let committed = self.committed.containing(base).copied();
-            let is_committed = committed.is_some_and(|it| self.committed.mark_acked(&it, level));
+            let is_committed =
+                committed.is_some_and(|batch| self.committed.mark_acked(&batch, level));
             return (is_committed, broker, Vec::new());
         }
         let mut index = replica.log.index_of(base);
@@ -496,9 +507,9 @@ impl ObservedPartition {
     /// Whether any leader acknowledged this content at this offset.
     pub fn was_acked(&self, base: Offset, crc: u32) -> bool {
         let committed = self.committed.containing(base);
-        committed
-            .is_some_and(|one| one.base_offset == base && one.crc == crc && one.acked.is_acked())
-            || self.acked_uncommitted.contains_key(&(base, crc))
+        committed.is_some_and(|batch| {
+            batch.base_offset == base && batch.crc == crc && batch.acked.is_acked()
+        }) || self.acked_uncommitted.contains_key(&(base, crc))
             || self.lost_batches.contains(&(base, crc))
     }
 
@@ -527,14 +538,14 @@ impl ObservedPartition {
         lost
     }
 
-    /// The reason why this batch may be lost; `None` for a defect.
+    /// The reason this batch is permitted to be lost, or `None` if losing it is a bug.
     pub fn loss_cause(&self, batch: &BatchInfo) -> Option<LossCause> {
         if batch.next_offset() <= self.deleted_before {
             return Some(LossCause::RetentionOrDeletion);
         }
-        let applies = |one: &&LossEvent| {
-            batch.epoch < one.before_epoch
-                && batch.last_offset() >= one.from_offset
+        let applies = |event: &&LossEvent| {
+            batch.epoch < event.before_epoch
+                && batch.last_offset() >= event.from_offset
                 && batch.count > 0
         };
         match self.loss_events.iter().find(applies)?.cause {
@@ -545,15 +556,15 @@ impl ObservedPartition {
         }
     }
 
-    /// The first committed record from `from` on that was not deleted, if it is before `to`.
+    /// The offset of the first committed, undeleted record in `from..to`.
     pub(super) fn first_committed(&self, from: Offset, to: Offset) -> Option<Offset> {
         let from = from.max(self.deleted_before).max(self.cleaned_before);
         let batch = self.committed.get(self.committed.index_of(from))?;
         Some(batch.base_offset.max(from)).filter(|offset| *offset < to)
     }
 
-    /// Called when a batch is consumed. Returns the offset at which a different one was consumed
-    /// before.
+    /// Called when a batch is consumed. If different records were previously consumed at the same
+    /// offsets, returns the first such offset.
     pub(super) fn record_consumed(
         &mut self,
         base: Offset,
@@ -584,7 +595,7 @@ impl ObservedPartition {
     pub(super) fn has_batch_with_other_epoch(&self, batch: &BatchInfo) -> bool {
         let logs = self.replicas.iter().map(|replica| &replica.log).chain([&self.committed]);
         logs.filter_map(|log| log.containing(batch.base_offset))
-            .any(|one| one.has_same_records(batch) && one.epoch != batch.epoch)
+            .any(|stored| stored.has_same_records(batch) && stored.epoch != batch.epoch)
     }
 
     // -- logs
@@ -603,7 +614,7 @@ impl ObservedPartition {
 
     pub(super) fn appended(&mut self, broker: BrokerKey, batch: BatchInfo) {
         if batch.base_offset < self.cleaned_before {
-            // A follower does not lack the batches that compaction has removed.
+            // Batches that compaction removed do not count as missing from a follower.
             let replica = self.replica_mut(broker);
             let from = replica.log.end();
             let begins_epoch = replica.log.last().is_none_or(|last| last.epoch < batch.epoch);
@@ -611,7 +622,9 @@ impl ObservedPartition {
                 replica.gaps_before_epochs.push(from..batch.base_offset);
             }
             let later = self.committed.from_index(self.committed.index_of(from)).iter();
-            for removed in later.take_while(|it| it.next_offset() <= batch.base_offset) {
+            for removed in
+                later.take_while(|committed| committed.next_offset() <= batch.base_offset)
+            {
                 self.replicas[broker.index()].log.push(*removed);
             }
         }
@@ -626,7 +639,7 @@ impl ObservedPartition {
         }
     }
 
-    /// Returns the previous log end offset.
+    /// Truncates a replica's log and returns the previous log end offset.
     pub(super) fn truncated(&mut self, broker: BrokerKey, to: Offset) -> Offset {
         let replica = self.replica_mut(broker);
         let was = replica.log.end();
@@ -641,7 +654,7 @@ impl ObservedPartition {
         was
     }
 
-    /// Returns the previous high watermark.
+    /// Moves a replica's log start offset and returns the previous high watermark.
     pub(super) fn log_start_moved(&mut self, broker: BrokerKey, to: Offset) -> Offset {
         let replica = self.replica_mut(broker);
         let high_watermark = replica.high_watermark;
@@ -650,7 +663,8 @@ impl ObservedPartition {
             self.deleted_before = self.deleted_before.max(to);
             return high_watermark;
         }
-        // The follower restarts from the leader's log start offset, or retention deleted too much.
+        // Either a follower is restarting its log at the leader's log start offset, or retention
+        // deleted uncommitted records.
         replica.high_watermark = to;
         replica.max_high_watermark = replica.max_high_watermark.max(to);
         if to >= replica.log.end() {
@@ -690,7 +704,7 @@ impl ObservedPartition {
         replica.high_watermark = recovered.high_watermark;
         replica.max_high_watermark = recovered.high_watermark;
         replica.max_log_end = end;
-        // A follower may never have got the first records of an epoch.
+        // A follower may never have received the first records of an epoch.
         let complete_from = start.max(self.cleaned_before);
         let epochs = self.replica_mut(broker).log.epoch_start_offsets(complete_from);
         self.reset_comparison(broker);
@@ -706,8 +720,9 @@ impl ObservedPartition {
         }
     }
 
-    /// Kafka does not sync a truncation, so a power loss can bring back the batches that it has
-    /// removed. Unless the log is compacted, their epoch tells them from their successors.
+    /// Kafka does not fsync a truncation, so a power loss can bring back the truncated batches.
+    /// Unless the log is compacted, their epoch distinguishes them from the batches that replaced
+    /// them.
     fn undo_lost_truncation(&mut self, broker: BrokerKey, how: DiskDamage, found: &RecoveredLog) {
         let cleaned_before = self.cleaned_before;
         let replica = self.replica_mut(broker);
@@ -725,7 +740,7 @@ impl ObservedPartition {
         }
     }
 
-    /// Called when a replica has lost all records from this offset on.
+    /// Called when a replica has lost all records from offset `from` onwards.
     pub(super) fn mark_lost_from(&mut self, broker: BrokerKey, how: DiskDamage, from: Offset) {
         let in_isr = self.is_electable(broker);
         let Some(replica) = self.replicas.get_mut(broker.index()) else { return };
@@ -735,8 +750,9 @@ impl ObservedPartition {
             let is_disk_replaced = how == DiskDamage::Wiped;
             let now =
                 LostRange { from, to, is_disk_corrupted, is_disk_replaced, still_in_isr: in_isr };
-            // An earlier loss is made good once the replica has left the ISR and joined it again.
-            let before = replica.lost_range.filter(|it| it.still_in_isr || !in_isr).unwrap_or(now);
+            // An earlier loss no longer counts once the replica has left and rejoined the ISR.
+            let before =
+                replica.lost_range.filter(|range| range.still_in_isr || !in_isr).unwrap_or(now);
             replica.lost_range = Some(LostRange {
                 from: from.min(before.from),
                 to: to.max(before.to),
@@ -756,8 +772,8 @@ impl ObservedPartition {
 
     // -- comparison of replicas with the committed records
 
-    /// Continues to compare a replica's log with the committed batches, up to `end`. Returns the
-    /// first offset at which they differ, but reports it only once.
+    /// Continues comparing a replica's log with the committed batches, up to `end`. Returns the
+    /// first offset at which they diverge, but only reports it once.
     pub(super) fn new_divergence(&mut self, broker: BrokerKey, end: Offset) -> Option<Offset> {
         let from = self.find_divergence(broker, end)?;
         let reported = &mut self.replica_mut(broker).is_divergence_reported;

@@ -1,4 +1,4 @@
-//! Applies the events of producers: which batches were sent, retried, acknowledged or given up.
+//! Applies producer events: batches that were sent, retried, acknowledged or failed.
 
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 
@@ -7,7 +7,7 @@ use super::{
     ClientBatch, ClientKey, KafkaState, PartitionKey, ReceivedAck, ReplicaKey, StateChange,
 };
 
-/// How many batches before the end of a log are searched for copies of a retried batch.
+/// The number of batches at the end of a log that are searched for duplicates of a retried batch.
 const RETRY_SEARCH_MAX: usize = 10_000;
 
 impl KafkaState {
@@ -28,7 +28,7 @@ impl KafkaState {
                 let partition = self.key_or_insert(partition);
                 let receiver = self.broker_by_id(*to);
                 let batches = receiver.map(|broker| {
-                    self.partition(partition).replica(broker).map_or(0, |one| one.log.len())
+                    self.partition(partition).replica(broker).map_or(0, |replica| replica.log.len())
                 });
                 if let Some(pending) = self.clients[index].pending_batch(partition, *batch) {
                     pending.attempts += 1;
@@ -93,8 +93,8 @@ impl KafkaState {
         }
     }
 
-    /// A topic that was created again may have fewer partitions. A producer that succeeds in it
-    /// will never do so in the others.
+    /// A recreated topic may have fewer partitions. Once a producer succeeds in the new topic, its
+    /// waits on the removed partitions end, because it will never succeed there.
     fn stop_failing_at_removed(&mut self, client: usize) {
         let failing: Vec<_> = self.clients[client].failing_partitions().collect();
         let now = self.moment();
@@ -103,7 +103,8 @@ impl KafkaState {
         }
     }
 
-    /// How often the log of the receiver contains an acknowledged batch that was sent repeatedly.
+    /// The number of times that a retried and acknowledged batch appears in the receiving broker's
+    /// log.
     fn copies_of_retried_batch(
         &mut self,
         client: ClientKey,
@@ -122,7 +123,7 @@ impl KafkaState {
         copies.max(1)
     }
 
-    /// An attempt to send a batch has failed, perhaps with an error from a broker.
+    /// Records a failed attempt to send a batch, possibly with an error from a broker.
     fn attempt_failed(
         &mut self,
         client: ClientKey,

@@ -1,4 +1,4 @@
-//! Read-only queries about a Kafka cluster by names and ids.
+//! Read-only queries about a Kafka cluster, by name or id.
 
 use std::ops::Range;
 
@@ -16,7 +16,7 @@ use super::{
     BatchOutcome, BrokerKey, ClientKey, KafkaState, MetadataOwner, NodeRole, ObservedBroker,
     ObservedController, ObservedKafkaClient, PartitionKey,
 };
-use crate::waits::INTERRUPTION_MIN;
+use crate::waits::OUTAGE_MIN;
 
 /// The expected output of `kafka-topics --describe`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,10 +29,10 @@ pub struct TopicSummary {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionSummary {
     pub number: i32,
-    /// [`BrokerId::NONE`] if there is no leader.
+    /// The leader, or [`BrokerId::NONE`] if there is none.
     pub leader: BrokerId,
     pub epoch: LeaderEpoch,
-    /// The first one is the preferred leader.
+    /// The assigned replicas. The first is the preferred leader.
     pub replicas: Vec<BrokerId>,
     pub isr: Vec<BrokerId>,
 }
@@ -41,13 +41,13 @@ pub struct PartitionSummary {
 const CONFIG_CHANGE_TIME: Duration = Duration::from_secs(30);
 
 impl KafkaState {
-    // -- in ZooKeeper or the metadata log
+    // -- metadata in ZooKeeper or the metadata log
 
     pub fn metadata_owner(&self) -> MetadataOwner {
         self.metadata_owned_since().1
     }
 
-    /// Since when the metadata has had its present owner, and who that is.
+    /// The current metadata owner and the time at which it took over.
     pub fn metadata_owned_since(&self) -> (Instant, MetadataOwner) {
         self.owners.last().copied().unwrap_or((Instant::ZERO, MetadataOwner::ZooKeeper))
     }
@@ -62,33 +62,34 @@ impl KafkaState {
     }
 
     pub fn isr(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
-        let state = self.find_partition(topic, partition).and_then(|one| one.state.as_ref());
+        let state =
+            self.find_partition(topic, partition).and_then(|partition| partition.state.as_ref());
         state.map(|state| state.isr.clone()).unwrap_or_default()
     }
 
     /// The eligible leader replicas (KIP-966).
     pub fn elr(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
         let partition = self.metadata.partition(&TopicPartition::new(topic, partition));
-        partition.map(|one| one.elr.clone()).unwrap_or_default()
+        partition.map(|partition| partition.elr.clone()).unwrap_or_default()
     }
 
     pub fn last_known_elr(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
         let partition = self.metadata.partition(&TopicPartition::new(topic, partition));
-        partition.map(|one| one.last_known_elr.clone()).unwrap_or_default()
+        partition.map(|partition| partition.last_known_elr.clone()).unwrap_or_default()
     }
 
     pub fn replicas(&self, topic: &str, partition: i32) -> Vec<BrokerId> {
         let partition = self.find_partition(topic, partition);
-        partition.map(|one| one.assigned_replicas.clone()).unwrap_or_default()
+        partition.map(|partition| partition.assigned_replicas.clone()).unwrap_or_default()
     }
 
-    /// The partition of the offsets topic whose leader coordinates a group.
+    /// The `__consumer_offsets` partition whose leader coordinates `group`.
     pub fn offsets_partition(&self, group: &str) -> Option<&ObservedPartition> {
         let count = i32::try_from(self.topics.get(CONSUMER_OFFSETS)?.assignment.len()).ok()?;
         self.find_partition(CONSUMER_OFFSETS, partition_for(group, count))
     }
 
-    /// The partition whose leader coordinates the transactions of a client.
+    /// The partition whose leader is the client's transaction coordinator.
     pub fn transaction_partition(
         &self,
         client: &ObservedKafkaClient,
@@ -96,15 +97,16 @@ impl KafkaState {
         Some(self.partition(self.transaction_state_partition(client.transactional_id.as_ref()?)?))
     }
 
-    /// The partition of `__transaction_state` that stores a transactional id.
+    /// The `__transaction_state` partition that stores a transactional id.
     pub fn transaction_state_partition(&self, id: &str) -> Option<PartitionKey> {
         let count = self.topics.get(TRANSACTION_STATE)?.assignment.len();
         let count = i32::try_from(count).ok().filter(|count| *count > 0)?;
         self.find_partition_key(TRANSACTION_STATE, partition_for(id, count))
     }
 
-    /// Whether a reassignment no longer needs this replica. As in Kafka, the leader stops waiting
-    /// for it a moment before it leaves the ISR. Nor is it needed if its topic is being deleted.
+    /// Whether this replica is no longer needed, because a reassignment is removing it or its topic
+    /// is being deleted. As in Kafka, the leader stops waiting for the replica just before it
+    /// leaves the ISR.
     pub fn is_being_removed(&self, partition: &ObservedPartition, broker: BrokerKey) -> bool {
         if self.topics_to_be_deleted.contains(&partition.name.topic) {
             return true;
@@ -114,7 +116,8 @@ impl KafkaState {
         };
         let id = self.broker(broker).id;
         !target.contains(&id)
-            && (!state.isr.contains(&id) || target.iter().all(|it| state.isr.contains(it)))
+            && (!state.isr.contains(&id)
+                || target.iter().all(|replica| state.isr.contains(replica)))
     }
 
     pub fn topic_exists(&self, topic: &str) -> bool {
@@ -135,14 +138,16 @@ impl KafkaState {
         }
     }
 
-    /// The KRaft controller of the latest epoch that has committed records, while it is active.
+    /// The KRaft controller of the latest epoch with committed records, if it is still active.
     fn active_controller(&self) -> Option<&ObservedController> {
-        self.controllers.iter().find(|it| it.active_epoch == Some(self.controller_epoch()))
+        self.controllers
+            .iter()
+            .find(|controller| controller.active_epoch == Some(self.controller_epoch()))
     }
 
-    /// The epoch of a node that believes that it is the controller.
+    /// The controller epoch of `node`, if it believes that it is the controller.
     pub fn active_epoch_on(&self, node: NodeId) -> Option<ControllerEpoch> {
-        match self.controllers.iter().find(|it| it.node == node) {
+        match self.controllers.iter().find(|controller| controller.node == node) {
             Some(controller) => controller.active_epoch,
             None => self.broker_on(node)?.controller_epoch,
         }
@@ -155,14 +160,16 @@ impl KafkaState {
     /// Whether a broker is registered, both in its own view and in ZooKeeper.
     pub fn is_registered(&self, node: NodeId) -> bool {
         let broker = self.broker_on(node);
-        broker.is_some_and(|one| one.broker_epoch.is_some() && self.is_id_registered(one.id))
+        broker
+            .is_some_and(|broker| broker.broker_epoch.is_some() && self.is_id_registered(broker.id))
     }
 
     pub fn is_id_registered(&self, id: BrokerId) -> bool {
         self.registered_brokers.contains(&id)
     }
 
-    /// With ZooKeeper: whether the broker was registered, and is no longer.
+    /// Whether a broker is fenced. In ZooKeeper mode, this means that it was registered but no
+    /// longer is.
     pub fn is_fenced(&self, id: BrokerId) -> bool {
         self.racks.contains_key(&id) && !self.is_id_registered(id)
     }
@@ -180,7 +187,8 @@ impl KafkaState {
         self.min_insync_replicas_or(topic, self.limits.min_insync_replicas.1)
     }
 
-    /// The same as [`Self::effective_min_isr`], unless the defaults of the brokers differ.
+    /// Like [`Self::effective_min_isr`], but uses the lowest default if the brokers' defaults
+    /// differ.
     pub fn lowest_min_isr(&self, partition: &ObservedPartition) -> usize {
         let (lowest, highest) = self.limits.min_insync_replicas;
         let configured = self.min_insync_replicas_or(&partition.name.topic, lowest.min(highest));
@@ -194,7 +202,7 @@ impl KafkaState {
         own.unwrap_or(default) as usize
     }
 
-    /// How many in-sync replicas a partition needs for acks=all.
+    /// The number of in-sync replicas that a partition needs for acks=all.
     pub fn effective_min_isr(&self, partition: &ObservedPartition) -> usize {
         self.cap_min_isr(self.min_insync_replicas(&partition.name.topic), partition)
     }
@@ -207,14 +215,15 @@ impl KafkaState {
         }
     }
 
-    /// Whether records are on the disks of all in-sync replicas when they are acknowledged with
+    /// Whether records are flushed on all in-sync replicas before they are acknowledged with
     /// acks=all (`flush.messages=1`).
     pub fn flushes_every_batch(&self, topic: &str) -> bool {
         let own = self.topic_config(topic, "flush.messages");
         self.limits.flushes_every_batch && own.is_none_or(|value| value == "1")
     }
 
-    /// After how much time records of a topic expire; `None` if they also expire by size, or never.
+    /// The topic's retention time, or `None` if it is unlimited or size-based retention also
+    /// applies.
     pub fn retention(&self, topic: &str) -> Option<Duration> {
         let own = self.topic_config(topic, "retention.ms");
         let own = own.and_then(|value| value.parse().ok()).map(Duration::from_millis);
@@ -223,8 +232,8 @@ impl KafkaState {
         if by_size { None } else { own.or(self.limits.retention) }
     }
 
-    /// Whether a broker must know the current config of a topic: it learns of changes through
-    /// ZooKeeper, or from the metadata log.
+    /// Whether a broker must have learnt a topic's current config by now, either through ZooKeeper
+    /// or from the metadata log.
     pub fn knows_topic_config(&self, broker: BrokerKey, topic: &str) -> bool {
         let is_old = |since: Instant| self.now.duration_since(since) > CONFIG_CHANGE_TIME;
         let changed_at = self.topics.get(topic).and_then(|topic| topic.config_changed_at);
@@ -235,8 +244,8 @@ impl KafkaState {
         changed_at.is_none_or(|at| is_old(at) && connected_at.is_some_and(is_old))
     }
 
-    /// The committed records of a partition without a leader that no replica has any more. Other
-    /// losses are found when a leader is elected.
+    /// The number of committed records in a leaderless partition that no replica has any more.
+    /// Other losses are detected when a leader is elected.
     pub(super) fn records_without_copy(&self, partition: &ObservedPartition) -> u64 {
         if partition.confirmed_leader.is_some() {
             return 0;
@@ -248,16 +257,19 @@ impl KafkaState {
         u64::try_from(partition.committed.end().0 - kept.0).unwrap_or(0)
     }
 
-    /// The same by topic, including deleted topics. A topic may occur several times.
+    /// The number of committed records with no surviving replica, for each topic, including deleted
+    /// topics. A topic may appear several times.
     pub fn losses_without_copy(&self) -> impl Iterator<Item = (&str, u64)> {
-        let current =
-            self.partitions.iter().map(|it| (&*it.name.topic, self.records_without_copy(it)));
+        let current = self
+            .partitions
+            .iter()
+            .map(|partition| (&*partition.name.topic, self.records_without_copy(partition)));
         let deleted = self.lost_before_deletion.iter().map(|(topic, lost)| (&**topic, *lost));
         current.chain(deleted).filter(|(_, lost)| *lost > 0)
     }
 
-    /// Whether every copy of a partition's last committed record is on a disk that has lost power
-    /// or was corrupted. What is left of it shows only when one of these brokers starts.
+    /// Whether every replica with a partition's last committed record is on a disk that lost power
+    /// or was corrupted. What survived is only known once one of these brokers restarts.
     pub fn may_have_lost_records(&self, partition: &ObservedPartition) -> bool {
         let end = partition.committed.end();
         let replicas = self.brokers.iter().zip(&partition.replicas);
@@ -272,7 +284,7 @@ impl KafkaState {
             && matches!(damages.min(), Some(DiskDamage::PowerLoss | DiskDamage::Corrupted))
     }
 
-    /// Whether the offsets topic is compacted, and was never deleted.
+    /// Whether the offsets topic is compacted and was never deleted.
     pub fn are_offsets_durable(&self) -> bool {
         self.topics.get(CONSUMER_OFFSETS).is_some_and(|topic| topic.deletions == 0)
             && self.topic_config(CONSUMER_OFFSETS, "cleanup.policy") == Some("compact")
@@ -304,8 +316,8 @@ impl KafkaState {
 
     // -- logs of confirmed leaders
 
-    /// Whether a client's process may have used a deleted topic of this name. Brokers that have not
-    /// heard of a deletion go on serving the topic.
+    /// Whether a client's process may have used a deleted topic with this name. Brokers that have
+    /// not learnt of a deletion keep serving the topic.
     pub fn may_know_deleted_topic(&self, client: &ObservedKafkaClient, topic: &str) -> bool {
         let deleted_at = self.topics.get(topic).and_then(|topic| topic.deleted_at);
         let mut retired = self.retired_replicas.keys().map(|(_, key)| self.partition(*key));
@@ -313,7 +325,8 @@ impl KafkaState {
             || retired.any(|partition| *partition.name.topic == *topic)
     }
 
-    /// The partitions that the open transaction of an id needs: its own, and that of its state.
+    /// The partitions that a transactional id's open transaction depends on: those it writes to,
+    /// and its `__transaction_state` partition.
     pub fn partitions_of_transaction(&self, id: &str) -> Vec<PartitionKey> {
         let stored = self.transactions.partitions.get(id).into_iter().flatten().copied();
         stored.chain(self.transaction_state_partition(id)).collect()
@@ -333,7 +346,8 @@ impl KafkaState {
         if metric != GroupMetric::Skipped {
             return self.groups.metric(group, metric, &self.partitions);
         }
-        let readers = self.readers.iter().filter(|it| it.is_group && *it.name == *group);
+        let readers =
+            self.readers.iter().filter(|reader| reader.is_group && *reader.name == *group);
         Some(readers.map(|reader| self.skipped_records(reader)).sum())
     }
 
@@ -342,39 +356,43 @@ impl KafkaState {
             ReaderCounts { skipped: self.skipped_records(reader), ..ReaderCounts::default() };
         let untouched = ReadPartition::default();
         for key in self.partitions_of(reader) {
-            let books = reader.partition(key).unwrap_or(&untouched);
+            let accounting = reader.partition(key).unwrap_or(&untouched);
             let records = |offsets: &Range<Offset>| {
-                self.committed_records(reader, key, offsets.start.max(books.start)..offsets.end)
+                self.committed_records(
+                    reader,
+                    key,
+                    offsets.start.max(accounting.start)..offsets.end,
+                )
             };
             let end = self.partition(key).committed.end();
-            let compacted: u64 = books.compacted.0.iter().map(records).sum();
-            counts.committed += records(&(books.start..end)) - compacted;
-            counts.read += books.passed.0.iter().map(records).sum::<u64>() - compacted;
-            counts.unread += records(&(books.reached..end));
+            let compacted: u64 = accounting.compacted.0.iter().map(records).sum();
+            counts.committed += records(&(accounting.start..end)) - compacted;
+            counts.read += accounting.passed.0.iter().map(records).sum::<u64>() - compacted;
+            counts.unread += records(&(accounting.reached..end));
             if reader.partition(key).is_none() {
-                counts.unnoticed += records(&(books.reached..end));
+                counts.unnoticed += records(&(accounting.reached..end));
             }
         }
         counts
     }
 
-    /// The records that a producer has sent with acks=0 more than a second before `now`, and that
-    /// are neither committed nor on the leader.
+    /// The number of records that a producer sent with acks=0 more than a second before `now` and
+    /// that are neither committed nor on the leader.
     pub fn never_arrived(&self, client: &ObservedKafkaClient, now: Instant) -> u64 {
         let mut missing = 0;
         for (key, batches) in client.unanswered_batches() {
             let partition = self.partition(key);
-            let logs = partition.leader_replica().map(|it| &it.log).into_iter();
+            let logs = partition.leader_replica().map(|replica| &replica.log).into_iter();
             let stored = logs.chain([&partition.committed]).flat_map(|log| log.from_index(0));
             let stored: SortedSet<u32> = stored.map(|batch| batch.crc).collect();
-            let old = batches.iter().filter(|batch| batch.sent_at + INTERRUPTION_MIN < now);
+            let old = batches.iter().filter(|batch| batch.sent_at + OUTAGE_MIN < now);
             let absent = old.filter(|batch| !stored.contains(&batch.crc));
             missing += absent.map(|batch| u64::from(batch.records)).sum::<u64>();
         }
         missing
     }
 
-    /// Whether a partition with records was added that a started reader has not found.
+    /// Whether a started reader has yet to discover an added partition that contains records.
     pub fn has_unnoticed_partition(&self, reader: &Reader) -> bool {
         reader.has_started
             && self.partitions_of(reader).into_iter().any(|key| {
@@ -383,8 +401,8 @@ impl KafkaState {
             })
     }
 
-    /// The partitions whose leaders lack the last batch that a running producer has sent with
-    /// acks=0 from `since` on, apart from those of the last second.
+    /// The partitions whose leaders lack the last batch that a running producer sent with acks=0
+    /// since `since`. Batches sent in the last second are ignored.
     pub fn partitions_losing_records(
         &self,
         client: &ObservedKafkaClient,
@@ -392,7 +410,7 @@ impl KafkaState {
         now: Instant,
     ) -> Vec<PartitionKey> {
         let losing = client.unanswered_batches().filter(|(key, batches)| {
-            let last = batches.iter().rfind(|batch| batch.sent_at + INTERRUPTION_MIN < now);
+            let last = batches.iter().rfind(|batch| batch.sent_at + OUTAGE_MIN < now);
             let last = last.filter(|batch| batch.sent_at >= since);
             let leader = self.partition(*key).leader_replica();
             last.zip(leader).is_some_and(|(last, leader)| {
@@ -405,23 +423,23 @@ impl KafkaState {
     fn skipped_records(&self, reader: &Reader) -> u64 {
         let mut skipped = 0;
         for key in self.partitions_of(reader) {
-            let Some(books) = reader.partition(key) else { continue };
-            for gap in books.passed.gaps(books.start..books.reached) {
+            let Some(accounting) = reader.partition(key) else { continue };
+            for gap in accounting.passed.gaps(accounting.start..accounting.reached) {
                 skipped += self.committed_records(reader, key, gap);
             }
         }
         skipped
     }
 
-    /// The ranges with committed records that a reader has skipped, and that neither retention nor
-    /// compaction has removed.
+    /// The ranges of committed records that a reader skipped, excluding records removed by
+    /// retention or compaction.
     pub fn skipped_retained_records(&self, reader: &Reader) -> Vec<(PartitionKey, Range<Offset>)> {
         let mut skipped = Vec::new();
         for key in self.partitions_of(reader) {
-            let Some(books) = reader.partition(key) else { continue };
+            let Some(accounting) = reader.partition(key) else { continue };
             let partition = self.partition(key);
             let retained_from = partition.deleted_before.max(partition.cleaned_before);
-            for gap in books.passed.gaps(retained_from..books.reached) {
+            for gap in accounting.passed.gaps(retained_from..accounting.reached) {
                 if self.committed_records(reader, key, gap.clone()) > 0 {
                     skipped.push((key, gap));
                 }
@@ -430,7 +448,7 @@ impl KafkaState {
         skipped
     }
 
-    /// The existing partitions that a reader is meant to read.
+    /// The existing partitions that a reader should read.
     pub(super) fn partitions_of(&self, reader: &Reader) -> Vec<PartitionKey> {
         let topic = self.topics.get(&reader.topic);
         let numbers = topic.into_iter().flat_map(|topic| topic.assignment.keys());
@@ -439,7 +457,7 @@ impl KafkaState {
         numbers.filter_map(|number| self.find_partition_key(&reader.topic, *number)).collect()
     }
 
-    /// The number of committed records at these offsets that are meant for a reader.
+    /// The number of committed records in `offsets` that a reader should receive.
     fn committed_records(&self, reader: &Reader, key: PartitionKey, offsets: Range<Offset>) -> u64 {
         let partition = self.partition(key);
         let batches = partition.committed.from_index(partition.committed.index_of(offsets.start));
@@ -489,7 +507,8 @@ impl KafkaState {
 
     pub fn node_of(&self, id: BrokerId) -> Option<NodeId> {
         let broker = self.broker_by_id(id).map(|key| self.broker(key).node);
-        broker.or_else(|| Some(self.controllers.iter().find(|it| it.id == id)?.node))
+        broker
+            .or_else(|| Some(self.controllers.iter().find(|controller| controller.id == id)?.node))
     }
 
     pub fn find_partition(&self, topic: &str, partition: i32) -> Option<&ObservedPartition> {

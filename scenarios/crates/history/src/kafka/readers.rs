@@ -1,5 +1,5 @@
-//! The books of readers: which of the committed records of a topic a group, or a consumer without
-//! one, has read, has skipped, and has still to read.
+//! Record accounting for readers. A reader is a consumer group or a standalone consumer, and each
+//! committed record in its topic counts as read, skipped or unread.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,52 +9,53 @@ use machine::{Duration, Instant, SortedMap};
 
 use super::PartitionKey;
 
-/// Partitions whose first positions are set within this time begin together.
+/// Partitions whose first positions are set within this window count as starting together.
 const START_WINDOW: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug)]
 pub struct Reader {
-    /// The id of the group, or the name of the consumer.
+    /// The group id, or the name of the standalone consumer.
     pub name: Arc<str>,
     pub is_group: bool,
     pub topic: Arc<str>,
-    /// `auto.offset.reset=latest`
+    /// Whether the reader has `auto.offset.reset=latest`.
     pub resets_to_end: bool,
     pub(super) reads_committed: bool,
-    /// `None` for all partitions.
+    /// The partitions to read, or `None` for all partitions.
     pub(super) only_partitions: Option<Vec<i32>>,
     pub has_started: bool,
-    /// Whether it has had a position in a deleted topic of the same name.
+    /// Whether the reader has had a position in a deleted topic with the same name.
     pub has_read_deleted_topic: bool,
     first_position_at: Option<Instant>,
     partitions: SortedMap<PartitionKey, ReadPartition>,
 }
 
-/// Numbers of records: `committed` is the sum of the others. Transaction markers are no records,
-/// nor are aborted ones for `read_committed`, nor those that compaction has removed before they
-/// were read.
+/// Record counts for one reader. `committed` is the sum of `read`, `skipped` and `unread`. The
+/// counts exclude transaction markers, aborted records (for `read_committed`), and records that
+/// were compacted away before they were read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReaderCounts {
-    /// From where the reader first started.
+    /// Committed records, counted from the reader's initial position.
     pub committed: u64,
     pub read: u64,
-    /// The reader has passed them without reading them.
+    /// Records that the reader moved past without reading.
     pub skipped: u64,
     pub unread: u64,
-    /// Those of `unread` in partitions that were added later, and that it has not found yet.
+    /// The subset of `unread` in newly added partitions that the reader has not discovered yet.
     pub unnoticed: u64,
 }
 
-/// What a reader has done with the offsets of one partition.
+/// A reader's progress in one partition.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReadPartition {
-    /// Earlier records are older than the reader.
+    /// The reader's initial position. Earlier records predate the reader.
     pub start: Offset,
-    /// Whether the partition is older than the reader, which has no position in it yet.
+    /// Whether the partition predates the reader and the reader has no position in it yet.
     awaits_start: bool,
-    /// The furthest position.
+    /// The highest position reached.
     pub reached: Offset,
-    /// What it has received, and what compaction had removed on its way.
+    /// The offsets that the reader received, and those that it moved past because compaction had
+    /// removed them.
     pub passed: OffsetRanges,
     pub compacted: OffsetRanges,
 }
@@ -75,7 +76,8 @@ impl Reader {
         }
     }
 
-    /// The partition exists when the reader first starts, and this is where it would begin.
+    /// Registers a partition that exists when the reader first starts. `start` is the offset at
+    /// which the reader would begin.
     pub(super) fn finds(&mut self, key: PartitionKey, start: Offset) {
         let partition =
             ReadPartition { start, awaits_start: true, reached: start, ..ReadPartition::default() };
@@ -105,7 +107,8 @@ impl Reader {
         partition.passed.insert(offsets);
     }
 
-    /// The committed records from this offset on are lost. Others will get their offsets.
+    /// Records that the committed records from offset `to` onwards were lost. Their offsets will be
+    /// reused.
     pub(super) fn truncated(&mut self, key: PartitionKey, to: Offset) {
         if let Some(partition) = self.partitions.get_mut(&key) {
             partition.start = partition.start.min(to);
@@ -119,12 +122,12 @@ impl Reader {
         self.has_read_deleted_topic |= self.partitions.remove(&key).is_some();
     }
 
-    /// When it first had a position in any partition.
+    /// When the reader first had a position in any partition.
     pub(super) fn first_position_at(&self) -> Option<Instant> {
         self.first_position_at
     }
 
-    /// Whether it has ever had a position in this partition.
+    /// Whether the reader has ever had a position in this partition.
     pub(super) fn has_begun(&self, key: PartitionKey) -> bool {
         self.partitions.get(&key).is_some_and(|partition| !partition.awaits_start)
     }
@@ -134,7 +137,7 @@ impl Reader {
     }
 }
 
-/// Ranges in order, with gaps between them.
+/// Sorted, non-adjacent offset ranges.
 #[derive(Clone, Debug, Default)]
 pub(super) struct OffsetRanges(pub Vec<Range<Offset>>);
 

@@ -1,7 +1,8 @@
-//! What is known of the logs of real Kafka: where that of each leader ends, what was acknowledged,
-//! and after the run what they contain. Only then are records found to be lost or duplicated.
+//! Tracks the logs of real Kafka: each leader's log end offset, the acknowledged records and, after
+//! the run, the log contents. Lost and duplicated records are only detected after the run.
 //!
-//! A real producer does not tell how it has batched its records, so each is a batch of its own.
+//! A real producer does not report how it batched its records, so each record is treated as a
+//! separate batch.
 
 use kafka_client::cluster_contents::{ClusterContents, FetchedLog};
 use kafka_wire::id::{BrokerEpoch, Offset, TopicPartition};
@@ -15,14 +16,14 @@ use super::{BrokerKey, KafkaState, NodeRole, PartitionKey, ReceivedAck, StateCha
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct RealLogs {
-    /// Of the leaders.
+    /// The leaders' log end offsets.
     ends: SortedMap<PartitionKey, Offset>,
-    /// Each with the leader epoch at that time.
+    /// The acknowledgements, each with the leader epoch at the time it was received.
     acks: SortedMap<PartitionKey, Vec<(ReceivedAck, BatchInfo)>>,
 }
 
 impl KafkaState {
-    /// From now on, the events are those of real Kafka.
+    /// Marks the run as one whose events come from real Kafka.
     pub fn begin_real_run(&mut self) {
         self.real_logs = Some(RealLogs::default());
     }
@@ -39,7 +40,8 @@ impl KafkaState {
         }
     }
 
-    /// A simulated controller tells when it begins a reassignment. Here only its znode does.
+    /// Applies a committed ZooKeeper transaction. A simulated controller reports when it starts a
+    /// reassignment, but for real Kafka this must be inferred from the znode.
     pub(crate) fn real_txn_committed(&mut self, entry: &TxnLogEntry) {
         self.apply_committed(entry);
         let mut started = Vec::new();
@@ -51,10 +53,13 @@ impl KafkaState {
                     continue;
                 };
                 let change = known.reassignments.get(number).cloned();
-                // Otherwise it has only been given another order, has ended, or was cancelled.
+                // Otherwise the replicas were only reordered, or the reassignment completed or was
+                // cancelled.
                 if change.is_some() || replicas.iter().all(|id| before.contains(id)) {
                     started.push(StateChange::ReassignmentStarted {
-                        at: self.find_partition_key(topic, *number).expect("it is assigned"),
+                        at: self
+                            .find_partition_key(topic, *number)
+                            .expect("the partition is assigned"),
                         target: known.target_replicas(*number).into(),
                         change: change.unwrap_or_default().into(),
                     });
@@ -83,9 +88,12 @@ impl KafkaState {
         self.real_logs().acks.entry(key).or_default().push((ack, batch));
     }
 
-    /// If the broker is elected before it has left the ISR, that explains a loss.
+    /// Marks the broker's replicas as lost. This accounts for data loss if it is elected before
+    /// leaving the ISR.
     pub(super) fn real_disk_wiped(&mut self, broker: BrokerKey) {
-        for partition in self.partitions.iter_mut().filter(|it| it.is_electable(broker)) {
+        for partition in
+            self.partitions.iter_mut().filter(|partition| partition.is_electable(broker))
+        {
             partition.replica_mut(broker).lost_range = Some(LostRange {
                 from: Offset::ZERO,
                 to: Offset(i64::MAX),
@@ -100,11 +108,12 @@ impl KafkaState {
         for (name, log) in &contents.logs {
             let key = self.key_or_insert(name);
             let acks = self.real_logs().acks.remove(&key).unwrap_or_default();
-            // Nobody can tell to which of the topics with this name an offset belongs.
+            // It is unknown which incarnation of the topic an offset belongs to.
             if self.partition(key).deletions > 0 {
                 continue;
             }
-            let policy = contents.configs.get(&name.topic).and_then(|it| it.get("cleanup.policy"));
+            let policy =
+                contents.configs.get(&name.topic).and_then(|configs| configs.get("cleanup.policy"));
             let is_compacted = policy.is_none_or(|policy| policy.contains("compact"));
             self.find_lost_records(key, log, &acks, is_compacted);
             self.find_copies(log, acks);
@@ -118,7 +127,7 @@ impl KafkaState {
         acks: &[(ReceivedAck, BatchInfo)],
         is_compacted: bool,
     ) {
-        // Records above the high watermark cannot be read, but are there.
+        // Records above the high watermark exist but cannot be read.
         let log_end = self.real_logs().ends.get(&key).map_or(log.end, |end| log.end.max(*end));
         let is_lost = |batch: &BatchInfo| {
             let offset = batch.base_offset;
@@ -128,11 +137,12 @@ impl KafkaState {
             }
         };
         let lost = acks.iter().map(|(_, batch)| *batch).filter(is_lost).collect();
-        let leader = self.partition(key).state.as_ref().and_then(|it| self.broker_by_id(it.leader));
+        let leader =
+            self.partition(key).state.as_ref().and_then(|state| self.broker_by_id(state.leader));
         let partition = &mut self.partitions[key.index()];
         partition.deleted_before = log.start;
         let lost = partition.batches_lost(lost, false);
-        self.record_losses(key, leader.expect("its leader was read"), lost);
+        self.record_losses(key, leader.expect("a partition that was read has a leader"), lost);
     }
 
     fn find_copies(&mut self, log: &FetchedLog, acks: Vec<(ReceivedAck, BatchInfo)>) {
@@ -143,7 +153,8 @@ impl KafkaState {
         for (mut ack, _) in acks {
             ack.copies = copies.get(&ack.crc).copied().unwrap_or(1);
             self.clients[usize::from(ack.batch.client.0)].counts.duplicated += ack.copies - 1;
-            // A retry that is recognised as a duplicate of an old batch is not told its offset.
+            // When a retry is recognised as a duplicate of an old batch, the response has no
+            // offset.
             if ack.batch.base != Offset::UNKNOWN {
                 self.changes.push(StateChange::AckReceived(ack));
             }

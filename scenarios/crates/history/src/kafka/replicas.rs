@@ -1,4 +1,4 @@
-//! Applies the events of brokers about their replicas: logs, high watermarks, roles and ISRs.
+//! Applies broker events about replicas: logs, high watermarks, roles and ISRs.
 
 use broker::event::BrokerEvent;
 use kafka_wire::id::{LeaderEpoch, Offset};
@@ -7,7 +7,7 @@ use super::batches::{AckLevel, BatchInfo};
 use super::{BrokerKey, KafkaState, ReplicaKey, ReplicaRole, RoleChange, StateChange};
 
 impl KafkaState {
-    /// Changes to the log of a replica.
+    /// Applies changes to a replica's log.
     #[inline(always)]
     pub(super) fn on_log_event(&mut self, by: BrokerKey, event: &BrokerEvent) {
         let now = self.now;
@@ -28,7 +28,8 @@ impl KafkaState {
                 let batch = BatchInfo::new(*base, *last, crc, *epoch);
                 self.partitions[at.partition.index()].appended(by, batch);
                 self.brokers[by.index()].first_append_at.get_or_insert(now);
-                // Once another broker leads, what a former leader appends will never be read.
+                // Once another broker is the leader, records appended by a former leader will never
+                // be read.
                 let confirmed = self.partition(at.partition).confirmed_leader;
                 if as_leader && confirmed.is_none_or(|leader| leader == by) {
                     for client in &self.partitions[at.partition.index()].clients {
@@ -80,7 +81,7 @@ impl KafkaState {
         }
     }
 
-    /// Changes to the role of a replica, or to the ISR that it knows as the leader.
+    /// Applies changes to a replica's role, or to the ISR that it uses as leader.
     pub(super) fn on_role_event(&mut self, by: BrokerKey, event: &BrokerEvent) {
         match event {
             BrokerEvent::BecameLeader {
@@ -155,7 +156,8 @@ impl KafkaState {
 
     fn high_watermark_moved(&mut self, at: ReplicaKey, to: Offset, as_leader: bool) {
         if as_leader && !self.retired_replicas.is_empty() {
-            // Clients know a retired partition only by its name.
+            // Clients identify partitions by name, so they cannot tell a deleted topic's partition
+            // from its replacement.
             let named = self.key_or_insert(&self.partition(at.partition).name.clone());
             let highest = &mut self.partitions[named.index()].max_high_watermark;
             *highest = to.max(*highest);
@@ -176,7 +178,7 @@ impl KafkaState {
             }
         }
         let partition = &mut self.partitions[at.partition.index()];
-        // A truncation lowers it, and may be the first of several.
+        // A truncation lowers the high watermark, and more truncations may follow.
         if to > was
             && let Some(from) = partition.new_divergence(at.broker, to)
         {

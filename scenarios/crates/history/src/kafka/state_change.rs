@@ -1,4 +1,5 @@
-//! The changes caused by the last event, with the previous values. Kafka checks are based on them.
+//! The state changes caused by the last event, including previous values. The Kafka invariants are
+//! evaluated on these changes.
 use std::sync::Arc;
 
 use broker::config::TopicConfig;
@@ -29,17 +30,17 @@ pub struct ReplicaKey {
     pub partition: PartitionKey,
 }
 
-/// Replicas by partition.
+/// A topic's replicas, keyed by partition number.
 pub type Assignment = SortedMap<i32, Vec<BrokerId>>;
 
-/// An event may make several changes.
+/// A change to the cluster state. One event may cause several changes.
 #[derive(Clone, Debug)]
 pub enum StateChange {
-    // -- by brokers
+    // -- broker changes
     BeganServing(BrokerKey),
     ReplicaOpened(ReplicaKey, Box<OpenedReplica>),
     RoleChanged(ReplicaKey, RoleChange),
-    // A broker has deleted the log of a partition that it was leading or following.
+    // A broker deleted the log of a partition that it was leading or following.
     ReplicaDeleted(ReplicaKey),
     Appended {
         at: ReplicaKey,
@@ -63,25 +64,25 @@ pub enum StateChange {
         to: Offset,
         last_epoch_start: Option<Offset>,
     },
-    // `high_watermark` is the value before the change.
+    // A replica's log start offset moved. `high_watermark` is the value before the change.
     LogStartMoved {
         at: ReplicaKey,
         high_watermark: Offset,
         to: Offset,
     },
-    // A leader asks ZooKeeper to add this broker to the ISR.
+    // A leader asks ZooKeeper to add the `joining` broker to the ISR.
     IsrExpansionRequested {
         at: ReplicaKey,
         joining: BrokerKey,
     },
-    // A leader asks ZooKeeper for a smaller ISR.
+    // A leader asks ZooKeeper to shrink the ISR.
     IsrShrinkRequested(ReplicaKey),
-    // A leader holds back the fetch of this follower because of a replication throttle.
+    // A leader delays this follower's fetch because of a replication throttle.
     FollowerThrottled {
         at: ReplicaKey,
         follower: BrokerId,
     },
-    // A leader sends a consumer to this follower.
+    // A leader redirects a consumer to this follower.
     ReadReplicaSelected {
         at: ReplicaKey,
         follower: BrokerId,
@@ -115,7 +116,7 @@ pub enum StateChange {
         group: Arc<str>,
         event: Box<GroupEvent>,
     },
-    // A member of a group has metadata with so many partitions of its topic.
+    // A group member received metadata in which its topic has `count` partitions.
     PartitionsFound {
         client: ClientKey,
         count: u32,
@@ -132,7 +133,7 @@ pub enum StateChange {
         to: BrokerId,
         api: &'static str,
     },
-    // A broker accepted a request of a controller.
+    // A broker accepted a controller request.
     ControlApplied(ControlRequest),
     MetadataUpdated(BrokerKey, PartitionLeaders),
     CheckpointWritten {
@@ -141,9 +142,9 @@ pub enum StateChange {
         offsets: PartitionOffsets,
     },
 
-    // -- by clients
+    // -- client changes
     AckReceived(ReceivedAck),
-    // This replica has answered a producer with an error.
+    // This replica returned an error to a producer.
     BatchRefused {
         client: ClientKey,
         by: ReplicaKey,
@@ -152,33 +153,33 @@ pub enum StateChange {
         error: ErrorCode,
     },
     Consumed(ConsumedBatch),
-    // A consumer got no answer within its `request.timeout.ms`.
+    // A consumer received no response within its `request.timeout.ms`.
     FetchTimedOut(ClientKey),
-    // A member of a group has these partitions, and no others.
+    // A group member is now assigned exactly these partitions.
     Assigned {
         client: ClientKey,
         group: Arc<str>,
         generation: i32,
         partitions: Vec<PartitionKey>,
     },
-    // A member of a group gives up these partitions.
+    // A group member revokes these partitions.
     Revoked {
         client: ClientKey,
         partitions: Vec<PartitionKey>,
     },
-    // A consumer starts or continues at this offset.
+    // A consumer starts or resumes at this offset.
     PositionSet {
         client: ClientKey,
         partition: PartitionKey,
         offset: Offset,
     },
-    // A consumer was told that this position does not exist.
+    // A broker rejected this position as out of range.
     PositionRejected {
         client: ClientKey,
         partition: PartitionKey,
         offset: Offset,
     },
-    // A consumer received a batch with a wrong checksum.
+    // A consumer received a batch with an invalid checksum.
     CorruptBatch {
         client: ClientKey,
         partition: PartitionKey,
@@ -188,13 +189,13 @@ pub enum StateChange {
     // -- administration
     CommandStarted(ClientKey, Arc<Command>),
     CommandSucceeded(ClientKey),
-    // Brokers can learn of the new config of some topic.
+    // A topic config change became visible to brokers.
     ConfigAnnounced,
     LogConfigured(ReplicaKey, Arc<TopicConfig>),
-    // A broker has removed a topic from its metadata cache.
+    // A broker removed a topic from its metadata cache.
     TopicUnlisted(BrokerKey, Arc<str>),
     ShutdownBegan(BrokerKey),
-    // A controlled shutdown ends, and the controller has answered at least one of its requests.
+    // A controlled shutdown finished, and the controller responded to at least one of its requests.
     ShutdownAnswered(BrokerKey),
 
     // -- transactions
@@ -203,56 +204,57 @@ pub enum StateChange {
         id: i64,
     },
     TransactionStored(Box<StoredTransaction>),
-    // A coordinator begins to abort a transaction in this producer epoch, without being asked.
+    // A coordinator starts aborting a transaction in this producer epoch on its own initiative.
     ProducerFenced {
         by: BrokerKey,
         id: Arc<str>,
         epoch: i16,
         has_timed_out: bool,
     },
-    // A leader has appended a batch or a marker of a transaction.
+    // A leader appended a transactional batch or a transaction marker.
     TransactionalAppend {
         at: ReplicaKey,
         producer: ProducerIdAndEpoch,
     },
-    // A marker of the transaction with this index was appended, or its producer was told the end.
+    // A marker was appended for the transaction with this index, or its producer was notified of
+    // the outcome.
     TransactionEnded(usize),
-    // A transactional producer has got a fatal error, perhaps while it was ending a transaction.
+    // A transactional producer received a fatal error, possibly while ending a transaction.
     ProducerFailed {
         client: ClientKey,
         producer: ProducerIdAndEpoch,
         code: ErrorCode,
         ending: Option<TransactionResult>,
     },
-    // A coordinator has stored or loaded another producer than the one that was stored last.
+    // A coordinator stored or loaded a producer id and epoch that differ from the last stored ones.
     ProducerReplaced {
         id: Arc<str>,
         was: ProducerIdAndEpoch,
         now: ProducerIdAndEpoch,
     },
-    // A consumer drops a batch, or gets it with `read_committed`.
+    // A consumer dropped a batch, or received it with `read_committed`.
     Filtered {
         client: ClientKey,
         batch: (PartitionKey, Offset, u32),
         is_dropped: bool,
     },
 
-    // -- on KRaft
+    // -- KRaft changes
     // `by` is an index into the controllers.
     ControllerActed {
         by: usize,
         event: Box<ControllerEvent>,
     },
-    // Any record of the metadata log but a NoOp.
+    // A metadata record other than a NoOp was committed.
     RecordCommitted(Offset, Box<MetadataRecord>),
-    // A node builds on its image of the records below `end`.
+    // A node used its metadata image, built from the records below `end`.
     ImageUsed {
         node: NodeId,
         end: Offset,
         checksum: u32,
     },
 
-    // -- in ZooKeeper or the metadata log
+    // -- metadata changes, in ZooKeeper or the metadata log
     // The leader was not electable before this change.
     LedFromOutsideIsr {
         partition: PartitionKey,
@@ -274,14 +276,14 @@ pub enum StateChange {
     // `/admin/delete_topics/T` was deleted.
     TopicDeletionCompleted(Arc<str>),
     ControllerChanged(ControllerChange),
-    // The other of the two owns the metadata now.
+    // Metadata ownership moved between ZooKeeper and KRaft.
     OwnerChanged,
 }
 
 pub type PartitionOffsets = Arc<[(TopicPartition, Offset)]>;
 pub type ZkState = Arc<TopicPartitionState>;
 
-/// The state of a transactional id that a coordinator has committed or loaded.
+/// The state of a transactional id, as committed or loaded by a coordinator.
 #[derive(Clone, Debug)]
 pub struct StoredTransaction {
     pub by: BrokerKey,
@@ -303,7 +305,7 @@ pub struct ClientBatch {
     pub base: Offset,
 }
 
-/// A client, a partition, and the client's number of a batch.
+/// Identifies a batch by client, partition and the client's batch number.
 pub type ClientBatchId = (ClientKey, PartitionKey, u64);
 
 impl ClientBatch {
@@ -318,11 +320,11 @@ pub struct ReceivedAck {
     pub batch: ClientBatch,
     pub crc: u32,
     pub is_idempotent: bool,
-    /// How often the log of the leader has the batch.
+    /// The number of times that the batch appears in the leader's log.
     pub copies: u64,
-    /// The number, base offset and CRC of the batch that was acknowledged before.
+    /// The number, base offset and CRC of the previously acknowledged batch.
     pub previous: Option<(u64, Offset, u32)>,
-    /// The highest number of a later batch that was acknowledged before.
+    /// The highest number of a later batch that was acknowledged before this one.
     pub overtaken_by: Option<u64>,
 }
 
@@ -332,27 +334,27 @@ pub struct ConsumedBatch {
     pub partition: PartitionKey,
     pub base: Offset,
     pub last: Offset,
-    /// The previous position of the consumer.
+    /// The consumer's previous position.
     pub position: Option<Offset>,
     /// The first committed record between the previous position and this batch.
     pub skipped: Option<Offset>,
-    /// The offset at which different records were consumed before.
+    /// The offset at which these records differ from those consumed earlier, if any.
     pub differs_at: Option<Offset>,
 }
 
-/// The changes of one transaction to `/controller` and `/controller_epoch`. It must change both or
-/// none.
+/// The changes that one transaction made to `/controller` and `/controller_epoch`. It must change
+/// both or neither.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ControllerChange {
     pub elected: Option<BrokerId>,
-    /// The values before and after.
+    /// The controller epoch before and after the transaction.
     pub epoch: Option<(Option<ControllerEpoch>, ControllerEpoch)>,
 }
 
-/// A replica before the restart of its broker, and after recovery.
+/// The state of a replica before its broker restarted and after recovery.
 #[derive(Clone, Debug)]
 pub struct OpenedReplica {
-    /// According to the broker.
+    /// Whether the broker detected a clean shutdown.
     pub clean_shutdown: bool,
     /// What happened to the disk since the last incarnation.
     pub disk_damage: DiskDamage,
@@ -391,7 +393,7 @@ pub struct RoleChange {
     pub topic_exists: bool,
 }
 
-/// A broker accepted a request of a controller.
+/// A controller request that a broker accepted.
 #[derive(Clone, Copy, Debug)]
 pub struct ControlRequest {
     pub by: BrokerKey,

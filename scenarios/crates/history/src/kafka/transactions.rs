@@ -1,5 +1,6 @@
-//! Transactions from three sides: what producers ask for and are told, what coordinators store, and
-//! which markers follow the batches in the logs. Also the input that pipelines have processed.
+//! Tracks transactions from three sides: producer requests and responses, coordinator state, and
+//! the markers that follow batches in the logs. Also tracks the input that
+//! consume-transform-produce clients (pipelines) have processed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,44 +16,47 @@ use super::{
     BrokerKey, ClientKey, KafkaState, PartitionKey, ReplicaKey, StateChange, StoredTransaction,
 };
 
-/// A batch: its partition, base offset and checksum. Two leaders may use the same offset.
+/// Identifies a batch by partition, base offset and checksum, since two leaders may use the same
+/// offset.
 pub type BatchKey = (PartitionKey, Offset, u32);
 
-/// A record that a pipeline has read, and the topic to which it has written the result.
+/// An input record of a consume-transform-produce client, and the topic to which the client wrote
+/// the result.
 type ProcessedRecord = (PartitionKey, Offset, Arc<str>);
 
 #[derive(Clone, Debug, Default)]
 pub struct ObservedTransactions {
     pub ids: SortedMap<Arc<str>, ObservedTransactionalId>,
-    /// By transactional id: the partitions of its latest transaction.
+    /// The partitions in the latest transaction of each transactional id.
     pub(super) partitions: SortedMap<Arc<str>, Vec<PartitionKey>>,
-    /// By transactional id: the highest producer that was ever stored, and when the one before it
-    /// and it were first stored.
+    /// For each transactional id, the highest producer id and epoch ever stored, and the times at
+    /// which the previous highest and the current highest were first stored.
     highest: SortedMap<Arc<str>, (ProducerIdAndEpoch, [Instant; 2])>,
-    /// Of all producers.
+    /// The transactions of all producers.
     pub transactions: Vec<ObservedTransaction>,
     producers: SortedMap<ClientKey, ObservedProducer>,
     /// The producer id of each transactional batch; `None` for a marker.
     batches: BTreeMap<BatchKey, Option<i64>>,
-    /// By producer id.
+    /// The transaction markers, keyed by producer id and batch.
     markers: BTreeMap<(i64, BatchKey), TransactionResult>,
-    /// By producer id: the markers with their epochs. A log may have lost the latest ones.
+    /// The markers and their epochs, keyed by producer id and partition. A log may have lost the
+    /// latest markers.
     fences: SortedMap<(i64, PartitionKey), BTreeSet<(i16, BatchKey)>>,
-    /// Acknowledged batches that wait for a marker, with the indices of their transactions.
+    /// Acknowledged batches that are waiting for a marker, with the indices of their transactions.
     unmarked: SortedMap<(i64, PartitionKey), Vec<(BatchKey, usize)>>,
-    /// The input whose output is acknowledged and, with transactions, committed.
+    /// The input records whose output has been acknowledged and, if transactional, committed.
     processed: BTreeSet<ProcessedRecord>,
 }
 
-/// A transactional id, as its latest coordinator knows it.
+/// The state of a transactional id according to its latest coordinator.
 #[derive(Clone, Copy, Debug)]
 pub struct ObservedTransactionalId {
-    /// The latest producer that is committed in `__transaction_state`.
+    /// The latest producer id and epoch committed to `__transaction_state`.
     pub producer: Option<ProducerIdAndEpoch>,
     pub coordinator_epoch: LeaderEpoch,
     pub state: TransactionState,
     pub changed_at: Instant,
-    /// When its transaction began, or earlier if a coordinator has loaded that.
+    /// When the transaction started, or an earlier time if a coordinator loaded the transaction.
     pub began_at: Instant,
     pub timeout: Duration,
 }
@@ -60,12 +64,12 @@ pub struct ObservedTransactionalId {
 #[derive(Clone, Debug)]
 pub struct ObservedTransaction {
     pub client: ClientKey,
-    /// What the application has asked for last, and whether that call has returned.
+    /// The outcome that the application last requested, and whether that call has returned.
     pub requested: Option<TransactionResult>,
     pub is_confirmed: bool,
-    /// The later producer with its id that was stored before that call.
+    /// A newer producer with the same transactional id that was stored before that call, if any.
     pub fenced_by: Option<ProducerIdAndEpoch>,
-    /// One of its batches that a marker has committed, and one that a marker has aborted.
+    /// One of the transaction's batches that a marker committed, and one that a marker aborted.
     pub committed: Option<BatchKey>,
     pub aborted: Option<BatchKey>,
     input: Vec<ProcessedRecord>,
@@ -73,17 +77,17 @@ pub struct ObservedTransaction {
 
 #[derive(Clone, Debug, Default)]
 struct ObservedProducer {
-    /// Its transactional id, and the index of its current transaction.
+    /// The transactional id, the producer id and epoch, and the index of the current transaction.
     session: Option<(Arc<str>, ProducerIdAndEpoch, usize)>,
-    /// The input of unacknowledged output, by the partition and the number of that.
+    /// The input record for each unacknowledged output, keyed by the output's partition and number.
     input: SortedMap<(PartitionKey, u64), ProcessedRecord>,
     reprocessed: u64,
 }
 
-/// What a batch is for a `read_committed` consumer.
+/// The status of a batch as seen by a `read_committed` consumer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BatchOutcome {
-    /// Also without a transaction.
+    /// The batch is committed or is not transactional.
     Committed,
     Aborted,
     Open,
@@ -91,8 +95,8 @@ pub enum BatchOutcome {
 }
 
 impl ObservedTransactions {
-    /// The first marker of its producer decides about a batch: in the committed records, or else in
-    /// the log of any replica.
+    /// A batch's outcome is decided by its producer's next marker, looked up in the committed
+    /// records or, failing that, in any replica's log.
     pub fn outcome(&self, batch: BatchKey, partition: &ObservedPartition) -> BatchOutcome {
         let producer = match self.batches.get(&batch) {
             None => return BatchOutcome::Committed,
@@ -100,7 +104,7 @@ impl ObservedTransactions {
             Some(Some(producer)) => *producer,
         };
         let has = |log: &Batches, (_, base, crc): BatchKey| {
-            log.containing(base).is_some_and(|it| it.crc == crc)
+            log.containing(base).is_some_and(|batch| batch.crc == crc)
         };
         let logs = [&partition.committed]
             .into_iter()
@@ -117,7 +121,7 @@ impl ObservedTransactions {
         }
     }
 
-    /// The offset of the first marker that any replica has had for a transactional batch.
+    /// The offset of the first marker that followed a transactional batch on any replica.
     pub fn marker_after(&self, batch: BatchKey) -> Option<Offset> {
         let producer = (*self.batches.get(&batch)?)?;
         let mut later =
@@ -125,15 +129,15 @@ impl ObservedTransactions {
         later.next().map(|((_, (_, offset, _)), _)| *offset)
     }
 
-    /// The index of the transaction to which a producer sends.
+    /// The index of a producer's current transaction.
     pub fn current(&self, producer: ProducerIdAndEpoch) -> Option<usize> {
-        let mut sessions = self.producers.values().filter_map(|it| it.session.as_ref());
+        let mut sessions = self.producers.values().filter_map(|observed| observed.session.as_ref());
         sessions.find(|(_, of, _)| *of == producer).map(|(.., index)| *index)
     }
 
-    /// The producers whose transactions are open in this log, each with its first offset.
+    /// The producers with open transactions in this log, each with the transaction's first offset.
     pub fn open_in(&self, partition: PartitionKey, log: &Batches) -> SortedMap<i64, Offset> {
-        let has = |base, crc| log.containing(base).is_some_and(|it| it.crc == crc);
+        let has = |base, crc| log.containing(base).is_some_and(|batch| batch.crc == crc);
         let mut open = SortedMap::new();
         for (&(of, base, crc), producer) in &self.batches {
             let Some(producer) = *producer else { continue };
@@ -149,7 +153,7 @@ impl ObservedTransactions {
         open
     }
 
-    /// The lowest offset from `from` on at which any leader has appended a marker of a producer.
+    /// The lowest offset at or after `from` at which any leader appended a marker for `producer`.
     pub fn next_marker(
         &self,
         producer: i64,
@@ -160,7 +164,7 @@ impl ObservedTransactions {
         self.markers.range(key(from)..key(Offset(i64::MAX))).next().map(|((_, at), _)| at.1)
     }
 
-    /// The offset of a marker in this log that has a later epoch than the producer.
+    /// The offset of a marker in this log with a later epoch than `producer`.
     pub fn fencing_marker(
         &self,
         producer: ProducerIdAndEpoch,
@@ -172,18 +176,20 @@ impl ObservedTransactions {
         later.find_map(|&(_, (_, base, crc))| (log.containing(base)?.crc == crc).then_some(base))
     }
 
-    /// No earlier loss of the id's state matters any more: since then, two producer epochs were
-    /// stored that are higher than all before them.
+    /// The time since which two producer epochs higher than all previous ones have been stored. Any
+    /// earlier loss of the transactional id's state no longer matters.
     pub fn rewritten_at(&self, id: &str) -> Instant {
         self.highest.get(id).map_or(Instant::ZERO, |(_, [before_last, _])| *before_last)
     }
 
-    /// The number of records for which a pipeline has written output although there was some.
+    /// The number of input records for which a consume-transform-produce client wrote duplicate
+    /// output.
     pub fn reprocessed(&self, client: ClientKey) -> u64 {
         self.producers.get(&client).map_or(0, |producer| producer.reprocessed)
     }
 
-    /// Returns the indices of the transactions that a marker ends.
+    /// Records a transactional append. For a marker, returns the indices of the transactions that
+    /// it ends.
     pub(super) fn appended(
         &mut self,
         batch: BatchKey,
@@ -215,7 +221,8 @@ impl ObservedTransactions {
         ended
     }
 
-    /// Returns the producer that was stored before, unless the coordinator was replaced.
+    /// Records a stored transaction state. Returns the previously stored producer, unless the
+    /// update comes from a deposed coordinator.
     pub(super) fn state_changed(
         &mut self,
         id: &Arc<str>,
@@ -238,7 +245,7 @@ impl ObservedTransactions {
         was
     }
 
-    /// What this client sends from now on belongs to a new transaction.
+    /// Starts a new transaction, which covers everything that this client sends from now on.
     pub(super) fn begin(&mut self, client: ClientKey, id: Arc<str>, producer: ProducerIdAndEpoch) {
         self.producers.entry(client).or_default().session =
             Some((id, producer, self.transactions.len()));
@@ -254,13 +261,15 @@ impl ObservedTransactions {
     }
 
     pub(super) fn ending(&mut self, client: ClientKey, result: TransactionResult) {
-        let Some((id, own, index)) = self.producers.get(&client).and_then(|it| it.session.as_ref())
+        let Some((id, own, index)) =
+            self.producers.get(&client).and_then(|producer| producer.session.as_ref())
         else {
             return;
         };
         let stored = self.ids.get(id).and_then(|known| known.producer);
         let is_later = |stored: &ProducerIdAndEpoch| {
-            // With version 2, an id that has used all epochs stays until its markers are written.
+            // With transaction version 2, a producer id that has exhausted its epochs is kept until
+            // its markers are written.
             let is_exhausted = stored.epoch == i16::MAX && own.epoch == 0;
             if stored.id == own.id { stored.epoch > own.epoch } else { !is_exhausted }
         };
@@ -268,7 +277,8 @@ impl ObservedTransactions {
         self.transactions[*index].fenced_by = stored.filter(is_later);
     }
 
-    /// Returns the index of the transaction. `next` is the producer from now on, if it changes.
+    /// Records the end of a transaction and returns its index. `next` is the new producer id and
+    /// epoch, if they change.
     pub(super) fn ended(
         &mut self,
         client: ClientKey,
@@ -305,7 +315,8 @@ impl ObservedTransactions {
         let Some(producer) = self.producers.get_mut(&client) else { return };
         let outputs = producer.input.range((batch.0, number)..=(batch.0, u64::MAX));
         let outputs: Vec<_> = outputs.take(records as usize).map(|(output, _)| *output).collect();
-        let input: Vec<_> = outputs.iter().filter_map(|it| producer.input.remove(it)).collect();
+        let input: Vec<_> =
+            outputs.iter().filter_map(|output| producer.input.remove(output)).collect();
         let Some((_, producer, index)) = producer.session else {
             return self.output_published(client, input);
         };
@@ -322,7 +333,7 @@ impl ObservedTransactions {
 }
 
 impl KafkaState {
-    /// Transactional appends, and the events of transaction coordinators.
+    /// Applies transactional appends and transaction coordinator events.
     pub(super) fn on_broker_transaction_event(&mut self, by: BrokerKey, event: &BrokerEvent) {
         let now = self.now;
         match event {
@@ -357,7 +368,10 @@ impl KafkaState {
                     id: id.clone(),
                     producer: *producer,
                     state: *state,
-                    partitions: partitions.iter().map(|it| self.look_up_or_insert(it)).collect(),
+                    partitions: partitions
+                        .iter()
+                        .map(|partition| self.look_up_or_insert(partition))
+                        .collect(),
                     timeout: known.timeout,
                     coordinator_epoch: *coordinator_epoch,
                     is_loaded: *is_loaded,

@@ -1,4 +1,4 @@
-//! ZooKeeper as the source of [`super::metadata`]: what its committed transactions do to Kafka's
+//! ZooKeeper as the source of [`super::metadata`]: applies committed transactions to Kafka's
 //! znodes.
 
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use zookeeper::txn::{EphemeralType, Txn, TxnLogEntry};
 
 use super::{ControllerChange, KafkaState, MetadataOwner, ObservedTopic, StateChange};
 
-/// The znodes that vanish with a session.
+/// The znodes that are deleted when their session ends.
 #[derive(Clone, Debug, Default)]
 pub(super) struct EphemeralZnodes {
     /// `/controller`
@@ -40,7 +40,7 @@ impl KafkaState {
         }
     }
 
-    /// In a migration, the znodes are also followed while KRaft owns the metadata.
+    /// During a migration, the znodes are tracked even while KRaft owns the metadata.
     fn mirror_txn(&mut self, session: SessionId, txn: &Txn) {
         let is_behind_kraft = self.metadata_owner() == MetadataOwner::KRaft;
         let Some(migration) = &mut self.migration else { return };
@@ -74,11 +74,12 @@ impl KafkaState {
         }
     }
 
-    /// A rollback: a broker has taken `/controller` from KRaft. Returns whether it is one.
+    /// Detects a rollback, in which a broker takes over `/controller` from KRaft. Returns whether
+    /// one occurred.
     fn maybe_hand_to_zookeeper(&mut self) -> bool {
         let is_behind_kraft = self.metadata_owner() == MetadataOwner::KRaft;
         let Some(migration) =
-            self.migration.as_mut().filter(|it| is_behind_kraft && !it.is_claimed)
+            self.migration.as_mut().filter(|migration| is_behind_kraft && !migration.is_claimed)
         else {
             return false;
         };
@@ -123,8 +124,9 @@ impl KafkaState {
         true
     }
 
-    /// ZooKeeper has lost its data, and has now only these transactions. The step back is not a
-    /// decision of a controller, so checks only see the records and topics that it costs.
+    /// Called when ZooKeeper has lost its data and now has only `records`. Reverting to this older
+    /// state is not a controller decision, so invariants only see the records and topics that are
+    /// lost as a result.
     pub(crate) fn znodes_replaced<'r>(&mut self, records: impl Iterator<Item = &'r TxnLogEntry>) {
         if self.metadata_owner() != MetadataOwner::ZooKeeper {
             return;
@@ -133,7 +135,7 @@ impl KafkaState {
         self.registered_brokers.clear();
         self.registrations_changed();
         self.topics_to_be_deleted.clear();
-        // Nobody has deleted the topics, so brokers rightly keep their replicas.
+        // The topics were never deleted, so brokers are right to keep their replicas.
         for name in self.topics.keys().cloned().collect::<Vec<_>>() {
             self.topic_removed(&name);
             self.topics.insert(name, ObservedTopic::default());
@@ -187,7 +189,7 @@ impl KafkaState {
                 }
             }
             KafkaZnode::Broker(id) => {
-                // It is created and then set in one transaction.
+                // The znode is created and then set in the same transaction.
                 let rack = BrokerInfo::from_json(data).and_then(|broker| broker.rack);
                 self.racks.insert(id, rack.map(Into::into));
                 if is_new {
@@ -235,7 +237,7 @@ impl KafkaState {
         match znode {
             KafkaZnode::Controller => self.ephemerals.controller = None,
             KafkaZnode::ControllerEpoch => {}
-            // A broker that has not read the notification yet never will.
+            // A broker that has not read the notification by now will never see it.
             KafkaZnode::ConfigChange => {
                 self.topics.values_mut().for_each(|topic| topic.is_config_announced = false);
             }
@@ -310,7 +312,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn recognises_paths_below_the_chroot() {
+    fn recognises_paths_under_the_chroot() {
         let cases = [
             ("/kafka/controller_epoch", "/kafka", Some(KafkaZnode::ControllerEpoch)),
             ("/brokers/ids/2", "", Some(KafkaZnode::Broker(BrokerId(2)))),
