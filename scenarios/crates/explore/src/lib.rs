@@ -1,6 +1,6 @@
-//! Analyses that generate scenarios and read their runs: random faults ([`chaos`]), reduction of a
-//! failing run ([`shrink`]), causes and mitigations ([`diagnosis`]), and the fault search for an
-//! application ([`search`]).
+//! Analyses that generate scenarios and evaluate their runs: random fault injection ([`chaos`]),
+//! minimisation of a failing run ([`shrink`]), causes and mitigations ([`diagnosis`]), and the
+//! fault search for an application ([`search`]).
 
 pub mod chaos;
 pub mod diagnosis;

@@ -1,7 +1,7 @@
-//! Runs jobs on several threads. This is the only thread pool of the workspace.
+//! Runs jobs on several threads. This is the only thread pool in the workspace.
 //!
-//! It does not use rayon: jobs are whole runs, taken in order from one queue, so work stealing has
-//! nothing to gain, and every user of the library would have to compile it.
+//! It does not use rayon: jobs are whole runs taken in order from one queue, so work stealing would
+//! gain nothing, and every user of the library would have to compile the dependency.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -9,12 +9,22 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// The stack size of a thread that simulates: enough for the deepest calls of an unoptimised build.
+/// The stack size of a simulation thread, which is enough for the deepest calls in an unoptimised
+/// build.
 pub const STACK_SIZE: usize = 16 << 20;
 
-/// The number of threads that this machine can run at the same time.
+/// The value of [`set_cores`]; 0 if it was not called.
+static CORES: AtomicUsize = AtomicUsize::new(0);
+
+/// The number of threads to use: by default, as many as this machine can run at the same time.
 pub fn cores() -> usize {
-    thread::available_parallelism().map_or(1, NonZeroUsize::get)
+    let cores = NonZeroUsize::new(CORES.load(Ordering::Relaxed));
+    cores.or_else(|| thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get)
+}
+
+/// Overrides [`cores`] for the whole process.
+pub fn set_cores(cores: usize) {
+    CORES.store(cores, Ordering::Relaxed);
 }
 
 /// Calls `work` for each job, on `threads` new threads, and waits for them. A thread takes the next
@@ -50,7 +60,8 @@ pub fn map<T: Send>(threads: usize, count: usize, work: impl Fn(usize) -> T + Sy
     results.into_inner().expect("inserting does not panic").into_values().collect()
 }
 
-/// Like [`map`], on all cores. `on_progress` gets the numbers of finished jobs and of all jobs.
+/// Like [`map`], but uses all cores. `on_progress` receives the number of finished jobs and the
+/// total.
 pub fn in_parallel<J: Sync, T: Send>(
     jobs: &[J],
     on_progress: &(dyn Fn(usize, usize) + Sync),
@@ -75,7 +86,7 @@ mod tests {
     #[test]
     fn results_are_in_order_and_come_from_the_requested_number_of_threads() {
         for threads in [1, 2, 6] {
-            // Makes the threads take turns, so that none of them has consecutive jobs only.
+            // Forces the threads to take turns, so that no thread gets only consecutive jobs.
             let barrier = Barrier::new(threads);
             let results = map(threads, 60, |index| {
                 barrier.wait();
@@ -90,7 +101,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "a scoped thread panicked")]
-    fn a_panic_of_a_job_reaches_the_caller() {
+    fn a_panic_in_a_job_propagates_to_the_caller() {
         map(2, 4, |index| assert_ne!(index, 2));
     }
 }

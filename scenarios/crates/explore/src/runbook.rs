@@ -1,5 +1,5 @@
-//! An operation as stages: each is one step of a scenario, which begins when the one before it is
-//! done and its gate is open.
+//! Models a cluster operation as a sequence of stages. Each stage is one scenario step, which
+//! starts once the previous stage has finished and its safeguards are satisfied.
 
 use broker::config::PROTOCOL_VERSION;
 use cluster::migration::{FilesPhase, MetadataMode};
@@ -12,21 +12,21 @@ use scenario::cluster_query::{MigrationMetric, MigrationPhase};
 use scenario::condition::{Condition, NumericExpr};
 use scenario::selector::{NodeState, QuorumName, Role, Selector};
 
-/// What is to be done to a cluster.
+/// An operation on a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
     Restart,
-    /// Keys of `server.properties` with their new values.
+    /// Sets `server.properties` keys to new values.
     Set(Vec<(String, String)>),
     Upgrade(&'static KafkaRelease),
-    /// This node comes back with an empty disk.
+    /// Restarts the node with an empty disk.
     Replace(String),
-    /// This broker gives its replicas to the others.
+    /// Moves the broker's replicas to other brokers, and decommissions it.
     Remove(String),
     Migrate,
 }
 
-/// A gate of a runbook, or a step that is only there for safety.
+/// A runbook precondition, or a step that exists only for safety.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Safeguard {
     InSync,
@@ -52,11 +52,11 @@ impl Safeguard {
         Self::ForgottenMigration,
         Self::OldDiskFormat,
     ];
-    /// Those that the documentation of Kafka 3.9.2 has.
+    /// The safeguards that the Kafka 3.9.2 documentation includes.
     pub const DOCUMENTED: [Self; 4] =
         [Self::InSync, Self::Moved, Self::Copied, Self::ForgottenMigration];
 
-    /// What has to hold, and the command that shows it.
+    /// Returns the required condition, and the command that checks it.
     pub fn describe(self) -> (&'static str, String) {
         let metric = |name| {
             format!(
@@ -67,8 +67,8 @@ impl Safeguard {
         let shell = |command| format!("zookeeper-shell.sh $ZOOKEEPER {command}");
         match self {
             Self::InSync => (
-                "before each node, all others run, no partition is under-replicated, and no \
-                 voter lags",
+                "before each restart, all other nodes are running, no partition is \
+                 under-replicated, and no voter is lagging",
                 "kafka-topics.sh --bootstrap-server $BROKERS --describe \
                  --under-replicated-partitions\n\
                  kafka-metadata-quorum.sh --bootstrap-controller $CONTROLLERS describe \
@@ -82,12 +82,13 @@ impl Safeguard {
                     .to_owned(),
             ),
             Self::ControllerFlag => (
-                "until the last step, no controller starts without the flag of the migration",
+                "until the last step, every controller starts with the migration flag enabled",
                 "grep -x zookeeper.metadata.migration.enable=true controller.properties".to_owned(),
             ),
             Self::Copied => (
-                "the copy is done: kraft_metadata_offset is above 0, and grows. If it does not \
-                 begin though all brokers have registered, restart the active controller",
+                "the metadata migration is complete: kraft_metadata_offset is above 0 and \
+                 increasing. If the migration does not start although all brokers are \
+                 registered, restart the active controller",
                 shell("get /migration"),
             ),
             Self::NoZkBrokers => (
@@ -95,8 +96,8 @@ impl Safeguard {
                 metric("MigratingZkBrokerCount"),
             ),
             Self::NoWriteLag => (
-                "ZooKeeper has every change: the metric is 0. If it only grows, restart the \
-                 active controller",
+                "ZooKeeper has every metadata change: the metric is 0. If it keeps growing, \
+                 restart the active controller",
                 metric("ZkWriteBehindLag"),
             ),
             Self::RaisedEpoch => (
@@ -104,11 +105,11 @@ impl Safeguard {
                 format!("{}\n{}", shell("get /migration"), shell("get /controller_epoch")),
             ),
             Self::ForgottenMigration => {
-                ("/migration is gone before another attempt", shell("ls /"))
+                ("/migration is deleted before the next attempt", shell("ls /"))
             }
             Self::OldDiskFormat => (
-                "every broker has version 0 in meta.properties. Empty the disk of one that has \
-                 not, but only while all of its partitions have other replicas in sync",
+                "every broker has version 0 in meta.properties. If a broker has another version, \
+                 wipe its disk, but only while all of its partitions have other in-sync replicas",
                 "grep -x version=0 $LOG_DIR/meta.properties".to_owned(),
             ),
         }
@@ -129,10 +130,10 @@ impl Safeguard {
 const ZK_BROKERS: NumericExpr = NumericExpr::Migration(MigrationMetric::ZkBrokers);
 const ZK_WRITE_LAG: NumericExpr = NumericExpr::Migration(MigrationMetric::ZkWriteLag);
 
-/// The timeout of admin tools. It outlasts every failure of a trial.
+/// The timeout for admin tools, which is longer than any fault in a trial.
 const TOOL_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The ids of the stages of a migration, and of the step that ends every runbook.
+/// The ids of the migration stages, and of the final step of every runbook.
 pub const START_CONTROLLERS: &str = "start-controllers";
 pub const TO_MIGRATION: &str = "brokers-to-migration";
 pub const COPY: &str = "copy";
@@ -141,18 +142,19 @@ pub const DUAL_WRITE: &str = "dual-write";
 pub const FINALIZE: &str = "finalize";
 pub const FINISHED: &str = "finished";
 
-/// Brokers would reject the controller of a lower epoch, so it never writes one.
+/// Raises `/controller_epoch`. The script never lowers it, because brokers would reject a
+/// controller with a lower epoch.
 const RAISE_EPOCH: &str = r#"zk() { zookeeper-shell.sh "$ZOOKEEPER" "$@"; }
 old=$(zk get /controller_epoch | grep -xE '[0-9]+')
 kraft=$(zk get /migration | sed -nE 's/.*"kraft_controller_epoch":([0-9]+).*/\1/p')
 [ "${kraft:?}" -ge "${old:?}" ] && zk set /controller_epoch $((kraft + 1))"#;
 
 const MOVE_REPLICAS: &str = r#"tool="kafka-reassign-partitions.sh --bootstrap-server $BROKERS"
-# topics.json has every topic on this broker, Kafka's own too: {"topics": [{"topic": "NAME"}]}
+# topics.json lists this broker's topics, including internal ones: {"topics": [{"topic": "NAME"}]}
 $tool --generate --topics-to-move-json-file topics.json --broker-list "${OTHER_BROKER_IDS:?}" |
     tail -n 1 > moves.json
 $tool --execute --reassignment-json-file moves.json --throttle "${BYTES_PER_SECOND:?}"
-$tool --verify --reassignment-json-file moves.json  # until it is done, which lifts the throttle"#;
+$tool --verify --reassignment-json-file moves.json  # repeat until done, to clear the throttle"#;
 
 #[derive(Clone, Debug)]
 enum StageStep {
@@ -163,13 +165,13 @@ enum StageStep {
 #[derive(Clone, Debug)]
 pub struct Stage {
     pub id: String,
-    /// Empty if it continues the stage before it.
+    /// Empty if the stage continues the previous one.
     pub title: String,
     step: StageStep,
     pub safeguards: Vec<Safeguard>,
-    /// What it waits for in any case.
+    /// A condition that the stage waits for regardless of the enabled safeguards.
     condition: Option<Condition>,
-    /// The nodes that it restarts, one after the other.
+    /// The nodes that the stage restarts, one at a time.
     pub rolled: Vec<String>,
     pub command: Option<String>,
 }
@@ -191,13 +193,13 @@ impl Stage {
         Self { condition: Some(condition), ..self }
     }
 
-    /// Makes a roll forget one of its nodes.
+    /// Omits one node from a rolling restart.
     pub fn leave_out(&mut self, node: &str) {
         let nodes = Selector::nodes(&self.rolled).without(Selector::node(node));
         *self = self.clone().with(|step| step.nodes(nodes));
     }
 
-    /// Changes the step of a roll.
+    /// Modifies the step of a rolling restart.
     fn with(self, change: impl FnOnce(Step<Roll>) -> Step<Roll>) -> Self {
         let StageStep::Roll(step) = self.step else { unreachable!("`{}` is a roll", self.id) };
         Self { step: StageStep::Roll(change(step)), ..self }
@@ -216,7 +218,7 @@ impl Stage {
 #[derive(Clone, Copy)]
 pub struct Runbook<'a> {
     pub operation: &'a Operation,
-    /// Its topics have explicit replicas.
+    /// The cluster. Its topics must have explicit replica assignments.
     pub cluster: &'a Cluster,
     /// One of [`scenario::roll::TOOLS`].
     pub tool: &'a str,
@@ -228,12 +230,15 @@ impl Runbook<'_> {
         self.safeguards.contains(&safeguard)
     }
 
-    /// The steps of these stages. The first one waits for the condition `start`.
+    /// Converts the stages to scenario steps. The first step waits for the condition `start`.
     pub fn chain(&self, start: Condition, stages: &[Stage]) -> Vec<Step> {
         let mut previous = start;
         let step = |stage: &Stage| {
-            let gates =
-                stage.safeguards.iter().filter(|it| self.has(**it)).filter_map(|it| it.condition());
+            let gates = stage
+                .safeguards
+                .iter()
+                .filter(|safeguard| self.has(**safeguard))
+                .filter_map(|safeguard| safeguard.condition());
             let start = std::mem::replace(&mut previous, Condition::done(&stage.id));
             let step = match stage.step.clone() {
                 StageStep::Roll(step) => step.general(),
@@ -245,7 +250,8 @@ impl Runbook<'_> {
         stages.iter().map(step).collect()
     }
 
-    /// What the operator does whenever it is needed.
+    /// The steps that the operator takes on demand at any stage, such as restarting a stuck
+    /// controller.
     pub fn standing_steps(&self) -> Vec<Step> {
         if !self.cluster.is_migrating() || !self.has(Safeguard::NoWriteLag) {
             return Vec::new();
@@ -279,12 +285,17 @@ impl Runbook<'_> {
         }
     }
 
-    /// What undoes the stages up to this one. `None` if there is nothing to try.
-    pub fn way_back(&self, stage: &str, formatted_broker: Option<&str>) -> Option<Vec<Stage>> {
+    /// Returns the stages that roll back the operation from `stage`, or `None` if there is no
+    /// rollback to test.
+    pub fn rollback_steps(
+        &self,
+        stage: &str,
+        formatted_broker: Option<&str>,
+    ) -> Option<Vec<Stage>> {
         let mut stages = match self.operation {
             Operation::Restart | Operation::Replace(_) | Operation::Remove(_) => return None,
             Operation::Migrate => return Some(self.rollback(stage, formatted_broker)),
-            // Kafka changes formats on disk then, which is not simulated.
+            // At this stage Kafka changes its on-disk formats, which is not simulated.
             Operation::Upgrade(_) if stage == FINALIZE && !self.cluster.is_kraft() => return None,
             Operation::Upgrade(_) => self
                 .roll_all("undo", "Downgrade", &|step, node| self.with_release(step, node.release)),
@@ -310,7 +321,8 @@ impl Runbook<'_> {
             .guarded_by(Safeguard::InSync)
     }
 
-    /// `change` also gets the first of the nodes.
+    /// Rolls the controllers and then the brokers. `change` also receives the first node of each
+    /// group.
     fn roll_all(
         &self,
         id: &str,
@@ -344,14 +356,14 @@ impl Runbook<'_> {
         stages.push(if self.cluster.is_kraft() {
             Stage::new(
                 FINALIZE,
-                "Raise the features",
+                "Upgrade the feature levels",
                 build::upgrade_features(release.name()).timeout(TOOL_TIMEOUT),
             )
             .command(&format!(
                 "kafka-features.sh --bootstrap-server $BROKERS upgrade --release-version {release}"
             ))
         } else {
-            self.roll(FINALIZE, "Raise the protocol", &self.cluster.brokers)
+            self.roll(FINALIZE, "Upgrade the inter-broker protocol", &self.cluster.brokers)
                 .with(|step| step.kafka_config(PROTOCOL_VERSION, release.name()))
         });
         stages
@@ -360,18 +372,18 @@ impl Runbook<'_> {
     fn replacement(&self, name: &str) -> Vec<Stage> {
         let node = self.cluster.kafka_nodes().find(|node| node.name == name);
         let mut replace = self
-            .roll("replace", &format!("Give {name} an empty disk"), node)
+            .roll("replace", &format!("Replace the disk of {name}"), node)
             .with(|step| step.wipe(true));
         if let Some(node) = node.filter(|node| node.is_kraft()) {
             let is_dynamic = node.property("controller.quorum.voters").is_none();
             let joins = if is_dynamic { " --no-initial-controllers" } else { "" };
             replace.command = Some(format!(
-                "# On the empty disk, before the start:\n\
+                "# Format the empty disk before starting the node:\n\
                  kafka-storage.sh format --cluster-id $CLUSTER_ID --config server.properties{joins}"
             ));
         }
-        if node.is_none_or(|it| {
-            !it.is_controller() || it.property("controller.quorum.voters").is_some()
+        if node.is_none_or(|node| {
+            !node.is_controller() || node.property("controller.quorum.voters").is_some()
         }) {
             return vec![replace];
         }
@@ -398,19 +410,21 @@ impl Runbook<'_> {
 
     fn removal(&self, name: &str) -> Vec<Stage> {
         let brokers = &self.cluster.brokers;
-        let Some(removed) = brokers.iter().find(|it| it.name == name) else { return Vec::new() };
+        let Some(removed) = brokers.iter().find(|broker| broker.name == name) else {
+            return Vec::new();
+        };
         let mut stages = Vec::new();
         for topic in &self.cluster.topics {
             let moved = (0..).zip(topic.assignment.values()).map(|(number, replicas)| {
                 let mut free: Vec<_> = brokers
                     .iter()
-                    .filter(|it| it.id().is_some_and(|id| !replicas.contains(&id)))
+                    .filter(|broker| broker.id().is_some_and(|id| !replicas.contains(&id)))
                     .collect();
                 let turn = number % free.len().max(1);
                 free.rotate_left(turn);
                 let heir = free
                     .into_iter()
-                    .min_by_key(|it| it.rack() != removed.rack())
+                    .min_by_key(|broker| broker.rack() != removed.rack())
                     .and_then(Broker::id);
                 Vec::from_iter(
                     replicas
@@ -419,7 +433,7 @@ impl Runbook<'_> {
                 )
             });
             let step = build::reassign_partitions(&topic.name, moved).admin_client(true);
-            let title = if stages.is_empty() { "Move its replicas" } else { "" };
+            let title = if stages.is_empty() { "Reassign the broker's replicas" } else { "" };
             stages.push(
                 Stage::new(
                     &format!("move-{}", stages.len() + 1),
@@ -438,7 +452,7 @@ impl Runbook<'_> {
             stages.push(
                 Stage::new(
                     "unregister",
-                    "Unregister it",
+                    "Unregister the broker",
                     build::unregister_broker(Selector::node(name)).timeout(TOOL_TIMEOUT),
                 )
                 .once(Selector::node(name).is(NodeState::Down))
@@ -450,28 +464,34 @@ impl Runbook<'_> {
         stages
     }
 
-    /// Without the stages that the files are past.
+    /// The migration stages, except those that the cluster's files show to be complete.
     fn migration(&self) -> Vec<Stage> {
         let Cluster { brokers, controllers, new_nodes, .. } = self.cluster;
         let roll_to = |id, title, nodes: &[Broker], mode: MetadataMode| {
-            let stage = self.roll(id, title, nodes.iter().filter(|it| MetadataMode::of(it) < mode));
+            let stage =
+                self.roll(id, title, nodes.iter().filter(|node| MetadataMode::of(node) < mode));
             (!stage.rolled.is_empty()).then(|| stage.with(|step| step.mode(mode)))
         };
-        let start = build::restart(Selector::Controllers);
+        let start = build::start(Selector::Controllers);
         let start = Stage::new(START_CONTROLLERS, "Start the controllers", start).command(
             "zookeeper-shell.sh $ZOOKEEPER get /cluster/id\n\
              kafka-storage.sh format --cluster-id $CLUSTER_ID --config controller.properties",
         );
-        let copy = Stage::new(COPY, "The copy (by itself)", build::nothing());
+        let copy = Stage::new(COPY, "Metadata migration (automatic)", build::nothing());
         let stages = [
             (!new_nodes.is_empty()).then(|| start.guarded_by(Safeguard::ControllerFlag)),
-            roll_to(TO_MIGRATION, "Brokers to migration mode", brokers, MetadataMode::Migration),
+            roll_to(
+                TO_MIGRATION,
+                "Restart the brokers in migration mode",
+                brokers,
+                MetadataMode::Migration,
+            ),
             (FilesPhase::of(self.cluster) == Some(FilesPhase::BeforeCopy)).then_some(copy),
-            roll_to(TO_KRAFT, "Brokers to KRaft", brokers, MetadataMode::KRaft)
-                .map(|it| it.guarded_by(Safeguard::Copied)),
-            Some(Stage::new(DUAL_WRITE, "Wait in dual write", build::nothing())),
+            roll_to(TO_KRAFT, "Restart the brokers in KRaft mode", brokers, MetadataMode::KRaft)
+                .map(|stage| stage.guarded_by(Safeguard::Copied)),
+            Some(Stage::new(DUAL_WRITE, "Wait in dual-write mode", build::nothing())),
             roll_to(FINALIZE, "Finalize", controllers, MetadataMode::KRaft)
-                .map(|it| it.guarded_by(Safeguard::NoZkBrokers)),
+                .map(|stage| stage.guarded_by(Safeguard::NoZkBrokers)),
         ];
         stages.into_iter().flatten().collect()
     }
@@ -489,7 +509,7 @@ impl Runbook<'_> {
         if stage == FINALIZE {
             stages.push(roll_to(
                 "undo-finalize",
-                "Controllers to migration mode",
+                "Restart the controllers in migration mode",
                 controllers,
                 MetadataMode::Migration,
             ));
@@ -497,7 +517,7 @@ impl Runbook<'_> {
         if matches!(stage, TO_KRAFT | DUAL_WRITE | FINALIZE) {
             stages.push(roll_to(
                 "undo-kraft",
-                "KRaft brokers back to migration mode",
+                "Return the KRaft brokers to migration mode",
                 brokers,
                 MetadataMode::Migration,
             ));
@@ -527,9 +547,9 @@ impl Runbook<'_> {
         if self.has(Safeguard::ForgottenMigration) {
             stages.push(delete("delete-migration", "/migration"));
         }
-        let formatted = brokers
-            .iter()
-            .filter(|it| Some(&*it.name) == formatted_broker && self.has(Safeguard::OldDiskFormat));
+        let formatted = brokers.iter().filter(|broker| {
+            Some(&*broker.name) == formatted_broker && self.has(Safeguard::OldDiskFormat)
+        });
         let wipe = self
             .roll("empty-disk", "", formatted)
             .with(|step| step.wipe(true).mode(MetadataMode::ZooKeeper));
@@ -537,7 +557,7 @@ impl Runbook<'_> {
         stages.push(
             roll_to(
                 "undo-migration",
-                "Brokers to ZooKeeper mode",
+                "Restart the brokers in ZooKeeper mode",
                 brokers,
                 MetadataMode::ZooKeeper,
             )
@@ -546,7 +566,7 @@ impl Runbook<'_> {
         stages.push(
             Stage::new(
                 "remove-controllers",
-                "Empty the disks of the controllers",
+                "Wipe the controller disks",
                 build::wipe(Selector::Controllers),
             )
             .guarded_by(Safeguard::ForgottenMigration),
@@ -555,7 +575,7 @@ impl Runbook<'_> {
     }
 }
 
-/// Lets a step give these keys the values in the file of `node`.
+/// Makes a step restore `keys` to their values in the configuration file of `node`.
 pub fn restore<'k, Kind: StartsNodes>(
     step: Step<Kind>,
     node: &Broker,

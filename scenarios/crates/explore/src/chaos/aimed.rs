@@ -1,15 +1,17 @@
-//! Faults that are aimed at moments that matter. A fault at a random time hardly ever hits a
-//! transition that takes milliseconds, so these wait for its coverage mark.
+//! Targeted faults. A fault at a random time rarely coincides with a transition that takes
+//! milliseconds, so these faults wait for the transition's coverage point.
 
 use machine::{Duration, Rng};
 use scenario::ScenarioNames;
-use scenario::build::{Step, cut_one_way, isolate, kill, pause, power_loss, stall_disk, stop};
+use scenario::build::{
+    Step, isolate, kill, partition_one_way, pause, power_loss, stall_disk, stop,
+};
 use scenario::chaos::ChaosFault;
 use scenario::selector::Selector;
 
 use super::{FIRST_FAULT_AT, Swarm};
 
-/// The marks that any Kafka cluster reaches while brokers fail and return.
+/// The coverage points that any Kafka cluster reaches while brokers fail and recover.
 const REPLICATION: [&str; 13] = [
     "isr-write-begun",
     "isr-written",
@@ -42,7 +44,7 @@ const TRANSACTIONS: [&str; 4] =
 
 pub type MakeStep = fn(Selector) -> Step;
 
-/// The faults that hit at once, each with the function that makes its step.
+/// The faults that take effect immediately, each with the function that builds its step.
 const FAULTS: [(ChaosFault, MakeStep); 6] = [
     (ChaosFault::Kill, kill),
     (ChaosFault::Stop, stop),
@@ -52,27 +54,31 @@ const FAULTS: [(ChaosFault, MakeStep); 6] = [
     (ChaosFault::StallDisk, stall_disk),
 ];
 
-/// The marks at which faults can be aimed in this cluster, by topic.
-pub fn marks(swarm: &Swarm, names: &ScenarioNames, is_kraft: bool) -> Vec<&'static [&'static str]> {
-    let mut marks: Vec<&[&str]> = vec![if is_kraft { &KRAFT } else { &ZOOKEEPER }];
+/// The coverage points that faults can target in this cluster, grouped by subsystem.
+pub fn coverage_points(
+    swarm: &Swarm,
+    names: &ScenarioNames,
+    is_kraft: bool,
+) -> Vec<&'static [&'static str]> {
+    let mut coverage_points: Vec<&[&str]> = vec![if is_kraft { &KRAFT } else { &ZOOKEEPER }];
     if !names.brokers.is_empty() {
-        marks.extend([&REPLICATION[..]; 2]);
+        coverage_points.extend([&REPLICATION[..]; 2]);
     }
     if !swarm.groups.is_empty() {
-        marks.push(&GROUPS);
+        coverage_points.push(&GROUPS);
     }
     if swarm.has_transactions {
-        marks.extend([&TRANSACTIONS[..]; 2]);
+        coverage_points.extend([&TRANSACTIONS[..]; 2]);
     }
-    marks
+    coverage_points
 }
 
-/// One fault at one of `marks`. It hits the node that reaches the mark, another one, or the clients
-/// of coordinators, but no node that is `lost`, and ends before `healed_at`. The time is that from
-/// which it waits.
-pub fn draw(
+/// Generates one fault at one of `coverage_points`. It targets the node that reaches the coverage
+/// point, another node, or a coordinator's clients, but never a `lost` node, and it ends before
+/// `healed_at`. The returned time is when the step starts waiting for the coverage point.
+pub fn generate(
     id: &str,
-    marks: &[&str],
+    coverage_points: &[&str],
     swarm: &Swarm,
     lost: &[String],
     healed_at: Duration,
@@ -84,32 +90,35 @@ pub fn draw(
     let (shortest, longest) = swarm.lasts;
     let longest = longest.as_millis().min(room / 3).max(1);
     let lasts = Duration::from_millis(rng.between(shortest.as_millis().min(longest), longest));
-    // At once, within the round trip that follows, or within a few of them.
+    // The fault occurs immediately, within the next round trip, or within a few round trips.
     let longest_delay = [0, 1_000, 10_000][rng.below(3) as usize];
     let after = Duration::from_micros(rng.between(0, longest_delay));
     let starting = FIRST_FAULT_AT + Duration::from_millis(rng.below((room / 2).max(1)));
     let within = healed_at.saturating_sub(starting + after + lasts);
     let others: Vec<_> = swarm.nodes.iter().filter(|node| !lost.contains(node)).collect();
-    let marked =
-        lost.iter().fold(Selector::marked(id), |nodes, node| nodes.without(Selector::node(node)));
-    let hits_clients = swarm.may_fail_clients && [&GROUPS[..], &TRANSACTIONS].contains(&marks);
+    let trigger_node = lost
+        .iter()
+        .fold(Selector::trigger_node(id), |nodes, node| nodes.without(Selector::node(node)));
+    let hits_clients =
+        swarm.may_fail_clients && [&GROUPS[..], &TRANSACTIONS].contains(&coverage_points);
     let (kind, step) = if hits_clients && rng.random_ratio(1, 2) {
-        (ChaosFault::ClientFailure, client_fault(marked, swarm, rng)?)
+        (ChaosFault::ClientFailure, client_fault(trigger_node, swarm, rng)?)
     } else if rng.random_ratio(1, 3) {
         (*kind, make_step(Selector::node(rng.choose(&others)?)))
     } else {
-        (*kind, make_step(marked))
+        (*kind, make_step(trigger_node))
     };
-    let step = step.id(id).on(rng.choose(marks)?).starting(starting).within(within).after(after);
+    let step =
+        step.id(id).on(rng.choose(coverage_points)?).starting(starting).within(within).after(after);
     (within > Duration::ZERO).then(|| (starting, kind, step.lasting(lasts)))
 }
 
-/// A client fails before it has its coordinator's response, or does not get it.
-fn client_fault(marked: Selector, swarm: &Swarm, rng: &mut Rng) -> Option<Step> {
+/// A client fails before it receives its coordinator's response, or the response is blocked.
+fn client_fault(trigger_node: Selector, swarm: &Swarm, rng: &mut Rng) -> Option<Step> {
     let client = Selector::node(rng.choose(&swarm.coordinated_clients)?);
     Some(match rng.below(4) {
         0 => pause(client),
         1 => kill(client),
-        _ => cut_one_way(marked, Selector::nodes(&swarm.coordinated_clients)),
+        _ => partition_one_way(trigger_node, Selector::nodes(&swarm.coordinated_clients)),
     })
 }

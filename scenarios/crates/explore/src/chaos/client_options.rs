@@ -1,4 +1,4 @@
-//! Unusual options for the generated clients. Half of the seeds have some.
+//! Unusual options for the generated clients, enabled in half of the seeds.
 
 use cluster::Cluster;
 use kafka_client::GroupProtocol;
@@ -10,25 +10,32 @@ use scenario::selector::Selector;
 
 use super::stream;
 
-/// `is_own`: whether the cluster is generated too, so that its addresses are known.
-pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_own: bool, seed: u64) {
+/// Randomises client options. `is_generated` says whether the cluster is also generated, in which
+/// case its addresses are known.
+pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_generated: bool, seed: u64) {
     let rng = &mut stream(seed, "client-options");
     let has_options = rng.random_ratio(1, 2);
-    let selects_replicas = |it: &&cluster::Broker| it.property("replica.selector.class").is_some();
-    let racks: Vec<_> =
-        cluster.brokers.iter().filter(selects_replicas).filter_map(|it| it.rack()).collect();
+    let selects_replicas =
+        |broker: &&cluster::Broker| broker.property("replica.selector.class").is_some();
+    let racks: Vec<_> = cluster
+        .brokers
+        .iter()
+        .filter(selects_replicas)
+        .filter_map(|broker| broker.rack())
+        .collect();
     for client in clients {
         if let ClientWorkload::Consume(consumer) = &mut client.work
             && let Some(rack) = rng.choose(&racks)
         {
             consumer.rack = Some((*rack).to_owned());
-            // A consumer stays with a stale follower for this long, by design (KIP-392).
+            // By design, a consumer keeps fetching from a stale follower for this duration
+            // (KIP-392).
             consumer.metadata_age_max = Some(Duration::from_secs(rng.between(5, 30)));
         }
         if !has_options {
             continue;
         }
-        if is_own && rng.random_ratio(1, 8) {
+        if is_generated && rng.random_ratio(1, 8) {
             client.servers = three_servers(client.work.topic().is_some(), cluster, rng);
         }
         match &mut client.work {
@@ -48,12 +55,13 @@ pub(super) fn vary(clients: &mut [ClientEntry], cluster: &Cluster, is_own: bool,
     }
 }
 
-/// A value for one in six clients.
+/// Returns a value with a probability of 1/6.
 fn sometimes<T>(rng: &mut Rng, value: impl FnOnce(&mut Rng) -> T) -> Option<T> {
     rng.random_ratio(1, 6).then(|| value(rng))
 }
 
-/// At most two nodes are lost permanently, so one of three remains.
+/// Picks three servers for a client to connect to. At most two nodes are lost permanently, so at
+/// least one of the three remains.
 fn three_servers(is_kafka: bool, cluster: &Cluster, rng: &mut Rng) -> KnownServers {
     let mut names: Vec<_> = if is_kafka {
         cluster.brokers.iter().map(|broker| &broker.name).collect()
@@ -74,7 +82,7 @@ fn three_servers(is_kafka: bool, cluster: &Cluster, rng: &mut Rng) -> KnownServe
 }
 
 fn vary_producer(producer: &mut ProducerWorkload, rng: &mut Rng) {
-    // Brokers refuse a batch that is larger than a segment.
+    // Brokers reject a batch that is larger than a segment.
     let bytes_max = 1_200 / producer.records.max(1);
     let bytes = sometimes(rng, |rng| (rng.between(20, 600) as u32).min(bytes_max));
     producer.bytes = bytes.unwrap_or(producer.bytes);

@@ -1,4 +1,5 @@
-//! Draws the single faults. Each has random streams of its own: taking one away changes no other.
+//! Generates the individual faults. Each fault has its own random streams, so removing one does not
+//! change the others.
 
 use cluster::Cluster;
 use machine::{Duration, Rng, RngKey, SortedSet};
@@ -7,12 +8,12 @@ use scenario::build::kind::Admin;
 use scenario::build::{
     self, DiskOperations, Election, Step, add_members, add_partitions, add_voter, alter_config,
     bit_rot, cancel_reassignment, clock_drift, clock_jump, clock_jump_back, corrupt_packet,
-    create_topic, cut, cut_one_way, delete_group, delete_topic, describe_quorum, describe_topic,
-    describe_topics, elect_leaders, elect_partition_leader, elect_topic_leaders, fail_syncs,
-    fail_writes, force_standalone, full_disk, isolate, kill, latency, list_topics, lose_renames,
-    loss, lying_fsync, pause, power_loss, read_back, reassign_partitions, remove_voter, restart,
-    service_time, slow_disk, slow_fsync, stall_disk, stop, torn_tail, unregister_broker,
-    verify_reassignment, wipe,
+    create_topic, delete_group, delete_topic, describe_quorum, describe_topic, describe_topics,
+    elect_leaders, elect_partition_leader, elect_topic_leaders, fail_syncs, fail_writes,
+    force_standalone, full_disk, isolate, kill, latency, list_topics, lose_renames, lying_fsync,
+    packet_loss, partition, partition_one_way, pause, power_loss, read_back, reassign_partitions,
+    remove_voter, service_time, slow_disk, slow_fsync, stall_disk, start, stop, torn_tail,
+    unregister_broker, verify_reassignment, wipe,
 };
 use scenario::chaos::ChaosFault;
 use scenario::client::{ClientEntry, ClientWorkload, KnownServers};
@@ -21,7 +22,7 @@ use scenario::selector::{NodeState, QuorumName, Role, Selector};
 use super::aimed::{self, MakeStep};
 use super::{FIRST_FAULT_AT, LOST, Swarm, requests};
 
-/// The kinds of faults in [`FaultGenerator::maintenance_steps`].
+/// The fault types used by [`FaultGenerator::maintenance_steps`].
 pub const MAINTENANCE_FAULTS: [ChaosFault; 6] = [
     ChaosFault::Kill,
     ChaosFault::Stop,
@@ -31,12 +32,12 @@ pub const MAINTENANCE_FAULTS: [ChaosFault; 6] = [
     ChaosFault::ReassignPartitions,
 ];
 
-/// What a scenario has to allow for [`FaultGenerator::coordinator_faults`].
+/// The fault types that a scenario must allow for [`FaultGenerator::coordinator_faults`].
 pub const COORDINATOR_FAULTS: [ChaosFault; 4] =
-    [ChaosFault::ClientFailure, ChaosFault::Cut, ChaosFault::Stop, ChaosFault::ElectLeaders];
+    [ChaosFault::ClientFailure, ChaosFault::Partition, ChaosFault::Stop, ChaosFault::ElectLeaders];
 
 /// A step of the random timeline, and the keyword of its fault.
-pub struct DrawnFault {
+pub struct GeneratedFault {
     pub kind: &'static str,
     pub step: Step,
 }
@@ -49,15 +50,15 @@ pub struct FaultGenerator<'a> {
     healed_at: Duration,
 }
 
-/// The faults of one seed.
+/// The faults generated for one seed.
 pub struct Timeline {
     /// Ordered by time.
-    pub faults: Vec<DrawnFault>,
+    pub faults: Vec<GeneratedFault>,
     /// The broker that gets an empty disk.
     pub replaced_disk: Option<String>,
 }
 
-/// The time in which a node is broken.
+/// A period in which a node is faulty.
 struct BrokenNode {
     node: String,
     from: Duration,
@@ -75,11 +76,11 @@ impl<'a> FaultGenerator<'a> {
         Self { swarm, names, cluster, clients, healed_at }
     }
 
-    /// `lost` are the nodes that never come back.
-    pub fn draw(&self, lost: &[String]) -> Timeline {
-        let mut times = self.draw_times(lost.len());
+    /// Generates the timeline. `lost` lists the nodes that never recover.
+    pub fn generate(&self, lost: &[String]) -> Timeline {
+        let mut times = self.generate_times(lost.len());
         let mut broken: Vec<BrokenNode> = Vec::new();
-        let mut drawn = Vec::new();
+        let mut generated = Vec::new();
         for (number, node) in lost.iter().enumerate() {
             let at = times.swap_remove(number % times.len());
             let mut rng = self.rng(number, "loss");
@@ -89,19 +90,22 @@ impl<'a> FaultGenerator<'a> {
                 ("pause", pause),
                 ("isolate", isolate),
             ];
-            let (kind, step) = *rng.choose(&losses).expect("there are four");
+            let (kind, step) = *rng.choose(&losses).expect("the array is not empty");
             broken.push(BrokenNode { node: node.clone(), from: at, to: self.healed_at });
             let step = step(Selector::node(node)).id(&format!("{LOST}{}", number + 1)).at(at);
-            drawn.push((at, DrawnFault { kind, step }));
+            generated.push((at, GeneratedFault { kind, step }));
         }
         let mut has_replaced_disk = false;
         let mut replaced_disk = None;
         for (number, at) in times.into_iter().enumerate() {
             let kind = *self.rng(number, "kind").choose(&self.swarm.faults).expect("not empty");
-            let lasts = self.draw_length(number, at);
-            let busy = |one: &BrokenNode| one.from < at + lasts && at < one.to;
-            let busy: SortedSet<_> =
-                broken.iter().filter(|one| busy(one)).map(|one| one.node.clone()).collect();
+            let lasts = self.generate_duration(number, at);
+            let busy = |period: &BrokenNode| period.from < at + lasts && at < period.to;
+            let busy: SortedSet<_> = broken
+                .iter()
+                .filter(|period| busy(period))
+                .map(|period| period.node.clone())
+                .collect();
             let mut nodes = self.swarm.nodes.clone();
             if busy.len() as u64 >= self.swarm.at_once {
                 nodes.retain(|node| busy.contains(node) && !lost.contains(node));
@@ -117,83 +121,92 @@ impl<'a> FaultGenerator<'a> {
                 replaced_disk = Some(node.clone());
             }
             steps.splice(..0, self.uncommitted_operation(number, kind, lost, at));
-            for peer in self.draw_peers(number, kind, &node, lost) {
+            for peer in self.choose_peers(number, kind, &node, lost) {
                 steps.extend(self.steps(number, kind, peer, lost, at, lasts));
             }
             broken.push(BrokenNode { node, from: at, to: at + lasts });
             let keyword = kind.keyword();
-            drawn.extend(steps.into_iter().map(|step| (at, DrawnFault { kind: keyword, step })));
+            generated
+                .extend(steps.into_iter().map(|step| (at, GeneratedFault { kind: keyword, step })));
         }
         if self.swarm.splits_successors && lost.is_empty() {
-            drawn.extend(self.successor_faults().into_iter().map(|fault| (FIRST_FAULT_AT, fault)));
+            generated
+                .extend(self.successor_faults().into_iter().map(|fault| (FIRST_FAULT_AT, fault)));
         }
         if self.swarm.hits_controller && lost.is_empty() {
             let steps = self.controller_steps().into_iter();
-            drawn.extend(steps.map(|step| (FIRST_FAULT_AT, DrawnFault { kind: "cut", step })));
+            generated.extend(
+                steps.map(|step| (FIRST_FAULT_AT, GeneratedFault { kind: "partition", step })),
+            );
         }
         if self.swarm.has_maintenance {
             for (at, kind, step) in self.maintenance_steps(lost) {
-                drawn.push((at, DrawnFault { kind, step: step.at(at) }));
+                generated.push((at, GeneratedFault { kind, step: step.at(at) }));
             }
         }
         if let (Some((client, coordinator)), []) = (&self.swarm.client_and_coordinator, lost) {
-            drawn.extend(self.coordinator_faults(client, coordinator));
+            generated.extend(self.coordinator_faults(client, coordinator));
         }
         if self.swarm.is_aimed {
-            drawn.extend(self.aimed_faults(lost));
+            generated.extend(self.aimed_faults(lost));
         }
         if let (Some((topic, clients)), []) = (&self.swarm.deleted_topic, lost) {
-            drawn.extend(self.topic_deletion(topic, clients));
+            generated.extend(self.topic_deletion(topic, clients));
         }
-        drawn.extend(self.retirement());
-        drawn.extend(self.quiet_read_back(&broken));
-        drawn.sort_by_key(|(at, _)| *at);
-        Timeline { faults: drawn.into_iter().map(|(_, fault)| fault).collect(), replaced_disk }
+        generated.extend(self.retirement());
+        generated.extend(self.quiet_read_back(&broken));
+        generated.sort_by_key(|(at, _)| *at);
+        Timeline { faults: generated.into_iter().map(|(_, fault)| fault).collect(), replaced_disk }
     }
 
-    fn aimed_faults(&self, lost: &[String]) -> Vec<(Duration, DrawnFault)> {
-        let marks = aimed::marks(self.swarm, self.names, self.cluster.is_kraft());
+    fn aimed_faults(&self, lost: &[String]) -> Vec<(Duration, GeneratedFault)> {
+        let coverage_points =
+            aimed::coverage_points(self.swarm, self.names, self.cluster.is_kraft());
         let count = self.rng(0, "aimed-count").between(1, 4) as usize;
         let faults = (1..=count).filter_map(|number| {
             let rng = &mut self.rng(number, "aimed");
-            let marks = rng.choose(&marks)?;
+            let coverage_points = rng.choose(&coverage_points)?;
             let id = format!("aimed-{number}");
-            let (at, kind, step) = aimed::draw(&id, marks, self.swarm, lost, self.healed_at, rng)?;
-            Some((at, DrawnFault { kind: kind.keyword(), step }))
+            let (at, kind, step) =
+                aimed::generate(&id, coverage_points, self.swarm, lost, self.healed_at, rng)?;
+            Some((at, GeneratedFault { kind: kind.keyword(), step }))
         });
         faults.collect()
     }
 
-    /// Stops all members of a group for good, if the run is long enough for its offsets to expire.
-    fn retirement(&self) -> Option<(Duration, DrawnFault)> {
+    /// Permanently stops all members of a group, if the run is long enough for its offsets to
+    /// expire.
+    fn retirement(&self) -> Option<(Duration, GeneratedFault)> {
         let mut rng = self.rng(0, "retirement");
         let groups: Vec<_> = self.swarm.groups.values().collect();
         let step = stop(Selector::nodes(*rng.choose(&groups)?)).at(self.healed_at);
-        let is_drawn = self.swarm.goes_on && self.swarm.may_fail_clients && rng.random_ratio(1, 2);
-        is_drawn.then_some((self.healed_at, DrawnFault { kind: "client-failure", step }))
+        let is_generated =
+            self.swarm.is_long_run && self.swarm.may_fail_clients && rng.random_ratio(1, 2);
+        is_generated.then_some((self.healed_at, GeneratedFault { kind: "client-failure", step }))
     }
 
-    /// Reads everything back at the end of the longest time without a fault, if there is one.
-    fn quiet_read_back(&self, broken: &[BrokenNode]) -> Option<(Duration, DrawnFault)> {
+    /// Reads back all data at the end of the longest fault-free interval, if there is one.
+    fn quiet_read_back(&self, broken: &[BrokenNode]) -> Option<(Duration, GeneratedFault)> {
         let quiet_time = |at: Duration| {
-            let earlier = broken.iter().filter(|one| one.from < at).map(|one| one.to).max()?;
+            let earlier =
+                broken.iter().filter(|period| period.from < at).map(|period| period.to).max()?;
             (earlier < at).then(|| at.saturating_sub(earlier))
         };
-        let starts = broken.iter().map(|one| one.from).chain([self.healed_at]);
+        let starts = broken.iter().map(|period| period.from).chain([self.healed_at]);
         let (_, end) = starts.filter_map(|at| Some((quiet_time(at)?, at))).max()?;
         let at = end.saturating_sub(Duration::from_millis(50));
-        let fault = DrawnFault { kind: "read-back", step: read_back().at(at).general() };
+        let fault = GeneratedFault { kind: "read-back", step: read_back().at(at).general() };
         (!self.names.brokers.is_empty()).then_some((at, fault))
     }
 
-    /// Deletes a topic and creates it again, in half of the seeds while a broker is away. Its
-    /// clients are stopped meanwhile, or restarted in the end: they would go on with the epochs,
-    /// sequence numbers and positions of the old topic (KAFKA-12257).
+    /// Deletes and recreates a topic, in half of the seeds while a broker is down. The topic's
+    /// clients are either stopped during that time or restarted at the end. Otherwise they would
+    /// keep using the epochs, sequence numbers and positions of the old topic (KAFKA-12257).
     fn topic_deletion(
         &self,
         topic: &cluster::Topic,
         clients: &[String],
-    ) -> Vec<(Duration, DrawnFault)> {
+    ) -> Vec<(Duration, GeneratedFault)> {
         let mut rng = self.rng(0, "topic-deletion");
         let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
         let is_missed = rng.random_ratio(1, 2);
@@ -222,12 +235,12 @@ impl<'a> FaultGenerator<'a> {
             steps.push((self.healed_at.saturating_sub(Duration::from_millis(20)), restarted));
         }
         let fault = |(at, step): (Duration, Step)| {
-            (at, DrawnFault { kind: "delete-topic", step: step.at(at) })
+            (at, GeneratedFault { kind: "delete-topic", step: step.at(at) })
         };
         steps.into_iter().map(fault).collect()
     }
 
-    /// A member leaves its group and returns, another one joins, or the group is deleted.
+    /// A member leaves its group and rejoins, a new member joins, or the group is deleted.
     fn group_steps(
         &self,
         kind: ChaosFault,
@@ -241,7 +254,7 @@ impl<'a> FaultGenerator<'a> {
         if kind == ChaosFault::DeleteGroup {
             let deleted_at = at + Duration::from_millis(rng.between(0, lasts.as_millis() / 2));
             let delete = delete_group(group).at(deleted_at).general();
-            // With members, the deletion must be refused.
+            // Deleting a group that has members must be rejected.
             return if rng.random_ratio(1, 4) {
                 vec![delete]
             } else {
@@ -254,8 +267,9 @@ impl<'a> FaultGenerator<'a> {
         Vec::from_iter(rng.choose(members).map(|member| away(Selector::node(member))))
     }
 
-    /// TCP retransmits after 6.2, 12.6, 25.4 and 51 s. So what was sent into a cut arrives long
-    /// after its end, also if the process has closed the connection and is gone.
+    /// Delays requests with a one-way partition. TCP retransmits after 6.2, 12.6, 25.4 and 51 s, so
+    /// data sent during a partition arrives long after it heals, even if the sender has closed the
+    /// connection and exited.
     fn delay_steps(&self, rng: &mut Rng, node: &str, other: &str, at: Duration) -> Vec<Step> {
         let room = self.healed_at.saturating_sub(at);
         let lasts = [7, 13, 26].map(Duration::from_secs)[rng.below(3) as usize].min(room);
@@ -263,8 +277,9 @@ impl<'a> FaultGenerator<'a> {
             Some(client) if rng.random_ratio(1, 2) => (client.as_str(), node),
             _ => (node, other),
         };
-        let held_up =
-            cut_one_way(Selector::node(sender), Selector::node(receiver)).at(at).lasting(lasts);
+        let held_up = partition_one_way(Selector::node(sender), Selector::node(receiver))
+            .at(at)
+            .lasting(lasts);
         let third = lasts.divided_by(3);
         if rng.random_ratio(1, 2) || third < Duration::from_millis(1) {
             return vec![held_up];
@@ -272,20 +287,23 @@ impl<'a> FaultGenerator<'a> {
         vec![held_up, stop(Selector::node(sender)).at(at + third).lasting(third)]
     }
 
-    /// Makes a broker the leader of a follower that is registered, but cannot fetch from it.
-    fn successor_faults(&self) -> Vec<DrawnFault> {
+    /// Moves leadership to a broker that one of its followers cannot fetch from, although that
+    /// follower is registered.
+    fn successor_faults(&self) -> Vec<GeneratedFault> {
         let mut brokers = self.names.brokers.clone();
         self.rng(0, "successors").shuffle(&mut brokers);
-        let [stopped, one, other, ..] = &brokers[..] else { return Vec::new() };
+        let [stopped, first, second, ..] = &brokers[..] else { return Vec::new() };
         let lasts = self.healed_at.saturating_sub(FIRST_FAULT_AT);
-        let fault =
-            |kind, step: Step| DrawnFault { kind, step: step.at(FIRST_FAULT_AT).lasting(lasts) };
-        let [stopped, one, other] = [stopped, one, other].map(|name| Selector::node(name));
-        vec![fault("cut", cut(one, other)), fault("stop", stop(stopped))]
+        let fault = |kind, step: Step| GeneratedFault {
+            kind,
+            step: step.at(FIRST_FAULT_AT).lasting(lasts),
+        };
+        let [stopped, first, second] = [stopped, first, second].map(|name| Selector::node(name));
+        vec![fault("partition", partition(first, second)), fault("stop", stop(stopped))]
     }
 
-    /// Holds up a request of the controller to one broker, and may let another controller take over
-    /// before it arrives. Independent faults hardly ever meet like this.
+    /// Delays a controller request to one broker, and may let another controller take over before
+    /// the request arrives. Independent faults almost never coincide like this.
     fn controller_steps(&self) -> Vec<Step> {
         let mut rng = self.rng(0, "controller");
         let room = self.healed_at.saturating_sub(FIRST_FAULT_AT);
@@ -294,7 +312,7 @@ impl<'a> FaultGenerator<'a> {
         let lasts = Duration::from_millis(rng.between(1, room.as_millis().max(1)));
         let controller = Selector::role(Role::Controller);
         let other = Selector::Brokers.without(controller.clone()).any(1);
-        let held_up = cut(controller, other).id("held-up");
+        let held_up = partition(controller, other).id("held-up");
         let replicas = self.names.brokers.len().min(3) as i16;
         let mut steps = vec![
             held_up.at(at).lasting(lasts),
@@ -304,20 +322,20 @@ impl<'a> FaultGenerator<'a> {
             let rest = self.healed_at.saturating_sub(later);
             let quorum =
                 if self.cluster.is_kraft() { Selector::Controllers } else { Selector::Servers };
-            steps.push(cut(Selector::victims("held-up"), quorum).at(later).lasting(rest));
+            steps.push(partition(Selector::victims("held-up"), quorum).at(later).lasting(rest));
         }
         steps
     }
 
-    /// Deletes a topic, or moves and configures it, while one of its brokers is away. Otherwise
-    /// such operations are over before a cancellation or a failover can meet them.
+    /// Deletes a topic, or reassigns and reconfigures it, while one of its brokers is down.
+    /// Otherwise such operations finish before a cancellation or failover can interrupt them.
     fn maintenance_steps(&self, lost: &[String]) -> Vec<(Duration, &'static str, Step)> {
         const TOPIC: &str = "maintained";
         let mut rng = self.rng(0, "maintenance");
         let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
         let brokers = brokers.filter(|broker| broker.release.has_reassignment_api());
         let mut brokers: Vec<_> =
-            brokers.filter_map(|it| Some((it.name.as_str(), it.id()?))).collect();
+            brokers.filter_map(|broker| Some((broker.name.as_str(), broker.id()?))).collect();
         rng.shuffle(&mut brokers);
         let [(victim, away), (_, other), ..] = brokers[..] else { return Vec::new() };
         let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
@@ -334,9 +352,9 @@ impl<'a> FaultGenerator<'a> {
             (at(0), "create-topic", create_topic(topic).general()),
             (at(5), kind, outage.lasting(part(rng.between(20, 80)))),
         ];
-        let meanwhile = at(rng.between(10, 50));
+        let during_outage = at(rng.between(10, 50));
         if rng.random_ratio(1, 3) {
-            steps.push((meanwhile, "create-topic", delete_topic(TOPIC).general()));
+            steps.push((during_outage, "create-topic", delete_topic(TOPIC).general()));
             return steps;
         }
         let reassign = reassign_partitions(TOPIC, [[away]]).admin_client(true);
@@ -344,12 +362,12 @@ impl<'a> FaultGenerator<'a> {
         match rng.below(3) {
             0 => {
                 let cancel = cancel_reassignment(TOPIC).admin_client(true);
-                steps.push((meanwhile, "reassign-partitions", cancel.general()));
+                steps.push((during_outage, "reassign-partitions", cancel.general()));
             }
             // The restart must not bring back a node that is lost.
             1 if lost.is_empty() => {
                 let failover = stop(Selector::role(Role::Controller)).lasting(part(10));
-                steps.push((meanwhile, "stop", failover));
+                steps.push((during_outage, "stop", failover));
             }
             _ => {}
         }
@@ -358,19 +376,22 @@ impl<'a> FaultGenerator<'a> {
         steps
     }
 
-    /// Interrupts a client, and moves its coordinator away and back in the middle of the rebalance
-    /// or the transaction. A cut from other brokers keeps the coordinator's writes unfinished.
+    /// Disrupts a client, and moves its coordinator away and back in the middle of the rebalance or
+    /// transaction. A network partition from other brokers keeps the coordinator's writes
+    /// uncommitted.
     fn coordinator_faults(
         &self,
         client: &str,
         coordinator: &Selector,
-    ) -> Vec<(Duration, DrawnFault)> {
+    ) -> Vec<(Duration, GeneratedFault)> {
         let mut rng = self.rng(0, "coordinator");
         let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
-        let [is_cut, is_stopped, is_killed] = [4, 6, 5].map(|it| rng.random_ratio(it, 8));
+        let [is_partitioned, is_stopped, is_killed] =
+            [4, 6, 5].map(|eighths| rng.random_ratio(eighths, 8));
         let others = Selector::Brokers.without(coordinator.clone());
         let peers = if rng.random_ratio(1, 2) { others.clone().any(1) } else { others.clone() };
-        // A whole group expires, or a batch arrives after its transaction has timed out.
+        // Either the sessions of all group members expire, or a batch arrives after its transaction
+        // has timed out.
         let unreachable = if rng.random_ratio(1, 2) { Selector::Brokers } else { others };
         let clients = Selector::nodes(&self.swarm.coordinated_clients);
         let mut percent = |min: u64, max: u64| {
@@ -379,11 +400,11 @@ impl<'a> FaultGenerator<'a> {
         let mut faults = Vec::new();
         let mut add = |kind, step: Step, after: Duration| {
             let at = FIRST_FAULT_AT + after;
-            faults.push((at, DrawnFault { kind, step: step.at(at) }));
+            faults.push((at, GeneratedFault { kind, step: step.at(at) }));
         };
-        if is_cut {
-            let step = cut(coordinator.clone(), peers);
-            add("cut", step.lasting(percent(30, 80)), percent(0, 15));
+        if is_partitioned {
+            let step = partition(coordinator.clone(), peers);
+            add("partition", step.lasting(percent(30, 80)), percent(0, 15));
         }
         if is_stopped {
             add("stop", stop(coordinator.clone()).lasting(percent(3, 15)), percent(15, 40));
@@ -392,14 +413,14 @@ impl<'a> FaultGenerator<'a> {
         let (step, after, lasts) = if is_killed {
             (kill(Selector::node(client)), percent(30, 55), percent(1, 20))
         } else {
-            (cut(clients, unreachable), percent(0, 20), percent(30, 80))
+            (partition(clients, unreachable), percent(0, 20), percent(30, 80))
         };
         add("client-failure", step.lasting(lasts), after);
         faults
     }
 
-    /// Now and then, the active controller of KRaft loses its quorum just before an operation. It
-    /// writes the records, and has to take them back.
+    /// Sometimes partitions the active KRaft controller from its quorum just before an operation.
+    /// The controller appends the records and later has to discard them.
     fn uncommitted_operation(
         &self,
         number: usize,
@@ -409,23 +430,23 @@ impl<'a> FaultGenerator<'a> {
     ) -> Option<Step> {
         use ChaosFault::*;
         let mut rng = self.rng(number, "uncommitted");
-        let is_drawn = matches!(
+        let is_generated = matches!(
             kind,
             ChangeVoters | CreateTopic | AddPartitions | AlterConfig | ReassignPartitions
         ) && self.cluster.is_kraft()
-            && self.swarm.faults.contains(&Cut)
+            && self.swarm.faults.contains(&Partition)
             && self.swarm.is_aimed
             && lost.is_empty()
             && rng.random_ratio(1, 2);
         let lasts =
             Duration::from_millis(rng.between(3_000, 8_000)).min(self.healed_at.saturating_sub(at));
         let followers = Selector::InState(NodeState::Following, QuorumName::Controller);
-        let step = cut(Selector::role(Role::KRaftLeader), followers);
-        is_drawn.then(|| step.at(at).lasting(lasts))
+        let step = partition(Selector::role(Role::KRaftLeader), followers);
+        is_generated.then(|| step.at(at).lasting(lasts))
     }
 
-    /// The other nodes of the same sort that a correlated fault hits.
-    fn draw_peers(
+    /// The other nodes of the same type that a correlated fault affects.
+    fn choose_peers(
         &self,
         number: usize,
         kind: ChaosFault,
@@ -440,8 +461,11 @@ impl<'a> FaultGenerator<'a> {
         }
         let is_broker = |name| self.names.brokers.contains(name);
         let mut rng = self.rng(number, "peers");
-        let others = self.swarm.nodes.iter().filter(|one| *one != node && !lost.contains(one));
-        others.filter(|one| is_broker(*one) == is_broker(node) && rng.random_ratio(1, 2)).collect()
+        let others =
+            self.swarm.nodes.iter().filter(|other| *other != node && !lost.contains(other));
+        others
+            .filter(|other| is_broker(*other) == is_broker(node) && rng.random_ratio(1, 2))
+            .collect()
     }
 
     fn rng(&self, number: usize, purpose: &'static str) -> Rng {
@@ -449,8 +473,8 @@ impl<'a> FaultGenerator<'a> {
         Rng::for_key(self.swarm.seed, "chaos", 0, key)
     }
 
-    /// The times of the faults, at least as many as there are lost nodes.
-    fn draw_times(&self, lost: usize) -> Vec<Duration> {
+    /// Generates the fault times, with at least one per lost node.
+    fn generate_times(&self, lost: usize) -> Vec<Duration> {
         let room = self.healed_at.saturating_sub(FIRST_FAULT_AT).as_millis();
         let count = (self.swarm.count as usize).max(lost);
         let mut times: Vec<Duration> = Vec::new();
@@ -468,8 +492,8 @@ impl<'a> FaultGenerator<'a> {
         times
     }
 
-    /// How long a fault lasts: until the cluster is healed at most.
-    fn draw_length(&self, number: usize, at: Duration) -> Duration {
+    /// Generates the duration of a fault, which ends no later than `healed_at`.
+    fn generate_duration(&self, number: usize, at: Duration) -> Duration {
         let (min, max) = self.swarm.lasts;
         let room = self.healed_at.saturating_sub(at).as_millis().max(1);
         let min = min.as_millis().min(room);
@@ -497,16 +521,17 @@ impl<'a> FaultGenerator<'a> {
         let timed = |step: Step| step.at(at);
         let tool = |step: Step<Admin>| step.at(at).general();
         let lasting = |step: Step| step.at(at).lasting(lasts);
-        // When a fault of a connection ends, the connection works again: one to a lost node would
-        // bring that node back.
-        let remaining = |nodes: &'a [String]| nodes.iter().filter(|one| !lost.contains(one));
+        // Healing a link fault restores the link. For a link to a lost node, that would bring the
+        // node back.
+        let remaining = |nodes: &'a [String]| nodes.iter().filter(|name| !lost.contains(name));
         let servers = &self.names.servers;
         let brokers = &self.names.brokers;
         let others: Vec<&String> =
-            remaining(servers).chain(remaining(brokers)).filter(|one| *one != node).collect();
+            remaining(servers).chain(remaining(brokers)).filter(|name| *name != node).collect();
         let other = rng.choose(&others).map_or(node, |other| other.as_str());
-        // With more partitions, an internal topic would lose track of what it stores.
-        let topics = self.names.topics.keys().filter(|it| !broker::topic_names::is_internal(it));
+        // Adding partitions to an internal topic would break its mapping of keys to partitions.
+        let topics =
+            self.names.topics.keys().filter(|name| !broker::topic_names::is_internal(name));
         let deleted = self.swarm.deleted_topic.as_ref().map(|(topic, _)| &topic.name);
         let topics: Vec<&String> = topics.filter(|topic| Some(*topic) != deleted).collect();
         let topic = rng.choose(&topics).map(|topic| topic.as_str());
@@ -522,9 +547,11 @@ impl<'a> FaultGenerator<'a> {
             ChaosFault::PowerLoss => lasting(power_loss(target())),
             ChaosFault::Pause => lasting(pause(target())),
             ChaosFault::Isolate => lasting(isolate(target())),
-            ChaosFault::Cut => lasting(cut(target(), peer)),
-            ChaosFault::OneWayCut => lasting(cut_one_way(target(), peer)),
-            ChaosFault::Loss => lasting(loss(target(), peer, rng.between(1, 40) as u32 * 10_000)),
+            ChaosFault::Partition => lasting(partition(target(), peer)),
+            ChaosFault::OneWayPartition => lasting(partition_one_way(target(), peer)),
+            ChaosFault::PacketLoss => {
+                lasting(packet_loss(target(), peer, rng.between(1, 40) as u32 * 10_000))
+            }
             ChaosFault::Latency => {
                 let max = rng.between(5, 3_000);
                 lasting(latency(target(), peer, millis(max / 4)..=millis(max)))
@@ -548,15 +575,16 @@ impl<'a> FaultGenerator<'a> {
             }
             ChaosFault::ChangeVoters => {
                 let controllers = remaining(servers).map(String::as_str).collect::<Vec<_>>();
-                let one = Selector::node(rng.choose(&controllers).copied().unwrap_or(node));
+                let voter = Selector::node(rng.choose(&controllers).copied().unwrap_or(node));
                 let add = || add_voter(Selector::observers().any(1));
-                // After a removal, the voters that are lost could be half of the quorum.
+                // If a voter were removed, the permanently lost voters could make up half of the
+                // quorum.
                 let may_remove = controllers.len() == servers.len();
                 let (first, second) = match rng.below(if may_remove { 4 } else { 1 }) {
                     0 => (add(), add()),
-                    1 => (add(), remove_voter(one)),
+                    1 => (add(), remove_voter(voter)),
                     2 => (remove_voter(Selector::role(Role::KRaftLeader)), add()),
-                    _ => (remove_voter(one.clone()), add_voter(one)),
+                    _ => (remove_voter(voter.clone()), add_voter(voter)),
                 };
                 return vec![tool(first), second.at(at + lasts).general()];
             }
@@ -565,7 +593,7 @@ impl<'a> FaultGenerator<'a> {
             }
             ChaosFault::ExpireSession => {
                 let others = remaining(if is_broker { servers } else { brokers });
-                lasting(cut(target(), Selector::nodes(others)))
+                lasting(partition(target(), Selector::nodes(others)))
             }
             ChaosFault::ElectLeaders => tool(match (topic, rng.below(4)) {
                 (Some(topic), 0) => elect_topic_leaders(Election::Preferred, topic),
@@ -656,7 +684,7 @@ impl<'a> FaultGenerator<'a> {
             ChaosFault::ReplaceDisk
                 if is_broker && !servers.iter().any(|server| server == node) =>
             {
-                return vec![timed(wipe(target())), restart(target()).at(at + lasts).general()];
+                return vec![timed(wipe(target())), start(target()).at(at + lasts).general()];
             }
             ChaosFault::ForceStandalone if self.cluster.is_kraft() && !is_broker => {
                 timed(force_standalone(target()))
@@ -670,23 +698,24 @@ impl<'a> FaultGenerator<'a> {
             ChaosFault::FailRequests => {
                 let client = rng.choose(self.clients).filter(|_| self.swarm.may_hit_clients);
                 return Vec::from_iter(
-                    client.and_then(|it| requests::step(it, at, lasts, &mut rng)),
+                    client.and_then(|client| requests::step(client, at, lasts, &mut rng)),
                 );
             }
             ChaosFault::UnregisterBroker => {
                 let broker = lost.iter().find(|node| brokers.contains(node));
                 let broker = broker.filter(|_| self.cluster.is_kraft());
                 let step = broker.map(|broker| unregister_broker(Selector::node(broker)));
-                // A broker that runs would stay unregistered, so this comes after its loss.
+                // A running broker would stay unregistered, so do this only after the broker is
+                // lost.
                 return Vec::from_iter(step.map(|step| step.at(self.healed_at).general()));
             }
             ChaosFault::DeleteTopic | ChaosFault::Roll => {
-                unreachable!("it is drawn once for a run")
+                unreachable!("these faults are generated once per run")
             }
         }]
     }
 
-    /// Gives a partition other replicas, at least as many as it has.
+    /// Reassigns a partition to random replicas, without reducing the replication factor.
     fn reassignment_steps(
         &self,
         rng: &mut Rng,
@@ -694,13 +723,14 @@ impl<'a> FaultGenerator<'a> {
         at: Duration,
         lasts: Duration,
     ) -> Vec<Step> {
-        // With ZooKeeper, a broker that misses its removal keeps the log, and takes that for one
-        // of the next topic with this name (KIP-550).
+        // In ZooKeeper mode, a broker that misses its removal keeps the log, and mistakes it for a
+        // log of the next topic with the same name (KIP-550).
         let deleted =
             if self.cluster.is_kraft() { None } else { self.swarm.deleted_topic.as_ref() };
         let topics = self.cluster.user_topics();
-        let topics: Vec<_> =
-            topics.filter(|topic| deleted.is_none_or(|(it, _)| it.name != topic.name)).collect();
+        let topics: Vec<_> = topics
+            .filter(|topic| deleted.is_none_or(|(deleted, _)| deleted.name != topic.name))
+            .collect();
         let Some(topic) = rng.choose(&topics) else { return Vec::new() };
         let brokers = self.cluster.brokers.iter().filter(|broker| !lost.contains(&broker.name));
         let brokers = brokers.filter(|broker| broker.release.has_reassignment_api());
@@ -714,15 +744,17 @@ impl<'a> FaultGenerator<'a> {
         let partition = rng.below(topic.partitions.unsigned_abs().into()) as i32;
         let followers = (fewest + ids.len() - 1) as u64;
         let start = reassign_partitions(&topic.name, [ids]).partition(partition);
-        if rng.random_ratio(1, 3) && self.cluster.topics.iter().all(|it| it.sizes.is_empty()) {
-            // Below what the leader sends to all its old and new followers, it would never end.
+        if rng.random_ratio(1, 3) && self.cluster.topics.iter().all(|topic| topic.sizes.is_empty())
+        {
+            // With a throttle below the leader's traffic to all old and new followers, the
+            // reassignment would never finish.
             let throttle = self.bytes_per_second() * followers * rng.between(2, 6);
             let verify = verify_reassignment(&topic.name).at(at + lasts).general();
             if !lost.is_empty() || rng.random_ratio(1, 2) {
                 return vec![start.throttle(throttle).at(at).general(), verify];
             }
-            // A throttle that holds replicas back is raised in the quiet phase. The tool may fail
-            // while a broker is still starting.
+            // A throttle that keeps replicas from catching up is raised in the recovery phase. Try
+            // several times, because the tool may fail while a broker is still starting.
             let low = (self.bytes_per_second() / rng.between(1, 8)).max(1);
             let raises = [5, 15, 25].map(|seconds| {
                 let at = self.healed_at + Duration::from_secs(seconds);
@@ -731,29 +763,31 @@ impl<'a> FaultGenerator<'a> {
             let first = [start.throttle(low).at(at).general(), verify];
             return first.into_iter().chain(raises).collect();
         }
-        // The tool would refuse a broker that is down.
+        // The command-line tool would reject a broker that is down.
         let start = start.admin_client(true).at(at).general();
         let cancel = cancel_reassignment(&topic.name).admin_client(true).at(at + lasts).general();
         if rng.random_ratio(1, 4) { vec![start, cancel] } else { vec![start] }
     }
 
-    /// An upper bound of what all clients write, with the headers of their batches.
+    /// An upper bound on the write throughput of all clients, including batch headers.
     fn bytes_per_second(&self) -> u64 {
         const OVERHEAD: u64 = 100;
         let rate = |client: &ClientEntry| match &client.work {
-            ClientWorkload::Produce(it) => {
-                let batch = u64::from(it.records) * (u64::from(it.bytes) + OVERHEAD);
-                batch * 1_000_000 / it.every.as_micros().max(1)
+            ClientWorkload::Produce(work) => {
+                let batch = u64::from(work.records) * (u64::from(work.bytes) + OVERHEAD);
+                batch * 1_000_000 / work.every.as_micros().max(1)
             }
             _ => 0,
         };
-        let pipelines =
-            self.clients.iter().any(|it| it.work.group().and(it.work.producer()).is_some());
+        let pipelines = self
+            .clients
+            .iter()
+            .any(|client| client.work.group().and(client.work.producer()).is_some());
         (self.clients.iter().map(rate).sum::<u64>() * (1 + u64::from(pipelines))).max(500)
     }
 
     fn replication_factor(&self, topic: &str) -> u64 {
-        let topic = self.cluster.topics.iter().find(|one| one.name == topic);
+        let topic = self.cluster.topics.iter().find(|declared| declared.name == topic);
         topic.map_or(1, |topic| u64::try_from(topic.replication_factor).unwrap_or(1))
     }
 }

@@ -1,27 +1,28 @@
-//! How often the known issues occur in sweeps of generated clusters. A bug that looks like one of
-//! them shows as a rate far above the recorded one.
+//! The rates at which known issues occur in sweeps of generated clusters. A new bug with the same
+//! symptom as a known issue shows up as a rate far above the recorded one.
 
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 
-/// Runs in 10,000, on the platform with the most: measured with 2,500 seeds each on 2.5 and 3.9
-/// with ZooKeeper, and 3.9 and 4.4 with KRaft. Measure them again when the generator changes.
-const RATES: &[(KnownBehaviour, u64)] = &[
-    (KnownBehaviour::NoConnectionTimeout, 412),
-    (KnownBehaviour::AcksZeroMissesNewLeader, 80),
-    (KnownBehaviour::EpochEnteredBeforeHistory, 24),
-    (KnownBehaviour::JoinWaitsForDeadCoordinator, 24),
-    (KnownBehaviour::RepeatedIsrWrite, 16),
-    (KnownBehaviour::FollowerMissesTombstone, 12),
-    (KnownBehaviour::HangingTransaction, 12),
-    (KnownBehaviour::MinIsrChangeErasesElr, 12),
+/// Occurrences per 10,000 runs, for the Kafka variant with the highest rate. Measured with 2,500
+/// seeds each on 2.5 and 3.9 in ZooKeeper mode, and on 3.9 and 4.4 in KRaft mode. Measure them
+/// again when the generator changes.
+const RATES: &[(KnownIssue, u64)] = &[
+    (KnownIssue::NoConnectionTimeout, 412),
+    (KnownIssue::AcksZeroMissesNewLeader, 80),
+    (KnownIssue::EpochEnteredBeforeHistory, 24),
+    (KnownIssue::JoinWaitsForDeadCoordinator, 24),
+    (KnownIssue::RepeatedIsrWrite, 16),
+    (KnownIssue::FollowerMissesTombstone, 12),
+    (KnownIssue::HangingTransaction, 12),
+    (KnownIssue::MinIsrChangeErasesElr, 12),
 ];
 
-/// The rate of all other issues.
+/// The rate of each issue that is not in [`RATES`].
 const RATE_OF_OTHERS: u64 = 10;
 
-/// In how many of `runs` a known issue may occur: four times its recorded rate, and enough more
-/// that a short sweep does not exceed it by chance.
-pub fn runs_max(issue: KnownBehaviour, runs: u64) -> u64 {
+/// Out of `runs` runs, the maximum number in which a known issue may occur: four times its recorded
+/// rate, plus a margin so that a short sweep does not exceed the limit by chance.
+pub fn runs_max(issue: KnownIssue, runs: u64) -> u64 {
     let recorded = RATES.iter().find(|(known, _)| *known == issue);
     let rate = recorded.map_or(RATE_OF_OTHERS, |(_, rate)| *rate);
     4 * rate * runs / 10_000 + 4

@@ -1,14 +1,15 @@
-//! Random faults: replaces the timeline of a scenario by one that a seed draws.
+//! Random fault injection: replaces the timeline of a scenario with one that is generated from a
+//! seed.
 //!
 //! ```text
 //! 0s      10s                              40s            90s later, or the longest timeout
-//! |-start-|-faults, one after another------|-healed: everything that is not lost for good
-//!                                            must work again, then the run ends
+//! |-start-|-faults, one after another------|-healed: everything not lost permanently
+//!                                            must recover, then the run ends
 //! ```
 //!
-//! Seeds differ in more than the order of faults ("swarm testing", Groce et al., ISSTA 2012): the
-//! seed first decides which kinds of faults exist at all, how many nodes they hit, and how long
-//! they last. A run with nothing but short pauses finds what a mixture of everything hides.
+//! Seeds vary more than the order of faults ("swarm testing", Groce et al., ISSTA 2012). Each seed
+//! first selects which fault types are enabled, how many nodes they affect, and how long they last.
+//! For example, a run with only short pauses finds bugs that a mix of all fault types would mask.
 //!
 //! The result is an ordinary scenario, which can be run, saved and shrunk like any other.
 
@@ -25,13 +26,13 @@ use std::borrow::Cow;
 
 use cluster::Cluster;
 use machine::{Duration, Rng, RngKey, SortedMap, SortedSet};
-use scenario::build::{self, Builder, ClientOperation, END, START, kill, restart, time_of};
+use scenario::build::{self, Builder, ClientOperation, END, START, kill, start, time_of};
 use scenario::chaos::{ChaosFault, ChaosSection};
 use scenario::client::{Acks, ClientEntry};
 use scenario::cluster_section::ServerSource;
 use scenario::condition::Condition;
 use scenario::expect::{ALL_KNOWN, LossCause};
-use scenario::platform::Platform;
+use scenario::kafka_variant::KafkaVariant;
 use scenario::selector::{Role, Selector};
 use scenario::{Scenario, ScenarioError, ScenarioNames};
 
@@ -40,70 +41,80 @@ use faults::{COORDINATOR_FAULTS, FaultGenerator, MAINTENANCE_FAULTS, Timeline};
 pub use known_rates::runs_max;
 use workload::default_scenario;
 
-/// When the first fault may happen: clients have started by then.
+/// The earliest time of a fault. Clients have started by then.
 const FIRST_FAULT_AT: Duration = Duration::from_secs(10);
-/// How often dead processes are restarted after the faults, as a service manager does.
+/// The interval at which dead processes are restarted after the faults, as a service manager would
+/// do.
 const RESTART_INTERVAL: Duration = Duration::from_secs(5);
-/// How often that is tried in a migration, whose rollback stops the controllers.
+/// The number of restart attempts during a migration. It is limited because a rollback stops the
+/// controllers, which must then stay down.
 const RESTARTS_BEFORE_ROLLBACK: u64 = 5;
-/// The end of the recovery window in which no server is restarted, so that a crash loop shows.
+/// The final part of the recovery window, in which servers are not restarted so that a crash loop
+/// is detected.
 const UNSUPERVISED_TIME: Duration = Duration::from_secs(20);
 /// The step after which no more faults are injected.
 const HEALED: &str = "healed";
-/// The steps that restart dead servers and clients from then on.
+/// The steps that restart dead servers and clients after [`HEALED`].
 pub(crate) const RESTARTED: [&str; 2] = ["restarted", "clients-restarted"];
-/// How the names of the steps begin that take a node away for good.
+/// The id prefix of steps that permanently remove a node.
 pub(crate) const LOST: &str = "lost-";
 
-/// What random scenarios are drawn for.
+/// The cluster and workload for which random scenarios are generated.
 #[derive(Clone, Debug)]
 pub enum ChaosSource {
     /// The cluster and the clients of a scenario.
     Scenario(Box<Scenario>, Box<Cluster>),
-    /// The cluster that these files describe, with clients that the seed draws.
-    Files(Vec<String>, Box<Cluster>, Option<Platform>),
-    /// Three ZooKeeper servers and three brokers, with clients that the seed draws.
+    /// The cluster that these files describe, with generated clients.
+    Files(Vec<String>, Box<Cluster>, Option<KafkaVariant>),
+    /// Three ZooKeeper servers and three brokers, with generated clients.
     Default,
-    /// The same on this platform. On KRaft the seed also draws the kind and size of the quorum.
-    Platform(Platform),
+    /// Like `Default`, but for this Kafka version and mode. In KRaft mode, the seed also determines
+    /// the quorum's type and size.
+    KafkaVariant(KafkaVariant),
 }
 
 impl ChaosSource {
-    /// The random scenario that `seed` draws, and its cluster.
+    /// Generates the random scenario for `seed`, and its cluster.
     ///
     /// # Errors
-    /// The `[chaos]` table does not fit the cluster, or a topic of the files does not.
-    pub fn draw(&self, seed: u64) -> Result<(Scenario, Cluster), ScenarioError> {
+    /// Returns an error if the `[chaos]` table or an imported topic does not fit the cluster.
+    pub fn generate(&self, seed: u64) -> Result<(Scenario, Cluster), ScenarioError> {
         let upgrade = match self {
-            Self::Platform(platform) => operations::of_own_cluster(*platform, seed),
+            Self::KafkaVariant(kafka_variant) => {
+                operations::for_generated_cluster(*kafka_variant, seed)
+            }
             _ => None,
         };
-        let (operation, platform_before) = upgrade.unzip();
-        let generated = |files, imported: Option<&Cluster>, platform| {
+        let (operation, variant_before) = upgrade.unzip();
+        let generated = |files, imported: Option<&Cluster>, kafka_variant| {
             let migrates = operation == Some(Operation::Migrate);
-            let mut base = default_scenario(files, imported, platform, migrates, seed)?;
+            let mut base = default_scenario(files, imported, kafka_variant, migrates, seed)?;
             let cluster = base.build_cluster(imported.cloned());
-            let cluster = cluster.expect("it has imported or generated nodes");
+            let cluster = cluster.expect("the scenario has imported or generated nodes");
             client_options::vary(&mut base.clients, &cluster, imported.is_none(), seed);
             Ok::<_, ScenarioError>((Cow::Owned(base), cluster))
         };
         let (base, cluster) = match self {
             Self::Scenario(base, cluster) => (Cow::Borrowed(&**base), (**cluster).clone()),
-            Self::Files(files, imported, platform) => generated(files, Some(imported), *platform)?,
+            Self::Files(files, imported, kafka_variant) => {
+                generated(files, Some(imported), *kafka_variant)?
+            }
             Self::Default => generated(&[], None, None)?,
-            Self::Platform(platform) => generated(&[], None, platform_before.or(Some(*platform)))?,
+            Self::KafkaVariant(kafka_variant) => {
+                generated(&[], None, variant_before.or(Some(*kafka_variant)))?
+            }
         };
         let mut section = base.chaos.clone().unwrap_or_default();
-        if matches!(self, Self::Default | Self::Platform(_)) {
+        if matches!(self, Self::Default | Self::KafkaVariant(_)) {
             section.faults.extend(workload::destructive_operations(seed));
         }
         if operation == Some(Operation::Migrate) {
             section.lasts = Duration::from_secs(60);
         }
         let operation = operation.or(cluster.is_migrating().then_some(Operation::Migrate));
-        let script = Scenario::try_from(generate(&base, section, &cluster, operation, seed)?)?;
-        let problems = script.check(&cluster);
-        if problems.is_empty() { Ok((script, cluster)) } else { Err(problems.into()) }
+        let scenario = Scenario::try_from(generate(&base, section, &cluster, operation, seed)?)?;
+        let problems = scenario.check(&cluster);
+        if problems.is_empty() { Ok((scenario, cluster)) } else { Err(problems.into()) }
     }
 }
 
@@ -114,23 +125,29 @@ fn generate(
     operation: Option<Operation>,
     seed: u64,
 ) -> Result<Builder, ScenarioError> {
-    if missing_premise(ChaosFault::ChangeVoters, base, cluster).is_some()
+    if missing_precondition(ChaosFault::ChangeVoters, base, cluster).is_some()
         && section.faults.len() > 1
     {
         section.faults.retain(|fault| *fault != ChaosFault::ChangeVoters);
     }
     let missing = section.faults.iter().map(|fault| {
-        Some(format!("`{}` needs {}", fault.keyword(), missing_premise(*fault, base, cluster)?))
+        Some(format!(
+            "`{}` needs {}",
+            fault.keyword(),
+            missing_precondition(*fault, base, cluster)?
+        ))
     });
     if let Some(missing) = missing.collect::<Option<Vec<_>>>() {
         let message = format!("none of the faults applies to this cluster: {}", missing.join("; "));
-        return Err(ScenarioError::new("[chaos]", message, "add other kinds to `faults`"));
+        return Err(ScenarioError::new("[chaos]", message, "add other fault types to `faults`"));
     }
     if base.application.is_some() && base.chaos.is_none() {
-        // These let Kafka lose acknowledged records, whatever the program does.
-        section.faults.retain(|it| ![ChaosFault::PowerLoss, ChaosFault::ReplaceDisk].contains(it));
+        // These faults can make Kafka lose acknowledged records, whatever the application does.
+        section
+            .faults
+            .retain(|fault| ![ChaosFault::PowerLoss, ChaosFault::ReplaceDisk].contains(fault));
     }
-    // The topics and the members that steps create are gone with the timeline.
+    // Removing the timeline also removes the topics and group members that its steps create.
     let declared = Scenario { seed: Some(seed), fingerprint: None, ..base.without_timeline() };
     let base = &*declared.with_members();
     let names = ScenarioNames::new(base, cluster);
@@ -141,18 +158,18 @@ fn generate(
         _ => names.servers.len(),
     };
     let operation = operation.or(swarm.has_roll.then_some(Operation::Restart));
-    // An application and an operation need a cluster that comes back.
+    // Applications and operations need every node to come back.
     let lost = if base.application.is_some() || operation.is_some() {
         Vec::new()
     } else {
-        swarm.draw_lost_nodes(&names, voters)
+        swarm.choose_lost_nodes(&names, voters)
     };
     let generator = FaultGenerator::new(&swarm, &names, cluster, &base.clients, healed_at);
-    let Timeline { faults, replaced_disk } = generator.draw(&lost);
+    let Timeline { faults, replaced_disk } = generator.generate(&lost);
     let kinds: SortedSet<&str> = faults.iter().map(|fault| fault.kind).collect();
     let kinds = kinds.into_iter().collect::<Vec<_>>().join(", ");
     let nodes = Selector::nodes(names.cluster_nodes().filter(|node| !lost.contains(node)));
-    let restart_dead = restart(nodes.clone()).best_effort(true);
+    let restart_dead = start(nodes.clone()).best_effort(true);
     let recovery_time = quiet_phase::recovery_time(&base.clients, cluster);
     let restarts_in = |time: Duration| time.as_millis() / RESTART_INTERVAL.as_millis();
     let restarts = if cluster.is_migrating() {
@@ -168,9 +185,9 @@ fn generate(
         quiet_time = quiet_time + operations::time_limit(cluster);
     }
     let mut scenario = Builder::from(declared.clone())
-        .about(&format!("Random faults, drawn by seed {seed}: {kinds}."))
+        .description(&format!("Random faults generated from seed {seed}: {kinds}."))
         .duration(healed_at + quiet_time)
-        // Faults are drawn without knowing the state that they will meet.
+        // Faults are generated without knowing the cluster state at injection time.
         .steps(faults.into_iter().map(|fault| fault.step.best_effort(true)))
         .step(restart_dead.clone().id(HEALED).at(healed_at))
         .step(repeated(restart_dead.id(RESTARTED[0]), restarts));
@@ -191,7 +208,7 @@ fn generate(
     let supervised =
         quiet_phase::supervised_clients(&so_far, cluster, healed_at + RESTART_INTERVAL);
     if !supervised.is_empty() {
-        let restart = restart(Selector::nodes(&supervised)).best_effort(true);
+        let restart = start(Selector::nodes(&supervised)).best_effort(true);
         scenario = scenario.step(repeated(restart.id(RESTARTED[1]), restarts_in(quiet_time)));
     }
 
@@ -211,18 +228,24 @@ fn generate(
     Ok(add_expectations(scenario, base, &swarm, recovery))
 }
 
-/// What a scenario lacks for a kind of fault to have any effect.
-fn missing_premise(fault: ChaosFault, base: &Scenario, cluster: &Cluster) -> Option<&'static str> {
+/// Returns what the scenario lacks for a fault type to have any effect.
+fn missing_precondition(
+    fault: ChaosFault,
+    base: &Scenario,
+    cluster: &Cluster,
+) -> Option<&'static str> {
     use ChaosFault::*;
     let is_dynamic =
         |node: &cluster::Broker| node.list("controller.quorum.voters").next().is_none();
     let works = || base.clients.iter().map(|client| &client.work);
     let has_group = works().any(|work| work.group().is_some());
-    let (is_met, premise) = match fault {
+    let (is_met, precondition) = match fault {
         ChangeVoters => (cluster.all_controllers().any(is_dynamic), "a dynamic KRaft quorum"),
         ForceStandalone => (!cluster.controllers.is_empty(), "a dedicated controller"),
         UnregisterBroker => (cluster.is_kraft() && cluster.brokers.len() > 1, "two KRaft brokers"),
-        ReplaceDisk => (cluster.brokers.iter().any(|it| !it.is_controller()), "a dedicated broker"),
+        ReplaceDisk => {
+            (cluster.brokers.iter().any(|node| !node.is_controller()), "a dedicated broker")
+        }
         ExpireSession | ElectLeaders | CreateTopic | Describe | UncleanElection | Roll => {
             (!cluster.brokers.is_empty(), "a broker")
         }
@@ -238,11 +261,12 @@ fn missing_premise(fault: ChaosFault, base: &Scenario, cluster: &Cluster) -> Opt
         FailRequests => (works().any(|work| work.topic().is_some()), "a Kafka client"),
         _ => return None,
     };
-    (!is_met).then_some(premise)
+    (!is_met).then_some(precondition)
 }
 
-/// Clients may be interrupted at any time, and may lose what Kafka's rules allow after these
-/// faults. In the end everything works again. Known behaviours are reported, and fail nothing.
+/// Adds the expectations of a random run. Outages are allowed at any time, as are the losses that
+/// Kafka's design permits for these faults. The cluster must recover in the end. Known issues are
+/// reported but do not fail the run.
 fn add_expectations(
     mut scenario: Builder,
     base: &Scenario,
@@ -257,7 +281,7 @@ fn add_expectations(
             operations.insert("session");
             continue;
         };
-        let is_loose = client.work.producer().is_some_and(|it| it.acks != Acks::All);
+        let is_loose = client.work.producer().is_some_and(|producer| producer.acks != Acks::All);
         let acks_one = is_loose.then_some(LossCause::AcksOne);
         for cause in swarm.allowed_losses().into_iter().chain(acks_one) {
             let offsets = client.work.group().map(|_| broker::topic_names::CONSUMER_OFFSETS);
@@ -276,49 +300,50 @@ fn add_expectations(
     if destroys_metadata.iter().any(|fault| swarm.faults.contains(fault)) {
         scenario = scenario.expect(build::allowed_metadata_loss());
     }
-    scenario.expect(recovery.ends_run(!swarm.goes_on)).expect(build::known(ALL_KNOWN))
+    scenario.expect(recovery.ends_run(!swarm.is_long_run)).expect(build::known_issue(ALL_KNOWN))
 }
 
-/// What a seed has decided about all of its faults.
+/// The swarm configuration: the per-seed choices that apply to all faults.
 struct Swarm {
     seed: u64,
-    /// The kinds of faults that this seed uses.
+    /// The fault types enabled for this seed.
     faults: Vec<ChaosFault>,
-    /// The nodes that can be hit.
+    /// The nodes that faults can target.
     nodes: Vec<String>,
     /// The clients whose failure a coordinator has to handle.
     coordinated_clients: Vec<String>,
-    /// One of them that fails at about the same time as its coordinator, and a selector for that.
+    /// A client that fails at about the same time as its coordinator, and a selector for that
+    /// coordinator.
     client_and_coordinator: Option<(String, Selector)>,
     /// The consumer groups, each with the members that run from the start.
     groups: SortedMap<String, Vec<String>>,
     has_transactions: bool,
     may_fail_clients: bool,
-    /// The topic that is deleted, if one is, and the clients that use it.
+    /// The topic to delete, if any, and the clients that use it.
     deleted_topic: Option<(cluster::Topic, Vec<String>)>,
-    /// Whether faults are also aimed at moments that matter.
+    /// Whether faults are also injected at coverage points.
     is_aimed: bool,
-    /// The maximum number of broken nodes.
+    /// The maximum number of nodes that are faulty at the same time.
     at_once: u64,
     /// The number of faults.
     count: u64,
     /// The minimum and maximum duration of a fault.
     lasts: (Duration, Duration),
-    /// Whether a broker also stops while two others do not reach each other.
+    /// Whether a broker is also stopped while two others are partitioned from each other.
     splits_successors: bool,
-    /// Whether faults come in quick succession, so that they hit unfinished transitions.
+    /// Whether faults come in bursts, so that they interrupt transitions in progress.
     is_burst: bool,
-    /// Whether a fault may hit several servers or brokers at once, as that of a rack does.
+    /// Whether a fault may affect several servers or brokers simultaneously, like a rack failure.
     is_correlated: bool,
-    /// Whether the controller is also cut off while it has something to tell.
+    /// Whether the controller is also partitioned while it has requests to send.
     hits_controller: bool,
-    /// Whether the run goes on after the recovery, for the checks that have long time limits.
-    goes_on: bool,
-    /// Whether an operator also changes a topic while one of its brokers is away.
+    /// Whether the run continues after recovery, to exercise invariants with long time limits.
+    is_long_run: bool,
+    /// Whether an operator also changes a topic while one of its brokers is down.
     has_maintenance: bool,
-    /// Whether the brokers are restarted one after the other meanwhile.
+    /// Whether a rolling restart of the brokers runs during the faults.
     has_roll: bool,
-    /// Whether faults may hit clients, which `nodes` of the `[chaos]` table rules out.
+    /// Whether faults may target clients. Setting `nodes` in the `[chaos]` table disables this.
     may_hit_clients: bool,
 }
 
@@ -339,7 +364,7 @@ impl Swarm {
         let all = || names.cluster_nodes().cloned().collect();
         let mut nodes: Vec<String> = selected.unwrap_or_else(all);
         let mut nodes_rng = rng("nodes");
-        // Repeated faults on the same few nodes reach states that spread ones do not.
+        // Repeated faults on a few nodes reach states that evenly spread faults do not.
         if nodes_rng.random_ratio(1, 2) && nodes.len() > 1 {
             nodes_rng.shuffle(&mut nodes);
             nodes.truncate(nodes_rng.between(1, nodes.len() as u64 - 1) as usize);
@@ -350,18 +375,20 @@ impl Swarm {
             1 => (Duration::from_secs(2), section.lasts),
             _ => (Duration::from_millis(10), section.lasts),
         };
-        // Combinations of faults choose their own nodes, so a limited budget rules them out.
+        // Fault combinations choose their own nodes, so they are disabled if the scenario limits
+        // the targets.
         let may_combine = |needed: &[ChaosFault], allowed: &[ChaosFault]| {
             needed.iter().all(|fault| allowed.contains(fault))
                 && names.brokers.len() > 1
                 && section.nodes.is_none()
                 && section.at_once.is_none()
         };
-        let may_split_successors = may_combine(&[ChaosFault::Cut, ChaosFault::Stop], &faults);
-        let may_hit_controller = may_combine(&[ChaosFault::Cut, ChaosFault::CreateTopic], &faults);
-        let goes_on = goes_on(seed);
+        let may_split_successors = may_combine(&[ChaosFault::Partition, ChaosFault::Stop], &faults);
+        let may_hit_controller =
+            may_combine(&[ChaosFault::Partition, ChaosFault::CreateTopic], &faults);
+        let is_long_run = is_long_run(seed);
         let is_transactional = |client: &&ClientEntry| {
-            client.work.producer().is_some_and(|it| it.transactions.is_some())
+            client.work.producer().is_some_and(|producer| producer.transactions.is_some())
         };
         let coordinated = base.clients.iter().filter(|client| {
             section.nodes.is_none() && (is_transactional(client) || client.work.group().is_some())
@@ -388,21 +415,21 @@ impl Swarm {
             coordinated_clients: coordinated
                 .iter()
                 .map(|client| client.id.value.clone())
-                .chain(names.copies.iter().cloned())
+                .chain(names.instances.iter().cloned())
                 .collect(),
             hits_controller: may_hit_controller && rng("controller").random_ratio(1, 3),
-            goes_on,
+            is_long_run,
             has_roll: has_roll && section.nodes.is_none() && section.at_once.is_none(),
             may_hit_clients: section.nodes.is_none(),
             groups,
             has_transactions: coordinated.iter().any(is_transactional),
-            may_fail_clients: COORDINATOR_FAULTS.iter().all(|it| section.faults.contains(it)),
+            may_fail_clients: COORDINATOR_FAULTS.iter().all(|fault| section.faults.contains(fault)),
             deleted_topic,
             is_aimed: section.nodes.is_none()
                 && section.at_once.is_none()
                 && rng("aimed").random_ratio(1, 2),
             has_maintenance: may_combine(&MAINTENANCE_FAULTS, &section.faults)
-                && goes_on
+                && is_long_run
                 && rng("maintenance").random_ratio(3, 4),
             seed,
             faults,
@@ -416,9 +443,9 @@ impl Swarm {
         }
     }
 
-    /// Nodes that are lost for good: in one of three seeds some, but never a majority of the
-    /// initial voters, nor all brokers.
-    fn draw_lost_nodes(&self, names: &ScenarioNames, voters: usize) -> Vec<String> {
+    /// Chooses the permanently lost nodes, in one third of the seeds. At least one broker and a
+    /// majority of the initial voters always remain.
+    fn choose_lost_nodes(&self, names: &ScenarioNames, voters: usize) -> Vec<String> {
         let mut rng = stream(self.seed, "lost");
         if !rng.random_ratio(1, 3) {
             return Vec::new();
@@ -431,7 +458,7 @@ impl Swarm {
         for node in candidates.into_iter().take(rng.between(1, 2) as usize) {
             let has_room = |group: &[String], max| {
                 !group.contains(&node)
-                    || lost.iter().filter(|one| group.contains(one)).count() < max
+                    || lost.iter().filter(|other| group.contains(other)).count() < max
             };
             if has_room(&names.servers, servers_max) && has_room(&names.brokers, brokers_max) {
                 lost.push(node);
@@ -440,11 +467,11 @@ impl Swarm {
         lost
     }
 
-    /// The rules by which Kafka may lose records of acks=all after these faults.
+    /// The loss rules under which Kafka may lose acks=all records after these faults.
     fn allowed_losses(&self) -> Vec<LossCause> {
         let has = |fault| self.faults.contains(&fault);
         let is_damaged =
-            has(ChaosFault::ReplaceDisk) || self.faults.iter().any(|it| it.damages_disks());
+            has(ChaosFault::ReplaceDisk) || self.faults.iter().any(|fault| fault.damages_disks());
         let mut rules = Vec::new();
         if has(ChaosFault::UncleanElection) {
             rules.push(LossCause::UncleanElection);
@@ -472,8 +499,8 @@ fn deleted_topic(base: &Scenario, faults: &[ChaosFault]) -> Option<(cluster::Top
     Some((topic.clone(), users.map(|client| client.id.value.clone()).collect()))
 }
 
-/// Whether the run of this seed goes on after the recovery.
-fn goes_on(seed: u64) -> bool {
+/// Whether the run for this seed continues after recovery.
+fn is_long_run(seed: u64) -> bool {
     stream(seed, "goes-on").random_ratio(1, 12)
 }
 
@@ -482,13 +509,13 @@ fn stream(seed: u64, purpose: &'static str) -> Rng {
     Rng::for_key(seed, "chaos", 0, RngKey { component: 0, purpose })
 }
 
-/// A random subset that is not empty.
+/// A random non-empty subset.
 fn subset<T: Copy>(rng: &mut Rng, all: &[T]) -> Vec<T> {
     let parts = rng.between(1, 3);
     let mut chosen = Vec::new();
-    for one in all {
+    for item in all {
         if rng.random_ratio(parts, 4) {
-            chosen.push(*one);
+            chosen.push(*item);
         }
     }
     if chosen.is_empty() { rng.choose(all).copied().into_iter().collect() } else { chosen }

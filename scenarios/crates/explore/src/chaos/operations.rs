@@ -1,28 +1,32 @@
-//! Operations that go on while the faults happen: a rolling restart, an upgrade or a migration.
-//! The last two follow their runbook: to its end, or to some stage and back.
+//! Operations that run during the faults: a rolling restart, an upgrade or a migration. Upgrades
+//! and migrations follow their runbook, either to completion or to a random stage followed by a
+//! rollback.
 
 use cluster::Cluster;
 use machine::{Duration, Rng};
 use scenario::build::{self, Gate, RollOrder, Step, millis, secs, time_of};
 use scenario::condition::{Condition, NumericExpr};
-use scenario::platform::Platform;
+use scenario::kafka_variant::KafkaVariant;
 use scenario::roll::TOOLS;
 use scenario::selector::Selector;
 
 use super::{HEALED, stream};
 use crate::runbook::{FINALIZE, FINISHED, Operation, Runbook, Safeguard, Stage};
 
-/// The operation of a generated cluster in some seeds, and the platform on which it begins. An
-/// upgrade ends on `platform`.
-pub(super) fn of_own_cluster(platform: Platform, seed: u64) -> Option<(Operation, Platform)> {
+/// For some seeds, chooses an operation for a generated cluster and the Kafka variant on which it
+/// starts. An upgrade ends on `kafka_variant`.
+pub(super) fn for_generated_cluster(
+    kafka_variant: KafkaVariant,
+    seed: u64,
+) -> Option<(Operation, KafkaVariant)> {
     let rng = &mut stream(seed, "operation");
-    let can_migrate = !platform.is_kraft && platform.version.has_kraft();
-    let earlier = Platform::all().filter(|it| it.is_kraft == platform.is_kraft);
-    let earlier = earlier.take_while(|it| *it != platform);
-    let earlier: Vec<_> = earlier.filter(|it| it.version.broker.has_topic_ids).collect();
+    let can_migrate = !kafka_variant.is_kraft && kafka_variant.version.has_kraft();
+    let earlier = KafkaVariant::all().filter(|variant| variant.is_kraft == kafka_variant.is_kraft);
+    let earlier = earlier.take_while(|variant| *variant != kafka_variant);
+    let earlier: Vec<_> = earlier.filter(|variant| variant.version.broker.has_topic_ids).collect();
     match rng.below(24) {
-        0 | 1 => Some((Operation::Upgrade(platform.version), *rng.choose(&earlier)?)),
-        2..=4 if can_migrate => Some((Operation::Migrate, platform)),
+        0 | 1 => Some((Operation::Upgrade(kafka_variant.version), *rng.choose(&earlier)?)),
+        2..=4 if can_migrate => Some((Operation::Migrate, kafka_variant)),
         _ => None,
     }
 }
@@ -32,8 +36,9 @@ pub(super) fn time_limit(cluster: &Cluster) -> Duration {
     Duration::from_secs(200).saturating_mul(cluster.brokers.len() as u64)
 }
 
-/// The last step is [`FINISHED`], after the step [`HEALED`]. A rollback begins after the faults,
-/// because their ends would start the controllers that it has removed.
+/// Builds the steps of an operation. The last step is [`FINISHED`], which comes after [`HEALED`]. A
+/// rollback only starts after the faults, because healing them would restart the controllers that
+/// the rollback removed.
 pub(super) fn steps(
     operation: &Operation,
     cluster: &Cluster,
@@ -51,9 +56,9 @@ pub(super) fn steps(
     let quiet = build::nothing().after(quiet_time);
     stages.push(Stage::new("quiet", "", quiet).once(Condition::done(HEALED)));
     if last != FINALIZE {
-        stages.extend(runbook.way_back(&last, formatted_broker).into_iter().flatten());
+        stages.extend(runbook.rollback_steps(&last, formatted_broker).into_iter().flatten());
     }
-    // If a gate stays closed because replicas are out of sync, `recovers` reports them.
+    // If a safeguard blocks forever because replicas are out of sync, `recovers` reports them.
     let is_stuck =
         Condition::done("deadline").and(NumericExpr::UnderReplicatedPartitions.exceeds(0));
     let has_ended = Condition::done(&stages[stages.len() - 1].id).or(is_stuck);
@@ -65,7 +70,8 @@ pub(super) fn steps(
     steps
 }
 
-/// A rolling restart of the brokers by any tool. If it adds a setting, a second one removes it.
+/// A rolling restart of the brokers with a random tool. If it adds a setting, a second rolling
+/// restart removes that setting.
 fn rolls(cluster: &Cluster, rng: &mut Rng) -> Vec<Stage> {
     const SETTING: &str = "replica.fetch.max.bytes";
     let brokers = Selector::nodes(cluster.brokers.iter().map(|broker| &broker.name));

@@ -1,5 +1,5 @@
-//! The end of a random run: dead processes are restarted, new clients start, and the cluster gets
-//! its longest timeout to reach the goal state.
+//! The recovery phase of a random run: dead processes are restarted, new clients start, and the
+//! cluster must recover within a limit derived from its longest timeout.
 
 use cluster::Cluster;
 use machine::{Duration, SortedSet};
@@ -10,10 +10,10 @@ use scenario::{Scenario, ScenarioNames};
 
 /// Enough for Kafka's default timeouts, after TCP has backed off during the faults.
 const RECOVERY_TIME_MIN: Duration = Duration::from_secs(90);
-/// What a longer timeout gets on top.
+/// The margin that is added to a longer timeout.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(45);
 
-/// The settings of servers that decide how long a recovery can take, in ms.
+/// The server settings, in ms, that determine how long recovery can take.
 const SERVER_TIMEOUTS: [&str; 6] = [
     "zookeeper.session.timeout.ms",
     "broker.session.timeout.ms",
@@ -23,29 +23,31 @@ const SERVER_TIMEOUTS: [&str; 6] = [
     "group.consumer.session.timeout.ms",
 ];
 
-/// How long the cluster may take to reach the goal state.
+/// The time limit for the cluster to recover.
 pub(super) fn recovery_time(clients: &[ClientEntry], cluster: &Cluster) -> Duration {
     let mut timeouts = Vec::new();
     for node in cluster.kafka_nodes() {
         let values = SERVER_TIMEOUTS.iter().filter_map(|key| node.property(key));
-        timeouts.extend(values.flat_map(|it| it.value.trim().parse()).map(Duration::from_millis));
+        timeouts.extend(
+            values.flat_map(|property| property.value.trim().parse()).map(Duration::from_millis),
+        );
     }
     for client in clients {
         if let Some(producer) = client.work.producer() {
             timeouts.extend(producer.request_timeout);
-            timeouts.extend(producer.transactions.as_ref().map(|it| it.timeout));
+            timeouts.extend(producer.transactions.as_ref().map(|config| config.timeout));
         }
         if let ClientWorkload::Consume(consumer) = &client.work {
             timeouts.extend(consumer.request_timeout.into_iter().chain(consumer.session_timeout));
         }
     }
-    // A follower leaves the ISR after one and a half of its timeout.
+    // A follower leaves the ISR after up to 1.5 times `replica.lag.time.max.ms`.
     let needed = |timeout: Duration| timeout + timeout.divided_by(2) + TIMEOUT_MARGIN;
     timeouts.into_iter().map(needed).fold(RECOVERY_TIME_MIN, Duration::max)
 }
 
-/// A producer and a consumer like the first ones of the scenario, which start when the faults have
-/// ended. A cluster may serve the clients that know it, and no others.
+/// Copies of the scenario's first producer and consumer that start after the faults. They detect a
+/// cluster that serves existing clients but not new ones.
 pub(super) fn new_clients(
     clients: &[ClientEntry],
     deleted_topic: Option<&str>,
@@ -56,7 +58,7 @@ pub(super) fn new_clients(
             KnownServers::BootstrapServers(addresses) => new.bootstrap(addresses),
             _ => new,
         };
-        clients.iter().all(|it| *it.id != name).then(|| (name.to_owned(), new.start(start)))
+        clients.iter().all(|client| *client.id != name).then(|| (name.to_owned(), new.start(start)))
     };
     let lasting = || clients.iter().filter(|client| client.work.topic() != deleted_topic);
     let producer = lasting().find_map(|old| {
@@ -78,8 +80,8 @@ pub(super) fn new_clients(
     producer.into_iter().chain(consumer).collect()
 }
 
-/// The Kafka clients that a service manager restarts after a fatal error, from `at` on. It leaves
-/// out those that a step has removed, and producers that a successor has replaced.
+/// The Kafka clients that a service manager restarts after a fatal error, from `at` onwards.
+/// Excludes clients that a step removed and producers that a successor replaced.
 pub(super) fn supervised_clients(
     scenario: &Scenario,
     cluster: &Cluster,
@@ -91,7 +93,7 @@ pub(super) fn supervised_clients(
     let is_exit = |kind: &ActionKind| matches!(kind, ActionKind::Kill | ActionKind::Stop);
     for step in scenario.steps.iter().filter(|step| is_exit(&step.action.kind)) {
         for name in names.static_nodes(&step.action.targets).into_iter().flatten() {
-            // The end of a later fault starts it again.
+            // Healing a later fault restarts the client.
             if step.undo_after.is_some() {
                 removed.remove(&name);
             } else {
@@ -102,7 +104,8 @@ pub(super) fn supervised_clients(
     let mut transactional_ids = SortedSet::new();
     let mut supervised = Vec::new();
     for client in scenario.clients.iter().rev().filter(|client| client.work.topic().is_some()) {
-        let id = client.work.producer().and_then(|it| it.transactions.as_ref()?.id.clone());
+        let id =
+            client.work.producer().and_then(|producer| producer.transactions.as_ref()?.id.clone());
         if !removed.contains(&*client.id)
             && client.start.is_none_or(|start| start < at)
             && id.is_none_or(|id| transactional_ids.insert(id))

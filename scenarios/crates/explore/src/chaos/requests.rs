@@ -1,4 +1,4 @@
-//! Faults that affect single requests of a client, or hit the client at one of its requests.
+//! Faults that affect individual client requests, or that kill the client at one of its requests.
 
 use kafka_client::GroupProtocol;
 use kafka_proxy::errors;
@@ -6,15 +6,16 @@ use kafka_proxy::frames::APIS_WITH_TOPICS;
 use kafka_wire::{Api, error};
 use machine::{Duration, Rng};
 use scenario::build::{
-    Step, answer_error, delay_response, drop_request, drop_response, kill, millis, request,
+    Step, delay_response, drop_request, drop_response, kill, millis, request, return_error,
 };
 use scenario::client::{ClientEntry, ClientWorkload};
 use scenario::selector::Selector;
 
-/// The longest time for which a fault also affects the requests that follow.
+/// The maximum time for which a fault also affects subsequent requests.
 const REPEAT_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// A step that waits for a request of `client` from `at` on. `None` for a ZooKeeper client.
+/// Generates a step that waits for a request from `client`, starting at `at`. Returns `None` for a
+/// ZooKeeper client.
 pub(super) fn step(
     client: &ClientEntry,
     at: Duration,
@@ -26,7 +27,7 @@ pub(super) fn step(
     if APIS_WITH_TOPICS.contains(&api) && rng.random_ratio(1, 4) {
         pattern = pattern.topic(client.work.topic()?);
     }
-    // The cluster would contradict an error that says that the client is not authorized.
+    // An injected authorization error would be inconsistent with the cluster's other responses.
     let mut codes = errors::of_api(api).to_vec();
     codes.retain(|code| *code != error::TOPIC_AUTHORIZATION_FAILED);
     let killed = || kill(Selector::node(&client.id)).lasting(lasts.min(REPEAT_TIME_MAX));
@@ -36,16 +37,16 @@ pub(super) fn step(
         2 => drop_request(pattern),
         3 | 4 => drop_response(pattern),
         5 => delay_response(pattern, millis(rng.between(100, 10_000))),
-        _ => answer_error(pattern, &error::name(*rng.choose(&codes)?)),
+        _ => return_error(pattern, &error::name(*rng.choose(&codes)?)),
     };
     let fault = fault.starting(at);
     Some(if rng.random_ratio(1, 3) { fault.lasting(lasts.min(REPEAT_TIME_MAX)) } else { fault })
 }
 
-/// The requests that a client sends again and again, or after a failure.
+/// The APIs that a client calls repeatedly or after a failure.
 fn apis_of(work: &ClientWorkload) -> Vec<Api> {
     let mut apis = Vec::new();
-    let is_transactional = work.producer().is_some_and(|it| it.transactions.is_some());
+    let is_transactional = work.producer().is_some_and(|producer| producer.transactions.is_some());
     if work.producer().is_some() {
         apis.extend([Api::Produce, Api::Produce, Api::Metadata]);
     }

@@ -1,4 +1,4 @@
-//! The clusters and clients of random runs that have no scenario of their own.
+//! Generates the cluster and clients for random runs that are not based on a scenario.
 
 use cluster::Cluster;
 use kafka_client::GroupProtocol;
@@ -8,20 +8,20 @@ use scenario::build::{
     produce, read, secs, sequence, topic, watch, write,
 };
 use scenario::chaos::ChaosFault;
-use scenario::platform::Platform;
+use scenario::kafka_variant::KafkaVariant;
 use scenario::{Scenario, ScenarioError};
 
-use super::{goes_on, stream};
+use super::{is_long_run, stream};
 
-/// Adds the settings and topics of some clients to a cluster, and returns these clients. They may
-/// use the given topic.
+/// Adds the settings and topics that a workload needs to a cluster, and returns the workload's
+/// clients. The clients may use the given topic.
 type AddWorkload = fn(build::Cluster, &str, &Protocols, &mut Rng) -> (build::Cluster, Vec<Client>);
 
-/// Settings that go together, each with its smallest and its largest value.
+/// A group of related settings, each with its minimum and maximum value.
 type SettingRanges = &'static [(&'static str, u64, u64)];
 
-/// The workloads that some seeds have beside plain producers and consumers: their random stream,
-/// and one in how many seeds has them.
+/// Optional workloads in addition to plain producers and consumers. Each has the name of its random
+/// stream and a number n, and is enabled in one in n seeds.
 const WORKLOADS: [(&str, u64, AddWorkload); 4] = [
     ("group", 4, consumer_group),
     ("transactions", 5, transactional_clients),
@@ -31,7 +31,8 @@ const WORKLOADS: [(&str, u64, AddWorkload); 4] = [
 
 const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
-/// What an operator does to our own clusters in some seeds. Other people's must ask for it.
+/// The destructive admin operations that some seeds run on generated clusters. User-defined
+/// clusters must opt in.
 pub fn destructive_operations(seed: u64) -> Vec<ChaosFault> {
     let rng = &mut stream(seed, "destructive-operations");
     let mut operations = vec![ChaosFault::DeleteGroup];
@@ -43,18 +44,21 @@ pub fn destructive_operations(seed: u64) -> Vec<ChaosFault> {
     operations
 }
 
-/// A scenario for random faults, with clients that `seed` draws: on the cluster of these files, or
-/// mostly on three brokers with three ZooKeeper servers or with KRaft controllers.
+/// Builds the base scenario for random faults, with clients generated from `seed`. It uses the
+/// cluster described by `files` or a generated one, which usually has three brokers and either
+/// three ZooKeeper servers or KRaft controllers.
 ///
-/// `imported` is the cluster that the files describe. One that `migrates` also gets controllers.
+/// `imported` is the cluster that the files describe. If `migrates` is set, the cluster also gets
+/// controllers.
 pub(super) fn default_scenario(
     files: &[String],
     imported: Option<&Cluster>,
-    platform: Option<Platform>,
+    kafka_variant: Option<KafkaVariant>,
     migrates: bool,
     seed: u64,
 ) -> Result<Scenario, ScenarioError> {
-    let is_kraft = platform.map_or(imported.is_some_and(Cluster::is_kraft), |it| it.is_kraft);
+    let is_kraft =
+        kafka_variant.map_or(imported.is_some_and(Cluster::is_kraft), |variant| variant.is_kraft);
     let mut scenario = Builder::new("chaos").duration(secs(60));
     let mut topics: Vec<String> = Vec::new();
     let mut rng = stream(seed, "cluster");
@@ -77,20 +81,20 @@ pub(super) fn default_scenario(
             let servers = [1, 5, 3, 3, 3, 3, 3, 3][stream(seed, "quorum").below(8) as usize];
             section.zookeepers(servers).brokers(broker_count)
         };
-        if let Some(platform) = platform {
-            section = section.kafka_version(platform.version.name());
+        if let Some(kafka_variant) = kafka_variant {
+            section = section.kafka_version(kafka_variant.version.name());
         }
         if migrates {
             section = section.migrate_to(3);
         }
-        if platform.is_some_and(|it| it.version.broker.serves_consumers_as_follower)
+        if kafka_variant.is_some_and(|variant| variant.version.broker.serves_consumers_as_follower)
             && stream(seed, "follower-fetching").random_ratio(1, 6)
         {
             section = section.racks(3).kafka_config("replica.selector.class", RACK_AWARE_SELECTOR);
         }
         section = with_settings(section, is_kraft, &mut rng);
         section = with_unusual_settings(section, &mut stream(seed, "unusual-settings"));
-        if goes_on(seed) {
+        if is_long_run(seed) {
             section = with_some_of(section, &EXPIRATIONS, 2, &mut stream(seed, "expirations"));
         }
     }
@@ -98,7 +102,7 @@ pub(super) fn default_scenario(
     if topics.is_empty() && brokers > 0 {
         let replicas = brokers.min(3) as u64;
         for name in ["orders", "payments"].into_iter().take(1 + rng.below(4) as usize / 3) {
-            // Now and then not every broker has a replica.
+            // Sometimes not every broker has a replica.
             let replicas = if rng.random_ratio(1, 4) { replicas.min(2) } else { replicas };
             let mut topic = topic(name)
                 .partitions(rng.between(1, 3) as i32)
@@ -116,14 +120,15 @@ pub(super) fn default_scenario(
             topics.push(name.to_owned());
         }
     }
-    // Other people's clusters may have too few brokers for the internal topics.
+    // Imported clusters may have too few brokers for the internal topics.
     if let (None, Some(topic)) = (imported, topics.first()) {
-        let protocols = Protocols::draw(platform, &mut stream(seed, "protocols"));
+        let protocols = Protocols::generate(kafka_variant, &mut stream(seed, "protocols"));
         section = protocols.configure(section);
         for (purpose, one_in, add) in WORKLOADS {
             let rng = &mut stream(seed, purpose);
-            // Long runs are rare, and have more to show with these.
-            if rng.random_ratio(1, if goes_on(seed) { 2 } else { one_in }) {
+            // Long runs are rare, and these workloads find more bugs in them, so enable the
+            // workloads more often in long runs.
+            if rng.random_ratio(1, if is_long_run(seed) { 2 } else { one_in }) {
                 let clients;
                 (section, clients) = add(section, topic, &protocols, rng);
                 scenario = clients.into_iter().fold(scenario, Builder::client);
@@ -153,13 +158,13 @@ pub(super) fn default_scenario(
     let mut scenario = Scenario::try_from(scenario)?;
     scenario.source.file = "chaos".to_owned();
     if imported.is_some() {
-        scenario.cluster_section.platform = platform;
+        scenario.cluster_section.kafka_variant = kafka_variant;
     }
     Ok(scenario)
 }
 
-/// One, three or five voters: dedicated or combined, static or dynamic. Some seeds have short
-/// timeouts, and some a metadata log so short that nodes need snapshots to catch up.
+/// Adds one, three or five voters: dedicated or combined, static or dynamic. Some seeds use short
+/// timeouts, and some retain so little of the metadata log that nodes need snapshots to catch up.
 fn with_controllers(mut section: build::Cluster, brokers: u64, rng: &mut Rng) -> build::Cluster {
     let mut controllers: u64 = [1, 3, 3, 3, 3, 5][rng.below(6) as usize];
     section = section.controllers(controllers);
@@ -192,8 +197,9 @@ fn with_controllers(mut section: build::Cluster, brokers: u64, rng: &mut Rng) ->
     with_some_of(section, &groups, 2, rng)
 }
 
-/// Settings that let more happen in half a minute: short timeouts, frequent checkpoints, checks of
-/// the preferred leaders, retention. A quarter of the seeds keep the defaults.
+/// Adds settings that cause more activity within half a minute: short timeouts, and frequent
+/// checkpoints, preferred leader checks and retention checks. A quarter of the seeds keep the
+/// defaults.
 fn with_settings(mut section: build::Cluster, is_kraft: bool, rng: &mut Rng) -> build::Cluster {
     if !is_kraft && rng.random_ratio(1, 3) {
         section = section.zookeeper_config("snapCount", rng.between(20, 200));
@@ -201,7 +207,7 @@ fn with_settings(mut section: build::Cluster, is_kraft: bool, rng: &mut Rng) -> 
     if rng.random_ratio(1, 4) {
         return section;
     }
-    // Each with its smallest value, and how much larger it can be.
+    // Each entry has the minimum value and the factor that gives the maximum.
     let settings = [
         ("zookeeper.session.timeout.ms", 4_000, 3),
         ("replica.lag.time.max.ms", 1_500, 8),
@@ -227,8 +233,8 @@ fn with_settings(mut section: build::Cluster, is_kraft: bool, rng: &mut Rng) -> 
     section
 }
 
-/// Settings that few operators change, but that lead into other code: small buffers and responses,
-/// short timeouts. Half of the seeds have some.
+/// Adds settings that few operators change but that exercise other code paths, such as small
+/// buffers, small responses and short timeouts. Half of the seeds use some of them.
 fn with_unusual_settings(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
     let groups: [SettingRanges; 10] = [
         &[
@@ -257,7 +263,7 @@ fn with_unusual_settings(mut section: build::Cluster, rng: &mut Rng) -> build::C
     section
 }
 
-/// Offsets and transactional ids that expire within a long run.
+/// Settings that make offsets and transactional ids expire within a long run.
 const EXPIRATIONS: [SettingRanges; 2] = [
     &[("offsets.retention.minutes", 1, 1), ("offsets.retention.check.interval.ms", 1_000, 10_000)],
     &[
@@ -266,7 +272,7 @@ const EXPIRATIONS: [SettingRanges; 2] = [
     ],
 ];
 
-/// Draws values for one in so many of these groups of settings.
+/// Generates values for each group of settings with a probability of 1/`one_in`.
 fn with_some_of(
     mut section: build::Cluster,
     groups: &[SettingRanges],
@@ -283,8 +289,8 @@ fn with_some_of(
     section
 }
 
-/// For each topic a producer that waits for all replicas, another one with drawn settings in some
-/// runs, and a consumer.
+/// For each topic, generates an acks=all producer, a consumer and, in some runs, a second producer
+/// with weaker acks.
 fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
     let mut clients = Vec::new();
     for (number, topic) in (1..).zip(topics) {
@@ -294,7 +300,7 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
             strict = strict.in_flight(1);
         }
         if rng.random_ratio(1, 3) {
-            // Requests with records for several partitions.
+            // Lingering produces requests with records for several partitions.
             strict = strict.linger(millis(rng.between(50, 500)));
         }
         if rng.random_ratio(1, 3) {
@@ -304,7 +310,7 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
             strict = strict.idempotent(true);
         }
         if rng.random_ratio(1, 6) {
-            // Batches expire, and an idempotent producer has to begin a new epoch.
+            // Batches expire, which forces an idempotent producer to bump its epoch.
             strict = strict.request_timeout(secs(2)).delivery_timeout(secs(rng.between(3, 10)));
         }
         clients.push(client(&format!("producer-{number}")).does(strict));
@@ -331,14 +337,15 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
     clients
 }
 
-/// So few records that timeouts of consumers and followers pass between them.
+/// Clients with so little traffic that consumer and follower timeouts expire between records.
 fn idle_clients(topic: &str) -> [Client; 2] {
     let producer = produce(topic).every(secs(13)).idempotent(false);
     let consumer = consume(topic).request_timeout(secs(5));
     [client("idle-producer").does(producer), client("idle-consumer").does(consumer)]
 }
 
-/// One or two partitions for the offsets of groups. In half of the seeds they are compacted soon.
+/// Gives `__consumer_offsets` one or two partitions. In half of the seeds, the topic is compacted
+/// early.
 fn with_offsets_topic(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
     section = section.kafka_config("offsets.topic.num.partitions", rng.between(1, 2));
     if rng.random_ratio(1, 2) {
@@ -363,24 +370,25 @@ fn with_busy_cleaner(section: build::Cluster, rng: &mut Rng) -> build::Cluster {
     section.kafka_config("log.cleaner.backoff.ms", rng.between(500, 4_000))
 }
 
-/// The protocols that the groups and the transactional producers of one seed speak.
+/// The protocols that the consumer groups and transactional producers use for one seed.
 struct Protocols {
     group: GroupProtocol,
-    /// With the consumer protocol, the brokers have these settings.
+    /// Broker settings for the `consumer` group protocol.
     session_timeout_ms: u32,
     heartbeat_interval_ms: u32,
-    /// Whether producers use transactions of version 1 although the brokers have version 2.
+    /// Whether producers use transaction version 1 although the brokers support version 2.
     has_old_producers: bool,
 }
 
 impl Protocols {
-    fn draw(platform: Option<Platform>, rng: &mut Rng) -> Self {
-        let has_new_protocols =
-            platform.is_some_and(|it| it.version.coordinators.is_new_group_coordinator);
+    fn generate(kafka_variant: Option<KafkaVariant>, rng: &mut Rng) -> Self {
+        let has_new_protocols = kafka_variant
+            .is_some_and(|variant| variant.version.coordinators.is_new_group_coordinator);
         let group = if has_new_protocols && rng.random_ratio(3, 5) {
             GroupProtocol::Consumer { assignor: rng.random_ratio(1, 3).then(|| "range".to_owned()) }
         } else if rng.random_ratio(1, 3)
-            && platform.is_some_and(|it| it.version.clients.reads_without_coordinator)
+            && kafka_variant
+                .is_some_and(|variant| variant.version.clients.reads_without_coordinator)
         {
             GroupProtocol::Cooperative
         } else {
@@ -413,7 +421,7 @@ fn members(group: &str, topic: &str, protocols: &Protocols, rng: &mut Rng) -> Co
         .protocol(protocols.group.clone())
         .static_membership(rng.random_ratio(2, 5));
     let session_timeout = secs(rng.between(6, 10));
-    // With the consumer protocol, the brokers decide.
+    // With the `consumer` group protocol, the brokers set the session timeout.
     if matches!(protocols.group, GroupProtocol::Consumer { .. }) {
         members
     } else {
@@ -449,7 +457,8 @@ fn consumer_group(
     (with_offsets_topic(section, rng), vec![client("worker").does(members)])
 }
 
-/// A transactional producer, and consumers of what it commits: at once, and after the faults.
+/// A transactional producer and two read_committed consumers: one runs from the start, and the
+/// other after the faults.
 fn transactional_clients(
     section: build::Cluster,
     topic: &str,
@@ -464,13 +473,13 @@ fn transactional_clients(
         client("final-committed-consumer").does(consumer).start(secs(41)),
     ];
     if rng.random_ratio(1, 4) {
-        // It fences the first one, wherever that is.
+        // The successor fences the first producer, whatever state it is in.
         clients.push(client("successor").does(producer).start(secs(rng.between(12, 38))));
     }
     (with_transaction_log(section, rng), clients)
 }
 
-/// A group that writes a record for each one that it reads, mostly in transactions.
+/// A consume-transform-produce group, which usually uses transactions.
 fn pipeline(
     mut section: build::Cluster,
     topic: &str,
@@ -488,7 +497,8 @@ fn pipeline(
     (section, vec![client("biller").does(members)])
 }
 
-/// A few keys that are written all the time, and more that are written and deleted for a while.
+/// A compacted topic with a few keys that are written continuously, and more keys that are written
+/// and deleted for a limited time.
 fn compacted_topic(
     section: build::Cluster,
     _: &str,
@@ -505,14 +515,14 @@ fn compacted_topic(
     }
     let mut section = with_busy_cleaner(section, rng);
     let mut steady = produce(NAME).rate(4).keys(rng.between(2, 7) as u32);
-    let mut passing = produce(NAME)
+    let mut temporary = produce(NAME)
         .rate(5)
         .records(rng.between(1, 3) as u32)
         .keys(rng.between(10, 30) as u32)
         .tombstone_every(rng.between(2, 7) as u32)
         .batches(rng.between(30, 120));
     if rng.random_ratio(1, 3) {
-        let producer = if rng.random_ratio(1, 2) { &mut steady } else { &mut passing };
+        let producer = if rng.random_ratio(1, 2) { &mut steady } else { &mut temporary };
         *producer = in_transactions(producer.clone().transactional(), protocols, rng);
         section = with_transaction_log(section, rng);
     }
@@ -521,13 +531,14 @@ fn compacted_topic(
     }
     let clients = vec![
         client("account-producer").does(steady),
-        client("deleting-producer").does(passing),
+        client("deleting-producer").does(temporary),
         client("account-consumer").does(consume(NAME)).start(secs(rng.between(0, 41))),
     ];
     (section.topic(topic), clients)
 }
 
-/// The topic that `delete-topic` deletes. If the operator is late, its clients create it again.
+/// The topic that `delete-topic` deletes. If the operator does not recreate it in time, its clients
+/// auto-create it.
 fn short_lived_topic(
     section: build::Cluster,
     protocols: &Protocols,
@@ -553,7 +564,7 @@ fn short_lived_topic(
     (section, clients)
 }
 
-/// Up to five of ZooKeeper's usual clients, and in some runs one that watches an ephemeral znode.
+/// Up to five typical ZooKeeper clients and, in some runs, one that watches an ephemeral znode.
 fn zookeeper_clients(seed: u64) -> Vec<Client> {
     let rng = &mut stream(seed, "zookeeper-clients");
     let interval = millis([40, 200, 200, 500, 500, 500][rng.below(6) as usize]);

@@ -1,4 +1,4 @@
-//! Finds the steps without which an interruption is gone or shorter, or a check does not fail.
+//! Finds the steps whose removal prevents a violation, or prevents or shortens an outage.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use report::run::Run;
 
 use super::reruns::{OUTAGE_MIN, Rerun, Reruns};
 
-/// A step of the scenario that was executed in time to be a cause.
+/// A scenario step that was executed early enough to be a cause.
 struct Candidate<'a> {
     id: &'a str,
-    /// Its last execution before the effect, or else its first.
+    /// The index of the step's last execution before the effect or, if there is none, of its first.
     executed: usize,
-    /// Whether that was before the effect began.
+    /// Whether that execution happened before the effect started.
     is_before: bool,
     is_repair: bool,
 }
@@ -26,19 +26,20 @@ pub(super) fn find(subject: Subject, reruns: &mut Reruns<'_>) -> Cause {
             is_complete = false;
             continue;
         };
-        if let Some(left) = what_is_left(subject, &rerun, reruns.run) {
-            let ends_beginning = match subject {
+        if let Some(left) = remaining_outage(subject, &rerun, reruns.run) {
+            let prevents_start = match subject {
                 Subject::Outage(index) => {
-                    !rerun.has_beginning_of(&reruns.run.impact.outages[index])
+                    !rerun.has_outage_at_start_of(&reruns.run.impact.outages[index])
                 }
                 Subject::Violation(_) => true,
             };
-            let is_direct = candidate.is_before && ends_beginning;
+            let is_direct = candidate.is_before && prevents_start;
             found.push((is_direct, CausingStep::new(candidate.executed, left)));
         }
     }
     if !found.is_empty() {
-        // The last step before it that it cannot begin without, then those that make it longest.
+        // List first the latest step without which the problem does not start, and then the other
+        // steps, ordered by how much they prolong the problem.
         let direct = found.iter().position(|(is_direct, _)| *is_direct);
         let first = direct.map(|index| found.remove(index));
         found.sort_by_key(|(_, step)| step.left);
@@ -50,14 +51,15 @@ pub(super) fn find(subject: Subject, reruns: &mut Reruns<'_>) -> Cause {
     together(subject, candidates, reruns).unwrap_or(Cause::NotTried)
 }
 
-/// Several steps may each be enough. Leaves out all, and then takes back those that do not matter.
+/// Handles the case in which several steps are each sufficient: removes all candidates, then
+/// restores those that make no difference.
 fn together(
     subject: Subject,
     mut needed: Vec<Candidate<'_>>,
     reruns: &mut Reruns<'_>,
 ) -> Option<Cause> {
-    let mut helps = |steps: &[Candidate<'_>], but: Option<usize>| {
-        let ids = steps.iter().enumerate().filter(|(index, _)| Some(*index) != but);
+    let mut helps = |steps: &[Candidate<'_>], except: Option<usize>| {
+        let ids = steps.iter().enumerate().filter(|(index, _)| Some(*index) != except);
         let ids: Vec<_> = ids.map(|(_, step)| step.id).collect();
         if ids.is_empty() {
             return Some(false);
@@ -76,9 +78,11 @@ fn together(
     Some(Cause::Together(needed.iter().map(|step| step.executed).collect()))
 }
 
-/// How much of the subject is left in a run without a step; `None` if that is no less. Leaving out
-/// any step shifts the phases of timers, so an interruption that still begins has to be halved.
-fn what_is_left(subject: Subject, rerun: &Rerun, run: &Run) -> Option<Duration> {
+/// Returns how much of the outage remains in a re-run without a step (zero if the outage or
+/// violation no longer occurs), or `None` if there is no improvement. Removing any step shifts
+/// timer phases, so an outage that still starts at the same time counts as improved only if it is
+/// at least halved.
+fn remaining_outage(subject: Subject, rerun: &Rerun, run: &Run) -> Option<Duration> {
     if rerun.is_free_of(subject, run) {
         return Some(Duration::ZERO);
     }
@@ -88,19 +92,20 @@ fn what_is_left(subject: Subject, rerun: &Rerun, run: &Run) -> Option<Duration> 
     }
     let outage = &run.impact.outages[index];
     let length = run.length_of(outage);
-    let left = rerun.interrupted(outage, run)?;
+    let left = rerun.unavailable(outage, run)?;
     let saved = length.saturating_sub(left);
-    let is_shorter = if rerun.has_beginning_of(outage) { saved > left } else { saved > OUTAGE_MIN };
+    let is_shorter =
+        if rerun.has_outage_at_start_of(outage) { saved > left } else { saved > OUTAGE_MIN };
     is_shorter.then_some(left.max(Duration::from_micros(1)))
 }
 
-/// The steps before the effect, the last one first, and then those during it. A repair may be
-/// needed for a failure to show, but faults come first.
+/// Returns the steps before the effect, latest first, followed by the steps during it. A step that
+/// ends a fault may be needed to expose a failure, but faults are listed first.
 fn candidates<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Candidate<'a>> {
     let run = reruns.run;
     let (begins, ends) = match subject {
         Subject::Violation(index) => (run.violations[index].at, run.violations[index].at),
-        // What was on its way when a step came has waited since before it.
+        // A request that was in flight when a step was executed started waiting before that step.
         Subject::Outage(index) => {
             let outage = &run.impact.outages[index];
             let ends = outage.to.unwrap_or(run.end());
@@ -108,10 +113,11 @@ fn candidates<'a>(subject: Subject, reruns: &Reruns<'a>) -> Vec<Candidate<'a>> {
         }
     };
     let before = run.steps.iter().enumerate().rev().filter(|(_, step)| step.at <= begins);
-    let during = run.steps.iter().enumerate().filter(|(_, it)| begins < it.at && it.at <= ends);
+    let during =
+        run.steps.iter().enumerate().filter(|(_, step)| begins < step.at && step.at <= ends);
     let mut candidates: Vec<Candidate<'a>> = Vec::new();
     for (executed, step) in before.chain(during) {
-        // The end of a step goes with the step.
+        // The undo action of a step is removed together with the step.
         let planned = reruns.plan.steps.iter().find(|planned| planned.id == step.id);
         let Some(planned) = planned else { continue };
         if !step.had_effect() {

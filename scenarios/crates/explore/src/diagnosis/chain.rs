@@ -2,23 +2,23 @@
 
 use std::time::Duration;
 
-use history::waits::INTERRUPTION_MIN;
+use history::waits::OUTAGE_MIN;
 use report::diagnosis::{Diagnosis, Subject};
-use report::recording;
 use report::run::{Outage, Run};
+use report::run_data;
 use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
 
-/// The maximum number of events that are looked at, and of those that are told.
+/// The maximum number of events that are searched, and that are reported.
 const SEARCHED_MAX: usize = 40;
-const TOLD_MAX: usize = 7;
+const REPORTED_MAX: usize = 7;
 
-/// Events of one node with the same rule within this time in µs are told once.
+/// Events from one node with the same rule within this many µs are reported only once.
 const SAME_MOMENT: u64 = 100_000;
 
-/// Indices into the timeline, in order: the causing steps, the events, and the effect.
+/// Returns sorted timeline indices of the causing steps, the intermediate events and the effect.
 pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
-    let timeline = recording::timeline(run);
+    let timeline = run_data::timeline(run);
     let steps: Vec<_> = diagnosis.steps().into_iter().map(|index| &run.steps[index]).collect();
     let find = |kind, node: &str, at: Duration| {
         let at = at.micros();
@@ -31,7 +31,7 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
     let (events, until) = match diagnosis.subject {
         Subject::Violation(index) => {
             let violation = &run.violations[index];
-            let entry = find(TimelineKind::Violation, &violation.check, violation.at);
+            let entry = find(TimelineKind::Violation, &violation.invariant, violation.at);
             chain.extend(entry);
             let since = first_cause_at.unwrap_or(0);
             (
@@ -49,16 +49,16 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
     };
     chain.extend(events);
 
-    // What was done later to the nodes of the causes may have ended it.
-    let is_hit = |node: &String| steps.iter().any(|step| step.nodes.contains(node));
+    // Later steps on the same nodes may have ended the outage.
+    let is_affected = |node: &String| steps.iter().any(|step| step.nodes.contains(node));
     let later = timeline.iter().enumerate().filter(|(_, line)| {
         first_cause_at.is_some_and(|at| at < line.at && line.at <= until.micros())
-            && line.targets.iter().any(is_hit)
+            && line.targets.iter().any(is_affected)
     });
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     for (index, line) in later {
-        if told.len() < TOLD_MAX / 2 && !told.contains(&&line.message) {
-            told.push(&line.message);
+        if reported.len() < REPORTED_MAX / 2 && !reported.contains(&&line.message) {
+            reported.push(&line.message);
             chain.push(index);
         }
     }
@@ -67,9 +67,9 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
     chain
 }
 
-/// What ended an interruption, or else what the cluster did when it began.
+/// The events that ended an outage or, if there are none, the key events from its start.
 fn during(outage: &Outage, end: Option<&TimelineEntry>, run: &Run) -> Vec<usize> {
-    let since = outage.from.micros().saturating_sub(INTERRUPTION_MIN.as_micros());
+    let since = outage.from.micros().saturating_sub(OUTAGE_MIN.as_micros());
     if let Some(end) = end.filter(|end| end.step > 0) {
         let events = before(end, since, run);
         if !events.is_empty() {
@@ -77,19 +77,19 @@ fn during(outage: &Outage, end: Option<&TimelineEntry>, run: &Run) -> Vec<usize>
         }
     }
     let partition = outage.partitions.first().map(String::as_str);
-    let events = recording::timeline(run).iter().enumerate().filter(|(_, line)| {
+    let events = run_data::timeline(run).iter().enumerate().filter(|(_, line)| {
         line.kind == TimelineKind::KeyEvent
             && (since..=outage.to.map_or(u64::MAX, Micros::micros)).contains(&line.at)
             && line.may_concern(partition)
     });
-    let mut events = without_repetitions(events.map(|(index, _)| index).take(SEARCHED_MAX), run);
-    events.truncate(TOLD_MAX);
+    let mut events = without_duplicates(events.map(|(index, _)| index).take(SEARCHED_MAX), run);
+    events.truncate(REPORTED_MAX);
     events
 }
 
-/// The last events on the way to an entry. What decided comes before what only followed.
+/// The last events in the causal chain of an entry. Key events take priority over other events.
 fn before(entry: &TimelineEntry, since: u64, run: &Run) -> Vec<usize> {
-    let timeline = recording::timeline(run);
+    let timeline = run_data::timeline(run);
     let partition = entry.partition.as_deref();
     let found = match entry.step {
         0 => timeline.lead_up(None, entry.at, partition, usize::MAX),
@@ -103,24 +103,24 @@ fn before(entry: &TimelineEntry, since: u64, run: &Run) -> Vec<usize> {
     };
     let mut found: Vec<_> = found.into_iter().filter(is_wanted).collect();
     found.drain(..found.len().saturating_sub(SEARCHED_MAX));
-    let mut events = without_repetitions(found.into_iter(), run);
+    let mut events = without_duplicates(found.into_iter(), run);
     events.sort_by_key(|index| (timeline[*index].kind == TimelineKind::KeyEvent, *index));
-    events.split_off(events.len().saturating_sub(TOLD_MAX))
+    events.split_off(events.len().saturating_sub(REPORTED_MAX))
 }
 
-fn without_repetitions(events: impl Iterator<Item = usize>, run: &Run) -> Vec<usize> {
-    let mut told: Vec<usize> = Vec::new();
+fn without_duplicates(events: impl Iterator<Item = usize>, run: &Run) -> Vec<usize> {
+    let mut reported: Vec<usize> = Vec::new();
     for index in events {
-        let line = &recording::timeline(run)[index];
+        let line = &run_data::timeline(run)[index];
         let is_same = |other: &TimelineEntry| {
             let has_same_rule = line.rule.is_some() && other.rule == line.rule;
             other.node == line.node
                 && (other.message == line.message
                     || has_same_rule && line.at - other.at <= SAME_MOMENT)
         };
-        if !told.iter().any(|other| is_same(&recording::timeline(run)[*other])) {
-            told.push(index);
+        if !reported.iter().any(|other| is_same(&run_data::timeline(run)[*other])) {
+            reported.push(index);
         }
     }
-    told
+    reported
 }

@@ -1,14 +1,14 @@
-//! Proposes changes for what stood in the way, and offers those with which the run is better: also
-//! with other seeds, and no worse without any fault. The same changes test the deciding settings.
+//! Proposes changes that address the blockers of an outage, and reports those that improve the run
+//! without making it worse with other seeds or without faults. The same changes are used to verify
+//! which settings determine the outage.
 
 use cluster::{Cluster, Origin, Property};
-use history::waits::INTERRUPTION_MIN;
-use invariants::obstacles::Obstacle;
+use invariants::blockers::Blocker;
 use machine::{Duration, SortedMap, SortedSet};
-use report::diagnosis::{Diagnosis, Outcome, Remedy, Subject};
+use report::diagnosis::{Diagnosis, Mitigation, Outcome, Subject};
 use report::run::ExecutedStep;
 use report::time::Micros;
-use runner::check_list::EXPECT;
+use runner::invariant_list::EXPECT;
 use scenario::action::ActionKind;
 use scenario::client::{Acks, ClientWorkload};
 use scenario::cluster_section::extend_voters;
@@ -16,16 +16,16 @@ use scenario::plan::Plan;
 use scenario::selector::Selector;
 
 use super::reruns::{OUTAGE_MIN, Rerun, Reruns};
-use super::rules::{self, Hindrance, MIN_IN_SYNC, REPLICA_LAG, Setting, UNCLEAN_ELECTION};
+use super::rules::{self, DecidingBlocker, MIN_IN_SYNC, REPLICA_LAG, Setting, UNCLEAN_ELECTION};
 
 /// Something that an operator can change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Change {
-    /// The step stops its nodes instead of killing them.
-    StopInOrder {
+    /// The step performs a controlled shutdown instead of killing its nodes.
+    ControlledShutdown {
         step: String,
     },
-    /// The step hits only these nodes.
+    /// The step affects only `others`, and not `spared`.
     Spare {
         step: String,
         spared: String,
@@ -44,7 +44,8 @@ enum Change {
         topic: String,
         factor: i16,
     },
-    /// The replicas of each partition are in different failure domains, which have these brokers.
+    /// Each partition's replicas are spread across failure domains. `domains` lists the broker ids
+    /// in each domain.
     Spread {
         topic: String,
         kind: &'static str,
@@ -53,64 +54,74 @@ enum Change {
     /// A quorum of this size, with default settings.
     Voters(u64),
     RequestTimeout(Duration),
-    /// The `session.timeout.ms` of all members of classic groups.
+    /// The `session.timeout.ms` of all classic consumer group members.
     SessionTimeout(Duration),
     AcksAll,
     NoDnsCache,
     AllBootstrapServers,
 }
 
-/// A remedy has to save this part of an interruption: less may be the luck of a timer.
+/// A mitigation must shorten an outage by at least 1/`SAVED_PART`. Smaller gains may be timing
+/// noise.
 const SAVED_PART: u64 = 5;
 
 /// The default of `group.min.session.timeout.ms`.
 const SESSION_TIMEOUT_MIN: Duration = Duration::from_secs(6);
 
-/// A mitigation is also tried with this many other seeds.
+/// The number of additional seeds with which a mitigation is verified.
 const OTHER_SEEDS: u64 = 2;
 
 pub(super) fn find(
     diagnosis: &Diagnosis,
-    hindrances: &[Hindrance],
+    deciding_blockers: &[DecidingBlocker],
     reruns: &mut Reruns<'_>,
-) -> Vec<Remedy> {
+) -> Vec<Mitigation> {
     let run = reruns.run;
     let steps: Vec<_> = diagnosis.steps().into_iter().map(|index| &run.steps[index]).collect();
-    let mut hindrances: Vec<_> = hindrances.iter().collect();
-    hindrances.sort_by_key(|hindrance| std::cmp::Reverse(hindrance.lasted));
-    let has_quorum = !hindrances.iter().any(|it| matches!(it.obstacle, Obstacle::NoQuorum { .. }));
+    let mut deciding_blockers: Vec<_> = deciding_blockers.iter().collect();
+    deciding_blockers.sort_by_key(|deciding_blocker| std::cmp::Reverse(deciding_blocker.lasted));
+    let has_quorum = !deciding_blockers
+        .iter()
+        .any(|deciding| matches!(deciding.blocker, Blocker::NoQuorum { .. }));
     let mut changes: Vec<Change> = Vec::new();
-    if reruns.plan.steps.iter().flat_map(|it| &it.action.change).any(|it| it.has_new_address) {
+    if reruns
+        .plan
+        .steps
+        .iter()
+        .flat_map(|step| &step.action.change)
+        .any(|change| change.has_new_address)
+    {
         changes.push(Change::NoDnsCache);
     }
-    for hindrance in hindrances {
-        for change in proposals(hindrance, &steps, reruns.plan, reruns.cluster) {
+    for deciding_blocker in deciding_blockers {
+        for change in proposals(deciding_blocker, &steps, reruns.plan, reruns.cluster) {
             if !changes.contains(&change) {
                 changes.push(change);
             }
         }
     }
-    // Without a quorum, a controlled shutdown cannot finish. The broker would only run on.
-    changes.retain(|change| has_quorum || !matches!(change, Change::StopInOrder { .. }));
-    // What a user can configure comes before having another failure.
-    changes.sort_by_key(Change::is_of_step);
+    // Without a quorum, a controlled shutdown cannot finish, so the broker would just keep running.
+    changes.retain(|change| has_quorum || !matches!(change, Change::ControlledShutdown { .. }));
+    // List configuration changes before changes to the fault itself.
+    changes.sort_by_key(Change::changes_fault);
     let original = Rerun::of(run);
     if matches!(diagnosis.subject, Subject::Violation(_)) && original.lost > 0 {
         changes.extend(proposals_against_losses(reruns.plan));
     }
 
     let outcome = |rerun: &Rerun| {
-        let interrupted = match diagnosis.subject {
-            Subject::Outage(index) => rerun.interrupted(&run.impact.outages[index], run),
+        let unavailable = match diagnosis.subject {
+            Subject::Outage(index) => rerun.unavailable(&run.impact.outages[index], run),
             Subject::Violation(_) => None,
         };
-        Outcome::new(interrupted.unwrap_or_default(), rerun.lost)
+        Outcome::new(unavailable.unwrap_or_default(), rerun.lost)
     };
     let before = outcome(&original);
-    let mut remedies = Vec::new();
+    let mut mitigations = Vec::new();
     for change in changes {
-        let words = change.to_string();
-        let Some(rerun) = reruns.with(&words, |plan, cluster| change.apply(plan, cluster)) else {
+        let description = change.to_string();
+        let Some(rerun) = reruns.with(&description, |plan, cluster| change.apply(plan, cluster))
+        else {
             continue;
         };
         let after = outcome(&rerun);
@@ -119,27 +130,27 @@ pub(super) fn find(
                 rerun.is_free_of(diagnosis.subject, run) && after.lost < before.lost
             }
             Subject::Outage(_) => {
-                let needed = (before.interrupted.micros() / SAVED_PART)
-                    .max(INTERRUPTION_MIN.as_micros() / 2);
-                after.interrupted.micros() + needed <= before.interrupted.micros()
-                    && rerun.all_interruptions() < original.all_interruptions()
+                let needed = (before.unavailable.micros() / SAVED_PART)
+                    .max(history::waits::OUTAGE_MIN.as_micros() / 2);
+                after.unavailable.micros() + needed <= before.unavailable.micros()
+                    && rerun.all_outages() < original.all_outages()
             }
         };
-        let is_whole = !rerun.fails_before(diagnosis.subject, run);
+        let is_complete = !rerun.fails_before(diagnosis.subject, run);
         if is_better
-            && is_whole
-            && !breaks_more(&rerun, &original, &change)
-            && is_sound(&change, diagnosis.subject, reruns) == Some(true)
+            && is_complete
+            && !causes_new_violation(&rerun, &original, &change)
+            && is_robust(&change, diagnosis.subject, reruns) == Some(true)
         {
-            remedies.push(Remedy::new(words, before, after, change.price()));
+            mitigations.push(Mitigation::new(description, before, after, change.trade_off()));
         }
     }
-    remedies
+    mitigations
 }
 
-/// Whether a change also helps with other seeds, and does no harm without faults. `None` if the
-/// budget does not allow finding out.
-fn is_sound(change: &Change, subject: Subject, reruns: &mut Reruns<'_>) -> Option<bool> {
+/// Whether a change is no worse with other seeds, and harmless in a fault-free run. Returns `None`
+/// if the re-run budget is exhausted.
+fn is_robust(change: &Change, subject: Subject, reruns: &mut Reruns<'_>) -> Option<bool> {
     let end = Duration::from_micros(reruns.run.end().as_micros() as u64);
     let mut compare = |variant: &str, vary: &dyn Fn(&mut Plan)| {
         let before = reruns.verifying(variant, |plan, _| vary(plan))?;
@@ -149,10 +160,9 @@ fn is_sound(change: &Change, subject: Subject, reruns: &mut Reruns<'_>) -> Optio
         })?;
         Some((before, after))
     };
-    let has_no_longer_outages = |before: &Rerun, after: &Rerun| {
-        after.all_interruptions() <= before.all_interruptions() + OUTAGE_MIN
-    };
-    if !change.is_of_step() {
+    let has_no_longer_outages =
+        |before: &Rerun, after: &Rerun| after.all_outages() <= before.all_outages() + OUTAGE_MIN;
+    if !change.changes_fault() {
         let (before, after) = compare("without faults", &|plan| {
             plan.left_out = plan.steps.iter().map(|step| step.id.clone()).collect();
             // No step is left to end the run early.
@@ -160,7 +170,7 @@ fn is_sound(change: &Change, subject: Subject, reruns: &mut Reruns<'_>) -> Optio
         })?;
         if !has_no_longer_outages(&before, &after)
             || after.partition_changes > before.partition_changes
-            || breaks_more(&after, &before, change)
+            || causes_new_violation(&after, &before, change)
         {
             return Some(false);
         }
@@ -172,55 +182,57 @@ fn is_sound(change: &Change, subject: Subject, reruns: &mut Reruns<'_>) -> Optio
             Subject::Outage(_) => has_no_longer_outages(&before, &after),
             Subject::Violation(_) => after.lost <= before.lost,
         };
-        if !is_no_worse || breaks_more(&after, &before, change) {
+        if !is_no_worse || causes_new_violation(&after, &before, change) {
             return Some(false);
         }
     }
     Some(true)
 }
 
-/// Removes the settings that an outage does not depend on: it stays as it is if they are changed.
-/// A setting is kept if no change of it can be tried. Returns the removed settings.
+/// Removes and returns the settings whose change has no effect on the outage. A setting is kept if
+/// no change to it can be tested.
 pub(super) fn retain_deciding(
-    hindrances: &mut Vec<Hindrance>,
+    deciding_blockers: &mut Vec<DecidingBlocker>,
     subject: Subject,
     reruns: &mut Reruns<'_>,
 ) -> Vec<String> {
     let Subject::Outage(index) = subject else { return Vec::new() };
     let run = reruns.run;
     let outage = &run.impact.outages[index];
-    let length = Rerun::of(run).interrupted(outage, run).unwrap_or_default();
-    let mut is_refuted = |hindrance: &mut Hindrance| {
-        let probes = probes(hindrance, reruns.plan, reruns.cluster);
+    let length = Rerun::of(run).unavailable(outage, run).unwrap_or_default();
+    let mut is_refuted = |deciding_blocker: &mut DecidingBlocker| {
+        let probes = probes(deciding_blocker, reruns.plan, reruns.cluster);
         !probes.is_empty()
             && probes.iter().all(|change| {
                 let rerun = reruns.verifying(&change.to_string(), |plan, cluster| {
                     change.apply(plan, cluster);
                 });
-                let left = rerun.map(|rerun| rerun.interrupted(outage, run).unwrap_or_default());
+                let left = rerun.map(|rerun| rerun.unavailable(outage, run).unwrap_or_default());
                 left.is_some_and(|left| left.abs_diff(length) < OUTAGE_MIN.min(length) / 2)
             })
     };
-    let mut refuted: Vec<_> = hindrances.extract_if(.., |it| is_refuted(it)).collect();
-    let settings = refuted.iter().map(|hindrance| hindrance.rule.setting.clone()).collect();
-    refuted.sort_by_key(|hindrance| hindrance.lasted);
-    if let (true, Some(mut longest)) = (hindrances.is_empty(), refuted.pop()) {
-        let effect = format!("changing {} leaves the outage as it is", longest.rule.setting);
-        longest.rule = rules::fact("no single setting", effect);
-        hindrances.push(longest);
+    let mut refuted: Vec<_> =
+        deciding_blockers.extract_if(.., |blocker| is_refuted(blocker)).collect();
+    let settings =
+        refuted.iter().map(|deciding_blocker| deciding_blocker.rule.setting.clone()).collect();
+    refuted.sort_by_key(|deciding_blocker| deciding_blocker.lasted);
+    if let (true, Some(mut longest)) = (deciding_blockers.is_empty(), refuted.pop()) {
+        let effect = format!("changing {} has no effect on the outage", longest.rule.setting);
+        longest.rule = rules::fact("no single setting is responsible", effect);
+        deciding_blockers.push(longest);
     }
     settings
 }
 
-/// Changes of the setting that a hindrance names. A shorter timeout may only uncover the next
-/// one, so a longer one is tried too.
-fn probes(hindrance: &Hindrance, plan: &Plan, cluster: &Cluster) -> Vec<Change> {
+/// Returns changes that test the setting behind a blocker. A shorter timeout may only expose the
+/// next timeout, so a longer one is tested too.
+fn probes(deciding_blocker: &DecidingBlocker, plan: &Plan, cluster: &Cluster) -> Vec<Change> {
     let mut probes = Vec::new();
-    if let Some(timeout) = hindrance.member_session {
+    if let Some(timeout) = deciding_blocker.member_session {
         let shorter = timeout.divided_by(2).max(SESSION_TIMEOUT_MIN);
         probes.extend([shorter, timeout.saturating_mul(2)].map(Change::SessionTimeout));
     }
-    for change in proposals(hindrance, &[], plan, cluster) {
+    for change in proposals(deciding_blocker, &[], plan, cluster) {
         let longer = match change {
             Change::BrokerSetting { key, value } => {
                 Some(Change::BrokerSetting { key, value: value * 8 })
@@ -237,18 +249,20 @@ fn probes(hindrance: &Hindrance, plan: &Plan, cluster: &Cluster) -> Vec<Change> 
     probes
 }
 
-/// Whether a guarantee fails only with the change. An unclean election is expected to lose
-/// records, and says so.
-fn breaks_more(rerun: &Rerun, original: &Rerun, change: &Change) -> bool {
+/// Whether the change causes a new invariant violation. Record loss from an unclean election does
+/// not count, because it is expected and is reported with the mitigation.
+fn causes_new_violation(rerun: &Rerun, original: &Rerun, change: &Change) -> bool {
     let may_lose = matches!(change, Change::TopicSetting { key: UNCLEAN_ELECTION, .. });
-    let mut failed =
-        rerun.violations.iter().filter(|it| !it.is_about_outages() && it.check != EXPECT.name);
+    let mut failed = rerun
+        .violations
+        .iter()
+        .filter(|violation| !violation.is_about_outages() && violation.invariant != EXPECT.name);
     !(may_lose && rerun.lost > original.lost)
-        && failed.any(|new| original.violations.iter().all(|old| old.check != new.check))
+        && failed.any(|new| original.violations.iter().all(|old| old.invariant != new.invariant))
 }
 
 fn proposals(
-    hindrance: &Hindrance,
+    deciding_blocker: &DecidingBlocker,
     steps: &[&ExecutedStep],
     plan: &Plan,
     cluster: &Cluster,
@@ -257,45 +271,49 @@ fn proposals(
         let value = setting.value.parse::<u64>().ok()? / 2;
         Some(Change::BrokerSetting { key: setting.key, value })
     };
-    let topic = plan.topics.iter().find(|topic| Some(&topic.name) == hindrance.topic.as_ref());
+    let topic =
+        plan.topics.iter().find(|topic| Some(&topic.name) == deciding_blocker.topic.as_ref());
     let topic_setting = |key, value: String| {
         topic.map(|topic| Change::TopicSetting { topic: topic.name.clone(), key, value })
     };
     let spread = || spread_replicas(&topic?.name, steps, cluster);
-    let changes = match hindrance.obstacle {
-        Obstacle::BrokerSession(_) => {
+    let changes = match deciding_blocker.blocker {
+        Blocker::BrokerSession(_) => {
             let is_kill = |step: &&&ExecutedStep| {
                 let mut planned = plan.steps.iter();
-                planned.any(|it| it.id == step.id && it.action.kind == ActionKind::Kill)
+                planned
+                    .any(|planned| planned.id == step.id && planned.action.kind == ActionKind::Kill)
                     && step.nodes.iter().any(|node| plan.brokers.contains(node))
             };
-            let stop =
-                steps.iter().find(is_kill).map(|it| Change::StopInOrder { step: it.id.clone() });
+            let stop = steps
+                .iter()
+                .find(is_kill)
+                .map(|step| Change::ControlledShutdown { step: step.id.clone() });
             vec![stop, halved(rules::session_setting(cluster, None))]
         }
-        Obstacle::ReplicaLag => {
+        Blocker::ReplicaLag => {
             vec![halved(rules::broker_setting(REPLICA_LAG, &cluster.brokers[0]))]
         }
-        Obstacle::NotEnoughReplicas { in_sync, .. } => {
+        Blocker::NotEnoughReplicas { in_sync, .. } => {
             vec![spread(), topic_setting(MIN_IN_SYNC, in_sync.to_string())]
         }
-        Obstacle::NoInSyncReplica => {
+        Blocker::NoInSyncReplica => {
             vec![spread(), topic_setting(UNCLEAN_ELECTION, "true".to_owned())]
         }
-        Obstacle::NoReplica => vec![spread()],
-        Obstacle::OnlyReplica if cluster.brokers.len() > 1 => {
+        Blocker::NoReplica => vec![spread()],
+        Blocker::OnlyReplica if cluster.brokers.len() > 1 => {
             let factor = cluster.brokers.len().min(3) as i16;
             vec![topic.map(|topic| Change::ReplicationFactor { topic: topic.name.clone(), factor })]
         }
-        Obstacle::RequestTimeout if hindrance.topic.is_some() => {
+        Blocker::RequestTimeout if deciding_blocker.topic.is_some() => {
             vec![Some(Change::RequestTimeout(Duration::from_secs(10)))]
         }
-        Obstacle::NoQuorum { .. } => {
+        Blocker::NoQuorum { .. } => {
             let spared = steps.iter().map(|step| spare_a_voter(step, plan));
             spared.chain([more_voters(plan, cluster)]).collect()
         }
-        // Only a rule about bootstrap servers has an origin then.
-        Obstacle::None if hindrance.rule.origin.is_some() => {
+        // Without a blocker, only the `bootstrap.servers` rule has an origin.
+        Blocker::None if deciding_blocker.rule.origin.is_some() => {
             vec![Some(Change::AllBootstrapServers)]
         }
         _ => Vec::new(),
@@ -303,27 +321,29 @@ fn proposals(
     changes.into_iter().flatten().collect()
 }
 
-/// A placement across zones or machines, if a step has hit several brokers of one of them.
+/// Proposes spreading replicas across zones or machines, if the faults affected several brokers in
+/// the same zone or on the same machine.
 fn spread_replicas(topic: &str, steps: &[&ExecutedStep], cluster: &Cluster) -> Option<Change> {
     let mut machines: SortedMap<&str, Vec<&str>> = SortedMap::new();
     for (node, host) in cluster.nodes() {
         machines.entry(cluster.machine_of(host)).or_default().push(node);
     }
     let id = |node: &str| cluster.brokers.iter().find(|broker| broker.name == node)?.id();
-    let hit = steps.iter().flat_map(|step| &step.nodes).filter_map(|node| id(node));
-    let hit: SortedSet<i32> = hit.collect();
+    let affected = steps.iter().flat_map(|step| &step.nodes).filter_map(|node| id(node));
+    let affected: SortedSet<i32> = affected.collect();
     for (kind, nodes) in [("zones", cluster.nodes_by_zone()), ("machines", machines)] {
         let ids = nodes.values().map(|nodes| nodes.iter().filter_map(|node| id(node)).collect());
         let domains: Vec<Vec<i32>> = ids.filter(|ids: &Vec<i32>| !ids.is_empty()).collect();
-        let is_one_domain = domains.iter().any(|ids| hit.iter().all(|id| ids.contains(id)));
-        if hit.len() > 1 && domains.len() > 1 && is_one_domain {
+        let is_one_domain = domains.iter().any(|ids| affected.iter().all(|id| ids.contains(id)));
+        if affected.len() > 1 && domains.len() > 1 && is_one_domain {
             return Some(Change::Spread { topic: topic.to_owned(), kind, domains });
         }
     }
     None
 }
 
-/// The brokers of one partition: one of each domain in turn. Partitions begin at different ones.
+/// The replica candidates for one partition, taken round-robin from the domains. Each partition
+/// starts at a different domain.
 fn alternating_brokers(domains: &[Vec<i32>], partition: usize) -> impl Iterator<Item = i32> {
     let largest = domains.iter().map(Vec::len).max().unwrap_or(0);
     (0..largest * domains.len()).filter_map(move |turn| {
@@ -333,7 +353,8 @@ fn alternating_brokers(domains: &[Vec<i32>], partition: usize) -> impl Iterator<
     })
 }
 
-/// The next usual size of a quorum, if its voters are dedicated and all are running.
+/// Proposes the next common quorum size (3 or 5), if all voters are dedicated nodes that run from
+/// the start.
 fn more_voters(plan: &Plan, cluster: &Cluster) -> Option<Change> {
     let count = [3, 5].into_iter().find(|count| *count > plan.servers.len() as u64)?;
     let is_simple = !plan.brokers.is_empty()
@@ -344,7 +365,7 @@ fn more_voters(plan: &Plan, cluster: &Cluster) -> Option<Change> {
 }
 
 fn spare_a_voter(step: &ExecutedStep, plan: &Plan) -> Option<Change> {
-    let mut planned = plan.steps.iter().filter(|it| it.id == step.id);
+    let mut planned = plan.steps.iter().filter(|planned| planned.id == step.id);
     let is_simple = planned.next()?.action.peers.is_none() && planned.next().is_none();
     let spared = step.nodes.iter().rfind(|node| plan.servers.contains(node))?.clone();
     let others: Vec<_> = step.nodes.iter().filter(|node| **node != spared).cloned().collect();
@@ -372,26 +393,26 @@ fn proposals_against_losses(plan: &Plan) -> Vec<Change> {
 }
 
 impl Change {
-    /// Whether it changes a fault instead of the cluster or its clients.
-    fn is_of_step(&self) -> bool {
-        matches!(self, Self::StopInOrder { .. } | Self::Spare { .. })
+    /// Whether the change modifies a fault rather than the cluster or its clients.
+    fn changes_fault(&self) -> bool {
+        matches!(self, Self::ControlledShutdown { .. } | Self::Spare { .. })
     }
 
     fn apply(&self, plan: &mut Plan, cluster: &mut Cluster) {
         match self {
-            Self::StopInOrder { step } => {
-                for planned in plan.steps.iter_mut().filter(|it| it.id == *step) {
+            Self::ControlledShutdown { step } => {
+                for planned in plan.steps.iter_mut().filter(|planned| planned.id == *step) {
                     planned.action.kind = ActionKind::Stop;
                 }
             }
             Self::Spare { step, others, .. } => {
-                for planned in plan.steps.iter_mut().filter(|it| it.id == *step) {
+                for planned in plan.steps.iter_mut().filter(|planned| planned.id == *step) {
                     planned.action.targets = Selector::Nodes(others.clone());
                 }
             }
             Self::BrokerSetting { key, value } => {
                 for node in cluster.kafka_nodes_mut() {
-                    let origin = Origin::Derived("a remedy".to_owned());
+                    let origin = Origin::Derived("mitigation".to_owned());
                     node.properties.push(Property {
                         key: (*key).to_owned(),
                         value: value.to_string(),
@@ -400,15 +421,15 @@ impl Change {
                 }
             }
             Self::TopicSetting { topic, key, value } => {
-                for one in plan.topics.iter_mut().filter(|it| it.name == *topic) {
-                    one.config.insert((*key).to_owned(), value.clone());
+                for declared in plan.topics.iter_mut().filter(|declared| declared.name == *topic) {
+                    declared.config.insert((*key).to_owned(), value.clone());
                 }
             }
             Self::ReplicationFactor { topic, factor } => {
                 let ids: Vec<_> = cluster.brokers.iter().filter_map(|broker| broker.id()).collect();
-                for one in plan.topics.iter_mut().filter(|it| it.name == *topic) {
-                    one.replication_factor = *factor;
-                    for replicas in one.assignment.values_mut() {
+                for declared in plan.topics.iter_mut().filter(|declared| declared.name == *topic) {
+                    declared.replication_factor = *factor;
+                    for replicas in declared.assignment.values_mut() {
                         let others = ids.iter().filter(|id| !replicas.contains(id));
                         let missing = (*factor as usize).saturating_sub(replicas.len());
                         let added: Vec<_> = others.take(missing).copied().collect();
@@ -417,27 +438,27 @@ impl Change {
                 }
             }
             Self::Spread { topic, domains, .. } => {
-                for one in plan.topics.iter_mut().filter(|it| it.name == *topic) {
-                    for number in 0..one.partitions {
-                        let own = one.assignment.get(&number).map(Vec::len);
-                        let count = own.unwrap_or(one.replication_factor as usize);
+                for declared in plan.topics.iter_mut().filter(|declared| declared.name == *topic) {
+                    for number in 0..declared.partitions {
+                        let own = declared.assignment.get(&number).map(Vec::len);
+                        let count = own.unwrap_or(declared.replication_factor as usize);
                         let brokers = alternating_brokers(domains, number as usize);
-                        one.assignment.insert(number, brokers.take(count).collect());
+                        declared.assignment.insert(number, brokers.take(count).collect());
                     }
                 }
             }
             Self::Voters(count) => {
                 extend_voters(cluster, *count);
                 plan.servers = cluster.voters().into_iter().map(str::to_owned).collect();
-                for client in plan.clients.iter_mut().filter(|it| !it.connect.is_empty()) {
+                for client in plan.clients.iter_mut().filter(|client| !client.connect.is_empty()) {
                     client.connect.clone_from(&cluster.connect_string);
                 }
             }
             Self::RequestTimeout(timeout) => {
                 for client in &mut plan.clients {
                     match &mut client.work {
-                        ClientWorkload::Produce(it) => it.request_timeout = Some(*timeout),
-                        ClientWorkload::Consume(it) => it.request_timeout = Some(*timeout),
+                        ClientWorkload::Produce(work) => work.request_timeout = Some(*timeout),
+                        ClientWorkload::Consume(work) => work.request_timeout = Some(*timeout),
                         _ => {}
                     }
                 }
@@ -451,9 +472,10 @@ impl Change {
             }
             Self::NoDnsCache => cluster.hardware.dns_cache = Duration::ZERO,
             Self::AllBootstrapServers => {
-                for client in plan.clients.iter_mut().filter(|it| it.work.topic().is_some()) {
+                for client in plan.clients.iter_mut().filter(|client| client.work.topic().is_some())
+                {
                     client.bootstrap =
-                        cluster.brokers.iter().map(|it| it.client_address()).collect();
+                        cluster.brokers.iter().map(|broker| broker.client_address()).collect();
                 }
             }
             Self::AcksAll => {
@@ -467,28 +489,32 @@ impl Change {
         cluster.topics.clone_from(&plan.topics);
     }
 
-    fn price(&self) -> Option<&'static str> {
+    fn trade_off(&self) -> Option<&'static str> {
         Some(match self {
-            Self::StopInOrder { .. } | Self::Spare { .. } => return None,
-            Self::ReplicationFactor { .. } => "each further replica needs disk space and bandwidth",
-            Self::Spread { .. } => "it takes a reassignment, and more traffic between them",
-            Self::Voters(_) => "the new ones need machines that do not fail with the others",
-            Self::AllBootstrapServers => "the list has to follow the brokers",
+            Self::ControlledShutdown { .. } | Self::Spare { .. } => return None,
+            Self::ReplicationFactor { .. } => {
+                "each additional replica needs disk space and bandwidth"
+            }
+            Self::Spread { .. } => {
+                "requires a reassignment, and adds traffic between failure domains"
+            }
+            Self::Voters(_) => "the additional voters need independent failure domains",
+            Self::AllBootstrapServers => "the list must be updated when brokers change",
             Self::BrokerSetting { key: REPLICA_LAG, .. } => "slow followers leave the ISR sooner",
-            Self::BrokerSetting { .. } => "a shorter pause then counts as the death of a broker",
+            Self::BrokerSetting { .. } => "shorter broker pauses, such as GC, trigger a failover",
             Self::TopicSetting { key: MIN_IN_SYNC, .. } => {
-                "records are acknowledged with fewer copies, and are lost if those are"
+                "acknowledged records can be lost after fewer replica failures"
             }
             Self::TopicSetting { value, .. } if value == "true" => {
-                "acknowledged records that the new leader lacks are lost for good"
+                "acknowledged records that the new leader lacks are lost permanently"
             }
             Self::TopicSetting { .. } => {
                 "a partition stays offline until an in-sync replica returns"
             }
-            Self::RequestTimeout(_) => "slow requests are sent again, which can duplicate records",
-            Self::SessionTimeout(_) => "a shorter pause then counts as the death of a member",
-            Self::NoDnsCache => "every connection needs a lookup",
-            Self::AcksAll => "writes wait for the followers",
+            Self::RequestTimeout(_) => "slow requests are retried, which can duplicate records",
+            Self::SessionTimeout(_) => "shorter consumer pauses trigger a rebalance",
+            Self::NoDnsCache => "every connection needs a DNS lookup",
+            Self::AcksAll => "writes must wait for the followers",
         })
     }
 }
@@ -496,27 +522,29 @@ impl Change {
 impl std::fmt::Display for Change {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::StopInOrder { step } => {
-                write!(f, "an orderly stop instead of the kill in step `{step}`")
+            Self::ControlledShutdown { step } => {
+                write!(f, "a controlled shutdown instead of the kill in step `{step}`")
             }
-            Self::Spare { step, spared, .. } => write!(f, "keeping {spared} out of step `{step}`"),
+            Self::Spare { step, spared, .. } => write!(f, "excluding {spared} from step `{step}`"),
             Self::BrokerSetting { key, value } => write!(f, "{key}={value}"),
-            Self::TopicSetting { topic, key, value } => write!(f, "{key}={value} for {topic}"),
+            Self::TopicSetting { topic, key, value } => {
+                write!(f, "{key}={value} for topic {topic}")
+            }
             Self::ReplicationFactor { topic, factor } => {
-                write!(f, "replication-factor={factor} for {topic}")
+                write!(f, "replication-factor={factor} for topic {topic}")
             }
             Self::RequestTimeout(timeout) => {
                 write!(f, "request.timeout.ms={} for clients", timeout.as_millis())
             }
             Self::Spread { topic, kind, .. } => {
-                write!(f, "spreading the replicas of {topic} over all {kind}")
+                write!(f, "spreading the replicas of {topic} across all {kind}")
             }
             Self::SessionTimeout(timeout) => {
                 write!(f, "session.timeout.ms={}", timeout.as_millis())
             }
             Self::Voters(count) => write!(f, "a quorum of {count} servers"),
             Self::NoDnsCache => f.write_str("dns-cache=0s"),
-            Self::AllBootstrapServers => f.write_str("all brokers in bootstrap.servers"),
+            Self::AllBootstrapServers => f.write_str("listing all brokers in bootstrap.servers"),
             Self::AcksAll => f.write_str("acks=all"),
         }
     }

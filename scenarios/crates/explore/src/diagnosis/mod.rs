@@ -1,15 +1,15 @@
-//! Why clients were interrupted and checks failed. A run is cheap and deterministic, so it is asked
-//! again instead of reasoned about:
+//! Diagnoses outages and violations. Runs are cheap and deterministic, so the diagnosis re-runs the
+//! scenario with changes instead of reasoning about it:
 //!
-//! - a step is a **cause** if the run without it differs (`causes`);
-//! - the **rule** that decided the length is what stood in the client's way (`rules`), unless
-//!   the outage stays the same when that setting is changed;
-//! - the **chain** follows the messages and timers from the cause to the effect (`chain`);
-//! - a change is a **remedy** if the run with it is better (`remedies`).
+//! - A step is a cause if removing it prevents the problem or shortens the outage (`causes`).
+//! - The deciding setting is the one that blocked the client (`rules`), unless changing it has no
+//!   effect on the outage.
+//! - The event chain follows messages and timers from the cause to the effect (`chain`).
+//! - A change is a mitigation if it improves the outcome of the run (`mitigations`).
 
 mod causes;
 mod chain;
-mod remedies;
+mod mitigations;
 mod reruns;
 pub mod rules;
 
@@ -23,43 +23,50 @@ use runner::{RunObserver, outages};
 use scenario::plan::Plan;
 
 use reruns::Reruns;
-use rules::Hindrance;
+use rules::DecidingBlocker;
 
-/// Runs a plan like [`runner::run`], and fills in [`Run::diagnoses`]. That repeats the run about
-/// once for each step and each remedy, unless nothing was interrupted and nothing failed.
+/// Runs a plan like [`runner::run`], and fills in [`Run::diagnoses`]. If the run has outages or
+/// violations, this takes about one re-run per step and per candidate mitigation.
 pub fn run(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'_>) -> Run {
     let (mut run, deployment) = runner::run_with_deployment(plan, cluster, observer);
     diagnose(&mut run, plan, cluster, deployment);
     run
 }
 
-/// Fills in the diagnoses of a run that has ended with this deployment.
+/// Fills in the diagnoses of a finished run, given its final deployment.
 pub fn diagnose(run: &mut Run, plan: &Plan, cluster: &Cluster, deployment: Deployment) {
     let subjects = subjects(run);
-    let hindrances: Vec<_> =
-        subjects.iter().map(|it| hindrances_of(*it, run, plan, cluster, &deployment)).collect();
+    let deciding_blockers: Vec<_> = subjects
+        .iter()
+        .map(|subject| deciding_blockers_of(*subject, run, plan, cluster, &deployment))
+        .collect();
     drop(deployment);
 
     let mut reruns = Reruns::new(run, plan, cluster);
     let mut diagnoses = Vec::new();
-    for (subject, mut hindrances) in subjects.into_iter().zip(hindrances) {
-        let reason = |it: &Hindrance| Reason::new(it.rule.clone(), duration(it.lasted.as_micros()));
+    for (subject, mut deciding_blockers) in subjects.into_iter().zip(deciding_blockers) {
+        let reason = |blocker: &DecidingBlocker| {
+            Reason::new(blocker.rule.clone(), duration(blocker.lasted.as_micros()))
+        };
         let mut diagnosis = Diagnosis::new(subject, causes::find(subject, &mut reruns));
         diagnosis.refuted_settings =
-            remedies::retain_deciding(&mut hindrances, subject, &mut reruns);
-        diagnosis.reasons = hindrances.iter().map(reason).collect();
+            mitigations::retain_deciding(&mut deciding_blockers, subject, &mut reruns);
+        diagnosis.reasons = deciding_blockers.iter().map(reason).collect();
         diagnosis.chain = chain::of(&diagnosis, run);
-        diagnosis.remedies = remedies::find(&diagnosis, &hindrances, &mut reruns);
+        diagnosis.mitigations = mitigations::find(&diagnosis, &deciding_blockers, &mut reruns);
         diagnoses.push(diagnosis);
     }
     run.diagnoses = diagnoses;
 }
 
-/// The main subject first, in case the run cannot be repeated often enough for all.
+/// The outages and violations to diagnose. The most important one comes first, in case the re-run
+/// budget does not cover all of them.
 fn subjects(run: &Run) -> Vec<Subject> {
-    let violations = run.violations.iter().enumerate().filter(|(index, one)| {
+    let violations = run.violations.iter().enumerate().filter(|(index, violation)| {
         let mut earlier = run.violations[..*index].iter();
-        !one.is_about_outages() && earlier.all(|it| it.check != one.check || it.kind != one.kind)
+        !violation.is_about_outages()
+            && earlier
+                .all(|other| other.invariant != violation.invariant || other.kind != violation.kind)
     });
     let violations = violations.map(|(index, _)| Subject::Violation(index));
     let mut subjects: Vec<_> =
@@ -69,23 +76,25 @@ fn subjects(run: &Run) -> Vec<Subject> {
     subjects
 }
 
-fn hindrances_of(
+fn deciding_blockers_of(
     subject: Subject,
     run: &Run,
     plan: &Plan,
     cluster: &Cluster,
     deployment: &Deployment,
-) -> Vec<Hindrance> {
+) -> Vec<DecidingBlocker> {
     let Subject::Outage(index) = subject else { return Vec::new() };
     let outage = &run.impact.outages[index];
     let services = outages::services(plan, &deployment.clients);
-    let service =
-        services.iter().find(|it| it.name == outage.operation).expect("it is of a client");
+    let service = services
+        .iter()
+        .find(|service| service.name == outage.operation)
+        .expect("every outage belongs to a client");
     let wait = rules::Wait {
         client: service.node,
         partition: None,
         from: Instant::from_micros(outage.from.micros()),
         to: outage.to.map(|to| Instant::from_micros(to.micros())),
     };
-    rules::hindrances(&wait, deployment, cluster)
+    rules::deciding_blockers(&wait, deployment, cluster)
 }

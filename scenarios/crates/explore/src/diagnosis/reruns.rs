@@ -1,28 +1,28 @@
-//! Repeats a run with changes, within a budget, and measures what is left of an interruption or a
-//! violation. Each variant is run once, whoever asks for it.
+//! Re-runs a scenario with changes, within a budget, and measures how much of an outage or
+//! violation remains. Results are cached, so each variant runs only once.
 
 use std::rc::Rc;
 use std::time::Duration;
 
 use cluster::Cluster;
-use history::waits::INTERRUPTION_MIN;
 use machine::SortedMap;
 use report::diagnosis::Subject;
 use report::run::{Outage, Run, Violation};
 use runner::RunObserver;
-use runner::check_list::EXPECT;
+use runner::invariant_list::EXPECT;
 use scenario::plan::Plan;
 
-/// A client that waits for less than this has no outage.
-pub(super) const OUTAGE_MIN: Duration = Duration::from_micros(INTERRUPTION_MIN.as_micros());
+/// Shorter waits do not count as outages.
+pub(super) const OUTAGE_MIN: Duration =
+    Duration::from_micros(history::waits::OUTAGE_MIN.as_micros());
 
-/// The events of all repetitions together: some ten seconds of CPU time.
+/// The event budget for all re-runs together, which takes about ten seconds of CPU time.
 const EVENTS_MAX: u64 = 20_000_000;
 
-/// So many repetitions are made of a run of any size, and no more than so many of a small one.
+/// The bounds on the number of re-runs, regardless of the size of the run.
 const RERUNS: std::ops::RangeInclusive<u64> = 3..=200;
 
-/// With the processes of an application, each takes seconds.
+/// The number of re-runs for a scenario with an application, where each takes seconds.
 const APPLICATION_RERUNS: u64 = 6;
 
 /// Enough to verify one mitigation.
@@ -33,19 +33,19 @@ pub(super) struct Reruns<'a> {
     pub plan: &'a Plan,
     pub cluster: &'a Cluster,
     left: u64,
-    /// A second budget, so that looking for causes cannot prevent a verification.
+    /// A separate budget, so that the search for causes cannot starve verification.
     verifications_left: u64,
     done: SortedMap<String, Rc<Rerun>>,
 }
 
-/// What is kept of a repetition.
+/// The subset of a re-run's results that the diagnosis needs.
 pub(super) struct Rerun {
     outages: Vec<Outage>,
-    /// Including those that the scenario accepts.
+    /// All violations, including those that the scenario accepts.
     pub violations: Vec<Violation>,
-    /// Acknowledged records.
+    /// The number of acknowledged records lost.
     pub lost: u64,
-    /// How often an ISR shrank or a leader changed.
+    /// The number of ISR shrinks and leader changes.
     pub partition_changes: u64,
     end: Duration,
 }
@@ -53,7 +53,7 @@ pub(super) struct Rerun {
 impl<'a> Reruns<'a> {
     pub fn new(run: &'a Run, plan: &'a Plan, cluster: &'a Cluster) -> Self {
         let left = match run.application {
-            _ if !run.is_repeatable() => 0,
+            _ if !run.is_reproducible() => 0,
             Some(_) => APPLICATION_RERUNS,
             None => {
                 (EVENTS_MAX / run.statistics.events.max(1)).clamp(*RERUNS.start(), *RERUNS.end())
@@ -63,14 +63,15 @@ impl<'a> Reruns<'a> {
         Self { run, plan, cluster, left, verifications_left, done: SortedMap::new() }
     }
 
-    /// The run in which the steps with these ids do nothing; `None` if the budget is spent.
+    /// Re-runs with the given steps disabled. Returns `None` if the budget is exhausted.
     pub fn without(&mut self, ids: &[&str]) -> Option<Rc<Rerun>> {
         let mut ids: Vec<_> = ids.iter().map(|id| (*id).to_owned()).collect();
         ids.sort();
         self.with(&format!("without {ids:?}"), |plan, _| plan.left_out.extend(ids))
     }
 
-    /// The run with a change, which `name` identifies; `None` if the budget is spent.
+    /// Re-runs with a change, using `name` as the cache key. Returns `None` if the budget is
+    /// exhausted.
     pub fn with(
         &mut self,
         name: &str,
@@ -98,8 +99,8 @@ impl<'a> Reruns<'a> {
         self.done.get(name).cloned()
     }
 
-    /// Returns the number of further reruns that this one counts as, if it is much longer than the
-    /// original run.
+    /// Executes one re-run. Returns the number of extra re-runs to charge to the budget, which is
+    /// non-zero if this one was much longer than the original run.
     fn run_once(&mut self, name: &str, change: impl FnOnce(&mut Plan, &mut Cluster)) -> u64 {
         let mut plan = self.plan.clone();
         let mut cluster = self.cluster.clone();
@@ -122,57 +123,58 @@ impl Rerun {
         }
     }
 
-    /// The interruptions of the same client that touch the time from `from` to `to`.
-    fn touching(
+    /// The start and end of each outage of the same client that overlaps `from..=to`.
+    fn overlapping(
         &self,
         outage: &Outage,
         from: Duration,
         to: Duration,
     ) -> impl Iterator<Item = (Duration, Duration)> {
-        let own = self.outages.iter().filter(|one| one.operation == outage.operation);
-        let times = own.map(|one| (one.from, one.to.unwrap_or(self.end)));
+        let own = self.outages.iter().filter(|other| other.operation == outage.operation);
+        let times = own.map(|other| (other.from, other.to.unwrap_or(self.end)));
         times.filter(move |(begins, ends)| *begins <= to && from <= *ends)
     }
 
-    /// For how long the client of an outage of `run` is interrupted from its beginning on, by
-    /// interruptions that begin before its end. `None` if there is none.
-    pub fn interrupted(&self, outage: &Outage, run: &Run) -> Option<Duration> {
-        let times = self.touching(outage, outage.from, outage.to.unwrap_or(run.end()));
+    /// For an outage in the original `run`, the total time for which the same client is unavailable
+    /// in this re-run. Counts overlapping outages, from the start of the original outage onwards.
+    /// Returns `None` if none overlap.
+    pub fn unavailable(&self, outage: &Outage, run: &Run) -> Option<Duration> {
+        let times = self.overlapping(outage, outage.from, outage.to.unwrap_or(run.end()));
         times.map(|(from, to)| to - from.max(outage.from)).reduce(|sum, length| sum + length)
     }
 
-    /// Whether the client is also interrupted when the outage begins.
-    pub fn has_beginning_of(&self, outage: &Outage) -> bool {
+    /// Whether the client is also unavailable in this re-run at the start of the original outage.
+    pub fn has_outage_at_start_of(&self, outage: &Outage) -> bool {
         let to = (outage.from + OUTAGE_MIN).min(outage.to.unwrap_or(Duration::MAX));
-        self.touching(outage, outage.from, to).next().is_some()
+        self.overlapping(outage, outage.from, to).next().is_some()
     }
 
-    /// The time for which all clients together are interrupted.
-    pub fn all_interruptions(&self) -> Duration {
-        self.outages.iter().map(|one| one.to.unwrap_or(self.end) - one.from).sum()
+    /// The total duration of the outages of all clients.
+    pub fn all_outages(&self) -> Duration {
+        self.outages.iter().map(|outage| outage.to.unwrap_or(self.end) - outage.from).sum()
     }
 
-    /// Whether a failure has ended it before the subject could show.
+    /// Whether a violation ended this re-run too early to evaluate the subject.
     pub fn fails_before(&self, subject: Subject, run: &Run) -> bool {
         let at = match subject {
             Subject::Outage(index) => run.impact.outages[index].to.unwrap_or(run.end()),
             Subject::Violation(index) => run.violations[index].at,
         };
-        self.end < at && self.violations.iter().any(|one| !one.is_about_outages())
+        self.end < at && self.violations.iter().any(|violation| !violation.is_about_outages())
     }
 
-    /// Whether nothing is left of an interruption or a violation of `run`.
+    /// Whether an outage or violation of the original `run` is absent from this re-run.
     pub fn is_free_of(&self, subject: Subject, run: &Run) -> bool {
         match subject {
             _ if self.fails_before(subject, run) => false,
-            Subject::Outage(index) => self.interrupted(&run.impact.outages[index], run).is_none(),
+            Subject::Outage(index) => self.unavailable(&run.impact.outages[index], run).is_none(),
             Subject::Violation(index) => {
-                let violation @ Violation { check, kind, .. } = &run.violations[index];
+                let violation @ Violation { invariant, kind, .. } = &run.violations[index];
                 // An invariant that is now violated in another way has not been fixed.
-                let is_same = |one: &Violation| {
-                    one.check == *check
-                        && one.kind.known() == kind.known()
-                        && (check != EXPECT.name || one.identity() == violation.identity())
+                let is_same = |other: &Violation| {
+                    other.invariant == *invariant
+                        && other.kind.known() == kind.known()
+                        && (invariant != EXPECT.name || other.identity() == violation.identity())
                 };
                 !self.violations.iter().any(is_same)
             }
@@ -189,9 +191,9 @@ mod tests {
         let source = "name = 'x'\nduration = '5s'\n[cluster]\ncontrollers = 1\nbrokers = 1\n\
             topics = [{ name = 't' }]\n\
             [[clients]]\nid = 'p'\nproduce = { topic = 't', rate = '200/s' }";
-        let script = scenario::parse(source, "x").expect("it is valid");
-        let cluster = script.build_cluster(None).expect("it defines its own cluster");
-        let plan = scenario::plan::make_plan(&script, &cluster, 1);
+        let scenario = scenario::parse(source, "x").expect("the scenario is valid");
+        let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+        let plan = scenario::plan::make_plan(&scenario, &cluster, 1);
         let run = runner::run(&plan, &cluster, &mut RunObserver::default());
         let mut reruns = Reruns::new(&run, &plan, &cluster);
         let budget = reruns.left;

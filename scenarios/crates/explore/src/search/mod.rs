@@ -1,5 +1,6 @@
-//! Tests an application without a timeline: first undisturbed, then with one fault after the other.
-//! Each try is an ordinary scenario, so the one that fails can be run again and shrunk.
+//! Tests an application that has no timeline: first in a fault-free baseline run, then with one
+//! fault at a time. Each trial is an ordinary scenario, so a failing one can be replayed and
+//! shrunk.
 
 mod points;
 
@@ -19,36 +20,40 @@ use runner::{RunObserver, add_cluster_errors};
 use scenario::application::Application;
 use scenario::build::{self, Builder};
 use scenario::expect::Expectations;
-use scenario::known_behaviour::KnownBehaviour;
+use scenario::known_issue::KnownIssue;
 use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
 
 use crate::parallel::{self, STACK_SIZE};
 use points::{Point, Points, application_of};
 
-/// 12 s at the default rate: time for two automatic commits.
+/// 12 s of input at the default rate, which is long enough for two auto-commits.
 const RECORDS: u64 = 240;
-/// Only a limit: a run ends when its records and its steps are through.
+/// An upper bound only: a run ends once all records are processed and all steps are finished.
 const DURATION: machine::Duration = machine::Duration::from_secs(3600);
-/// Of a larger cluster, only the topics that the program uses are created.
+/// If the cluster has more partitions than this, only the topics that the application uses are
+/// created.
 const PARTITIONS_MAX: i32 = 100;
-/// On the real clock, where programs mostly wait.
+/// The limit on parallel runs per core on the real clock, where applications mostly wait.
 const JOBS_PER_CORE_MAX: f64 = 16.0;
 
-/// How to search.
+/// The options of a fault search.
 pub struct SearchOptions<'a> {
-    /// Of every run.
+    /// The seed for every run.
     pub seed: u64,
-    /// For the points. Those that are left make the answer inconclusive.
+    /// The time limit for the injection points. If any remain untested, the result is inconclusive.
     pub time_limit: Duration,
-    /// Leaves out the later points.
+    /// The maximum number of injection points to test.
     pub points_max: Option<usize>,
-    /// Leaves out the points that have one of these texts in their title. The answer says so.
+    /// Skips injection points whose title contains any of these strings. The report mentions
+    /// skipped points.
     pub skip: &'a [String],
-    /// Known behaviours of Kafka and known bugs of client libraries fail, too.
+    /// Whether known Kafka issues and known client library bugs also count as failures.
     pub denies_known: bool,
-    /// How many runs are made at once; by default as many as the cores allow.
+    /// The number of parallel runs; by default, as many as the cores allow.
     pub jobs: Option<usize>,
-    /// Called with the number of points that are done, and that of all.
+    /// Returns `true` to end the search early, as the time limit does.
+    pub is_cancelled: &'a (dyn Fn() -> bool + Sync),
+    /// Called with the number of finished injection points and the total.
     pub on_progress: &'a (dyn Fn(usize, usize) + Sync),
 }
 
@@ -61,23 +66,24 @@ impl Default for SearchOptions<'_> {
             skip: &[],
             denies_known: false,
             jobs: None,
+            is_cancelled: &|| false,
             on_progress: &|_, _| {},
         }
     }
 }
 
-/// A scenario for this application, on the cluster of these files or else on three brokers. Topics
-/// that the cluster lacks are added.
+/// Builds a scenario for the application, on the cluster described by `files` or, by default, on
+/// three brokers. Missing topics are added.
 ///
 /// # Errors
-/// The application is invalid.
+/// Returns an error if the application is invalid.
 pub fn default_scenario(
     application: Application,
     files: &[PathBuf],
     imported: Option<&Cluster>,
 ) -> Result<Scenario, ScenarioError> {
     let mut cluster = match imported {
-        Some(_) => build::cluster().from_files(files.iter().map(|it| it.display().to_string())),
+        Some(_) => build::cluster().from_files(files.iter().map(|file| file.display().to_string())),
         None => build::cluster()
             .controllers(3)
             .brokers(3)
@@ -86,9 +92,9 @@ pub fn default_scenario(
             .kafka_config("offsets.topic.num.partitions", 3)
             .kafka_config("transaction.state.log.num.partitions", 3),
     };
-    let replicas = imported.map_or(3, |it| it.brokers.len().clamp(1, 3) as i16);
+    let replicas = imported.map_or(3, |imported| imported.brokers.len().clamp(1, 3) as i16);
     for name in application.topics() {
-        if imported.is_none_or(|it| it.topics.iter().all(|topic| topic.name != name)) {
+        if imported.is_none_or(|imported| imported.topics.iter().all(|topic| topic.name != name)) {
             cluster = cluster.topic(build::topic(name).partitions(3).replication_factor(replicas));
         }
     }
@@ -98,32 +104,33 @@ pub fn default_scenario(
     Ok(scenario)
 }
 
-/// Searches on the cluster of `script`, or plays its timeline if it has one. If the simulated
-/// clock cannot hold the program, the result is inconclusive: the real clock does not confine the
-/// program, so only the scenario may choose it.
+/// Runs the fault search on the cluster of `scenario`, or runs its timeline if it has one. If the
+/// application cannot run on the simulated clock, the result is inconclusive. There is no automatic
+/// fallback, because the real clock does not sandbox the application and must be chosen explicitly.
 ///
 /// # Errors
-/// The scenario has no application, or does not fit the cluster.
+/// Returns an error if the scenario has no application or does not fit the cluster.
 pub fn search(
-    script: &Scenario,
+    scenario: &Scenario,
     target: &TargetCluster,
     options: &SearchOptions<'_>,
 ) -> Result<Search, ScenarioError> {
-    let Some(application) = script.application.as_deref().cloned() else {
-        let help = "give the program after `--`, or in a table [application]";
+    let Some(application) = scenario.application.as_deref().cloned() else {
+        let help = "pass the command after `--`, or add an [application] table";
         return Err(ScenarioError::new(
-            &script.source.file,
+            &scenario.source.file,
             "there is no application to test",
             help,
         ));
     };
-    let cluster = target.resolve(script)?;
-    let mut base = record::portable(script, &cluster, &[]);
-    if script.steps.is_empty() {
+    let cluster = target.resolve(scenario)?;
+    let mut base = record::portable(scenario, &cluster, &[]);
+    if scenario.steps.is_empty() {
         base.duration = DURATION.into();
-        base.expect = Expectations::default();
+        let denies_data_loss = scenario.expect.denies_data_loss;
+        base.expect = Expectations { denies_data_loss, ..Expectations::default() };
         if !options.denies_known {
-            base.expect.known = KnownBehaviour::ALL.to_vec();
+            base.expect.known = KnownIssue::ALL.to_vec();
         }
         application_of(&mut base).records.get_or_insert(RECORDS);
     }
@@ -134,7 +141,7 @@ pub fn search(
     Ok(std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().stack_size(STACK_SIZE);
         let thread = thread.spawn_scoped(scope, || searcher.search());
-        let result = thread.expect("the system has room for one more thread").join();
+        let result = thread.expect("the system can start a thread").join();
         result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }))
 }
@@ -148,19 +155,22 @@ struct Trial {
 
 impl Trial {
     fn report(&self) -> &ApplicationReport {
-        self.run.application.as_deref().expect("its scenario has an application")
+        self.run.application.as_deref().expect("the scenario has an application")
     }
 
-    /// A crash at the right moment would make that a loss, which is the better answer.
+    /// Whether the only violation is an early commit. A crash at the right moment would turn that
+    /// into a loss, which is a more convincing result.
     fn is_only_at_risk(&self) -> bool {
-        matches!(&self.run.violations[..], [only] if only.check == AT_RISK.name)
+        matches!(&self.run.violations[..], [only] if only.invariant == AT_RISK.name)
     }
 
-    /// The known bug of its library and the remedy, if that is all that has gone wrong.
+    /// Describes the known client library bug and its workaround, if that bug is the only problem.
     fn library_bug(&self) -> Option<String> {
         let report = self.report();
-        let has_only_stalled = self.run.violations.iter().all(|it| it.check == RECOVERS.name);
-        let text = format!("{}. To mend: {}", report.reason.as_ref()?, report.remedy.as_ref()?);
+        let has_only_stalled =
+            self.run.violations.iter().all(|violation| violation.invariant == RECOVERS.name);
+        let text =
+            format!("{}. Workaround: {}", report.reason.as_ref()?, report.mitigation.as_ref()?);
         (report.is_stalled_by_library && has_only_stalled).then_some(text)
     }
 
@@ -169,10 +179,10 @@ impl Trial {
     }
 
     fn outcome(&self, point: &Point) -> PointOutcome {
-        let was_judged = !self.report().summary.is_empty();
+        let was_evaluated = !self.report().summary.is_empty();
         match self.run.verdict {
             Verdict::Fail => PointOutcome::Failed,
-            _ if was_judged && self.run.steps.is_empty() && !point.scenario.steps.is_empty() => {
+            _ if was_evaluated && self.run.steps.is_empty() && !point.scenario.steps.is_empty() => {
                 PointOutcome::NotReached
             }
             Verdict::Inconclusive => PointOutcome::Inconclusive,
@@ -182,8 +192,8 @@ impl Trial {
     }
 
     fn first_problem(&self) -> Option<&String> {
-        let undecided = self.run.inconclusive_reasons.first().map(|reason| &reason.message);
-        self.run.violations.first().map(|it| &it.message).or(undecided)
+        let inconclusive = self.run.inconclusive_reasons.first().map(|reason| &reason.message);
+        self.run.violations.first().map(|violation| &violation.message).or(inconclusive)
     }
 }
 
@@ -191,7 +201,7 @@ struct Searcher<'a> {
     target: &'a TargetCluster,
     cluster: Cluster,
     options: &'a SearchOptions<'a>,
-    /// The undisturbed scenario, and its application.
+    /// The fault-free baseline scenario and its application.
     base: Scenario,
     application: Application,
     jobs: usize,
@@ -207,7 +217,7 @@ impl Searcher<'_> {
             return self.give_up_on_simulated_clock(&how, first);
         }
         if !first.has_worked() || !self.base.steps.is_empty() {
-            return self.answer(first, Vec::new());
+            return self.finish(first, Vec::new());
         }
         if self.application.has_real_clock
             && self.options.jobs.is_none()
@@ -217,33 +227,38 @@ impl Searcher<'_> {
                 (process::cpu_time_of_children() - cpu_before).div_duration_f64(started.elapsed());
             self.jobs *= (0.5 / load).clamp(1.0, JOBS_PER_CORE_MAX) as usize;
         }
-        let (second, with_copies) = self.repeat(&first);
+        let (second, with_two_instances) = self.repeat(&first);
         if !second.has_worked() {
-            let note = "the first undisturbed run was in order, and this second one is not. If the \
-                program keeps state, put that into REHEARSAL_STATE, or give it a `reset`";
+            let note = "the first fault-free run passed, but the second did not. If the \
+                 application keeps state, store it in REHEARSAL_STATE or provide a `reset` \
+                 command";
             self.notes.push(note.to_owned());
-            return self.answer(second, Vec::new());
+            return self.finish(second, Vec::new());
         }
-        if first.run.is_repeatable() && first.run.fingerprint != second.run.fingerprint {
-            return self.give_up_on_simulated_clock("gave two different runs for one seed", second);
+        if first.run.is_reproducible() && first.run.fingerprint != second.run.fingerprint {
+            return self.give_up_on_simulated_clock(
+                "behaved differently in two runs with the same seed",
+                second,
+            );
         }
         let mut has_rebalances = first.report().client.group.is_some();
-        match with_copies {
+        match with_two_instances {
             Some(trial)
                 if trial.report().crashes > 0 || trial.run.verdict == Verdict::Inconclusive =>
             {
                 has_rebalances = false;
-                let note = "rebalances were not tried, because two copies do not run side by side \
-                    (`copies` shows why; REHEARSAL_COPY tells them apart)";
+                let note = "rebalances were not tested, because two instances cannot run at the \
+                     same time. Use `--instances 2` to see why. REHEARSAL_INSTANCE identifies \
+                     each instance";
                 self.notes.push(note.to_owned());
             }
             Some(trial) if !trial.has_worked() => {
-                self.notes.push("this run had two copies of the program".to_owned());
-                return self.answer(trial, Vec::new());
+                self.notes.push("this run had two instances of the application".to_owned());
+                return self.finish(trial, Vec::new());
             }
             _ => {}
         }
-        self.learn_from(first.report());
+        self.apply_baseline(first.report());
         self.try_points(first, has_rebalances)
     }
 
@@ -254,36 +269,41 @@ impl Searcher<'_> {
             trial.run.inconclusive_reasons.push(reason);
         }
         trial.run.conclude();
-        self.answer(trial, Vec::new())
+        self.finish(trial, Vec::new())
     }
 
-    /// The undisturbed run once more, beside another: for a member of a group, one with two copies.
+    /// Repeats the baseline run in parallel with a second run. For a consumer group member, the
+    /// second run has two instances.
     fn repeat(&mut self, first: &Trial) -> (Trial, Option<Trial>) {
-        let needs_copies = first.report().client.group.is_some() && self.application.copies == 1;
+        let needs_two_instances =
+            first.report().client.group.is_some() && self.application.instances == 1;
         let mut scenarios = [self.base.clone(), self.base.clone()];
-        if needs_copies {
-            application_of(&mut scenarios[1]).copies = 2;
+        if needs_two_instances {
+            application_of(&mut scenarios[1]).instances = 2;
         }
         let trials = parallel::map(self.jobs, 2, |index| self.run(&scenarios[index]));
         let is_as_first =
             |trial: &Trial| trial.has_worked() && trial.report().crashes <= first.report().crashes;
-        // Two copies that cannot even start together need a port or a file for themselves.
-        let have_clashed = !is_as_first(&trials[0])
-            || if needs_copies {
+        // If two instances cannot even start together, they need exclusive access to a port or a
+        // file.
+        let has_conflict = !is_as_first(&trials[0])
+            || if needs_two_instances {
                 trials[1].report().summary.is_empty()
             } else {
                 !is_as_first(&trials[1])
             };
-        if have_clashed && self.jobs > 1 {
+        if has_conflict && self.jobs > 1 {
             self.jobs = 1;
-            self.notes
-                .push("runs disturbed each other, so they were made one at a time".to_owned());
-            return (self.run(&self.base), needs_copies.then(|| self.run(&scenarios[1])));
+            self.notes.push(
+                "parallel runs interfered with each other, so they were executed sequentially"
+                    .to_owned(),
+            );
+            return (self.run(&self.base), needs_two_instances.then(|| self.run(&scenarios[1])));
         }
-        (trials[0].clone(), needs_copies.then(|| trials[1].clone()))
+        (trials[0].clone(), needs_two_instances.then(|| trials[1].clone()))
     }
 
-    fn learn_from(&mut self, report: &ApplicationReport) {
+    fn apply_baseline(&mut self, report: &ApplicationReport) {
         let application = &self.application;
         if application.input.is_none() && application.sends.is_none() {
             application_of(&mut self.base).sends = Some(report.records);
@@ -295,7 +315,8 @@ impl Searcher<'_> {
         }
     }
 
-    /// All points, and how many at their start are the worst crashes.
+    /// Returns all injection points, and how many of them come from `add_worst_crashes`. Those are
+    /// listed first.
     fn list_points(&mut self, client: &ClientProfile, has_rebalances: bool) -> (Vec<Point>, usize) {
         let application = &self.application;
         let mut points = Points::new(&self.base, application, client);
@@ -307,15 +328,15 @@ impl Searcher<'_> {
         } else if !application.has_real_clock || client.reports_by_http {
             points.add_slow_effect();
         } else {
-            let note = "a commit that overtakes slow work was not tried: on the real clock, only \
-                reports to REHEARSAL_URL can be held up";
+            let note = "committing before a slow side effect finishes was not tested: on the real \
+                 clock, only reports to REHEARSAL_URL can be delayed";
             self.notes.push(note.to_owned());
         }
         points.add_lost_leader();
         if has_rebalances {
             points.add_rebalances();
         }
-        points.add_interrupted_backlogs(has_rebalances);
+        points.add_stalled_backlogs(has_rebalances);
         Api::ALL.iter().for_each(|api| points.add_request_faults(*api));
         points.add_lost_nodes();
         (points.all, worst_crashes)
@@ -325,7 +346,7 @@ impl Searcher<'_> {
         let (points, worst_crashes) = self.list_points(&first.report().client, has_rebalances);
         let deadline = Instant::now() + self.options.time_limit;
         let wanted = self.options.points_max.unwrap_or(usize::MAX).min(points.len());
-        // The points from this index on are not needed any more.
+        // Injection points from this index onwards are no longer needed.
         let end = AtomicUsize::new(if first.is_only_at_risk() {
             worst_crashes.min(wanted)
         } else {
@@ -337,7 +358,11 @@ impl Searcher<'_> {
             if self.options.skip.iter().any(|text| points[index].title.contains(text)) {
                 return (PointOutcome::Skipped, None);
             }
-            let is_cancelled = || index >= end.load(Relaxed) || Instant::now() > deadline;
+            let is_cancelled = || {
+                index >= end.load(Relaxed)
+                    || Instant::now() > deadline
+                    || (self.options.is_cancelled)()
+            };
             let Some(trial) = self.run_unless(&points[index].scenario, &is_cancelled) else {
                 return (PointOutcome::NotTried, None);
             };
@@ -348,8 +373,9 @@ impl Searcher<'_> {
             if trial.is_only_at_risk() {
                 end.fetch_min(index.max(worst_crashes), Relaxed);
             } else if trial.run.verdict == Verdict::Fail {
-                // Where runs repeat, the answer does: it is the first point that fails.
-                end.fetch_min(if trial.run.is_repeatable() { index } else { 0 }, Relaxed);
+                // If runs are reproducible, so is the result: it is the first injection point that
+                // fails.
+                end.fetch_min(if trial.run.is_reproducible() { index } else { 0 }, Relaxed);
             }
             let outcome = trial.outcome(&points[index]);
             (
@@ -361,7 +387,8 @@ impl Searcher<'_> {
         self.conclude(first, points, results)
     }
 
-    /// Answers with the worst run. `results` has a run for each point that has not passed.
+    /// Builds the result from the worst run. `results` has a run for each injection point that did
+    /// not pass.
     fn conclude(
         mut self,
         first: Trial,
@@ -372,8 +399,8 @@ impl Searcher<'_> {
         let mut candidates = vec![(first, None)];
         for (Point { title, .. }, (outcome, trial)) in points.into_iter().zip(results) {
             if outcome == PointOutcome::StalledByLibrary {
-                let bug = trial.and_then(|it| it.library_bug());
-                self.notes.extend(bug.filter(|it| !self.notes.contains(it)));
+                let bug = trial.and_then(|trial| trial.library_bug());
+                self.notes.extend(bug.filter(|note| !self.notes.contains(note)));
             } else {
                 candidates.extend(trial.map(|trial| (trial, Some(title.clone()))));
             }
@@ -382,54 +409,60 @@ impl Searcher<'_> {
         let worst = candidates
             .into_iter()
             .rev()
-            .max_by_key(|(it, _)| (it.run.verdict, !it.is_only_at_risk()));
-        let (worst, title) = worst.expect("there is the undisturbed run");
+            .max_by_key(|(trial, _)| (trial.run.verdict, !trial.is_only_at_risk()));
+        let (worst, title) = worst.expect("the baseline run is always a candidate");
         if let Some(how) = worst.report().escape.clone() {
             return self.give_up_on_simulated_clock(&how, worst);
         }
-        let mut search = self.answer(worst, tried);
+        let mut search = self.finish(worst, tried);
         search.point = title;
         search
     }
 
-    fn answer(mut self, trial: Trial, points: Vec<TriedPoint>) -> Search {
+    fn finish(mut self, trial: Trial, points: Vec<TriedPoint>) -> Search {
         let application = &self.application;
         let name = &application.name;
         let mut verdict = trial.run.verdict;
-        let left = points.iter().filter(|it| it.outcome == PointOutcome::NotTried).count();
+        let left = points.iter().filter(|point| point.outcome == PointOutcome::NotTried).count();
         let headline = if let Some(problem) = trial.first_problem() {
             problem.clone()
         } else if left > 0 {
             verdict = Verdict::Inconclusive;
-            format!("nothing has failed, but {left} points were not tried within the limit")
+            format!("no failures, but {left} injection points were not tested within the limit")
         } else if !points.is_empty() && trial.report().client.acks.is_some_and(|acks| acks != -1) {
             verdict = Verdict::Inconclusive;
-            "nothing was lost here, but without acks=all a dying leader can take records".to_owned()
+            "no records were lost in this test, but without acks=all a leader failure can lose \
+             acknowledged records"
+                .to_owned()
         } else {
             let once = if application.is_exactly_once { "exactly once" } else { "at least once" };
             let order = if application.is_in_order { ", in order" } else { "" };
-            let has = |outcome| points.iter().any(|it| it.outcome == outcome);
-            let but = if has(PointOutcome::StalledByLibrary) {
-                "; but a known bug of its client library can stall it: see --deny-known"
+            let has = |outcome| points.iter().any(|point| point.outcome == outcome);
+            let caveat = if has(PointOutcome::StalledByLibrary) {
+                ". However, a known client library bug can stall it; use `--deny known-issues` \
+                 to fail on that"
             } else {
                 ""
             };
             let scope = if has(PointOutcome::Skipped) {
-                " at the points that were not skipped"
+                " at all injection points that were not skipped"
             } else {
                 ""
             };
-            format!("{name} kept its promise{scope}: {once}{order}{but}")
+            format!("{name} met its guarantee{scope}: {once}{order}{caveat}")
         };
         if verdict == Verdict::Pass {
             self.note_limits_of_pass(&trial.report().client, !points.is_empty());
         }
         if verdict == Verdict::Fail
-            && trial.run.is_repeatable()
+            && trial.run.is_reproducible()
             && self.run(&trial.scenario).run.fingerprint != trial.run.fingerprint
         {
-            self.notes
-                .push("this run did not repeat exactly, so its file may not fail again".to_owned());
+            self.notes.push(
+                "a replay of this run differed, so the saved scenario may not reproduce the \
+                     failure"
+                    .to_owned(),
+            );
         }
         let mut search =
             Search::new(verdict, headline, trial.run, record::saved_text(&trial.scenario));
@@ -438,29 +471,30 @@ impl Searcher<'_> {
         search
     }
 
-    /// Settings that were harmless with this input, and may not be with another.
+    /// Adds notes about settings that were harmless with this input, but may not be with other
+    /// input.
     fn note_limits_of_pass(&mut self, client: &ClientProfile, has_tried_points: bool) {
         let application = &self.application;
         let had_aborted_input =
             application.has_transactional_input || application.is_exactly_once && has_tried_points;
         if client.reads_committed == Some(false) && !had_aborted_input {
-            let note = "it would also process aborted records: if its real input has \
-                transactions, test it with `transactional-input`";
+            let note = "the application would also process aborted records. If its real input is \
+                 transactional, test it with `transactional-input`";
             self.notes.push(note.to_owned());
         }
         if client.acks.is_some_and(|acks| acks != -1) {
-            let note = "without acks=all, the loss of a leader can take acknowledged records";
+            let note = "without acks=all, a leader failure can lose acknowledged records";
             self.notes.push(note.to_owned());
         }
         if application.is_in_order && client.acks.is_some() && !client.is_idempotent {
-            let note = "without idempotence, the order only holds while it never has two batches \
-                of a partition in flight; more load may change that";
+            let note = "without idempotence, ordering only holds while at most one batch per \
+                 partition is in flight, which may change under higher load";
             self.notes.push(note.to_owned());
         }
     }
 
     fn run(&self, scenario: &Scenario) -> Trial {
-        self.run_unless(scenario, &|| false).expect("it is not cancelled")
+        self.run_unless(scenario, &|| false).expect("the run is never cancelled")
     }
 
     fn run_unless(&self, scenario: &Scenario, is_cancelled: &dyn Fn() -> bool) -> Option<Trial> {
@@ -468,9 +502,10 @@ impl Searcher<'_> {
             return None;
         }
 
-        let cluster = self.target.resolve(scenario).expect("a point fits any cluster");
+        let cluster =
+            self.target.resolve(scenario).expect("an injection point is valid for any cluster");
         let plan = plan::make_plan(scenario, &cluster, self.options.seed);
-        let observer = RunObserver { records_story: true, ..RunObserver::default() };
+        let observer = RunObserver { builds_recording: true, ..RunObserver::default() };
         let mut running = InteractiveRun::new(plan, &cluster, observer);
         if running.run_until(machine::Instant::NEVER, &mut |_| is_cancelled()) {
             return None;

@@ -1,5 +1,5 @@
-//! The edits that shrinking tries on clusters, topics and clients. Each removes one node, or gives
-//! one setting its default. An edit may change nothing, or make the scenario invalid.
+//! The edits that shrinking tries on clusters, topics and clients. Each edit removes one node or
+//! resets one setting to its default. An edit may change nothing, or make the scenario invalid.
 
 use cluster::Topic;
 use kafka_client::{GroupProtocol, TransactionConfig};
@@ -148,7 +148,7 @@ fn znode_interval(work: &mut ClientWorkload) -> Option<&mut Duration> {
     }
 }
 
-/// The edits of all kinds of workloads.
+/// The edits for all workload types.
 pub fn workload_edits() -> Vec<WorkloadEdit> {
     let mut edits: Vec<WorkloadEdit> = Vec::new();
     for edit in SIMPLER_PRODUCER {

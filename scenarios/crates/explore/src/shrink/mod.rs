@@ -1,10 +1,11 @@
-//! Reduces a failing run to the few steps that matter.
+//! Shrinks a failing run to a minimal scenario.
 //!
-//! It takes steps, clients, topics and settings away, shortens faults,
-//! and keeps each change with which the same check still fails. In the end no single step can be
-//! removed ("delta debugging", Zeller and Hildebrandt, TSE 2002).
+//! The shrinker removes steps, clients, topics and settings, and shortens faults. It keeps each
+//! change after which the same invariant is still violated, until no single step can be removed
+//! ("delta debugging", Zeller and Hildebrandt, TSE 2002).
 //!
-//! Every candidate describes or imports its own cluster, so that the saved result replays alone.
+//! Every candidate defines or imports its own cluster, so that the saved result can be replayed on
+//! its own.
 
 mod edits;
 
@@ -16,7 +17,7 @@ use machine::Duration;
 
 use report::run::{Run, Violation};
 use runner::RunObserver;
-use runner::check_list::RECOVERY;
+use runner::invariant_list::RECOVERY;
 use scenario::action::ActionKind;
 use scenario::expect::Expectations;
 use scenario::step::{StepEntry, StepTime, default_id};
@@ -27,90 +28,95 @@ use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
 use crate::chaos::{LOST, RESTARTED};
 use edits::{FEWER_NODES, SIMPLER_CLUSTER, SIMPLER_TOPIC, workload_edits};
 
-/// A reduced scenario.
+/// The result of shrinking.
 #[derive(Clone, Debug)]
 pub struct ShrunkScenario {
-    /// With the seed and the fingerprint of its run.
+    /// The minimal scenario, including the seed and fingerprint of its run.
     pub scenario: Scenario,
-    /// The violation that is still there.
+    /// The violation that the minimal scenario reproduces.
     pub violation: Violation,
     /// The number of steps, before and after.
     pub steps: (usize, usize),
-    /// How many runs it took.
+    /// The number of runs that shrinking took.
     pub runs: u64,
 }
 
-/// Progress of a reduction, for people who wait.
+/// The progress of shrinking, for display.
 #[derive(Clone, Copy, Debug)]
 pub struct ShrinkProgress {
-    /// The runs so far.
+    /// The number of runs so far.
     pub runs: u64,
-    /// The steps that are left.
+    /// The number of remaining steps.
     pub steps: usize,
 }
 
-/// Shrinks the run of `script` with this seed, for its main violation. `cluster` is the one it runs
-/// on, and which it describes or imports. If the scenario accepts that violation as a known
-/// behaviour, the result does not.
+/// Shrinks the run of `scenario` with this seed, preserving its main violation. `cluster` is the
+/// cluster that the scenario defines or imports. If the scenario accepts the violation as a known
+/// issue, the shrunk scenario does not.
 ///
 /// # Errors
-/// The run has no violation, or its scenario file alone does not repeat it.
+/// Returns an error if the run has no violation, or if a standalone scenario file does not
+/// reproduce it.
 pub fn shrink(
-    script: &Scenario,
+    scenario: &Scenario,
     cluster: &Cluster,
     seed: u64,
     on_progress: &mut dyn FnMut(ShrinkProgress),
 ) -> Result<ShrunkScenario, ScenarioError> {
-    shrink_on(script, cluster, &[], seed, on_progress)
+    shrink_on(scenario, cluster, &[], seed, on_progress)
 }
 
-/// As [`shrink`], for a cluster that was imported from `files` instead. The result imports it.
+/// Like [`shrink`], but for a cluster that was imported from `files`. The result imports the same
+/// files.
 ///
 /// # Errors
-/// Those of [`shrink`].
+/// The same as for [`shrink`].
 pub fn shrink_on(
-    script: &Scenario,
+    original: &Scenario,
     cluster: &Cluster,
     files: &[PathBuf],
     seed: u64,
     on_progress: &mut dyn FnMut(ShrinkProgress),
 ) -> Result<ShrunkScenario, ScenarioError> {
-    if script.application.as_ref().is_some_and(|application| application.has_real_clock) {
-        let message = "runs on the real clock do not repeat, so they cannot be shrunk";
+    if original.application.as_ref().is_some_and(|application| application.has_real_clock) {
+        let message = "runs on the real clock are not reproducible, so they cannot be shrunk";
         return Err(ScenarioError::new(
-            &script.source.file,
+            &original.source.file,
             message,
             "try `clock = \"simulated\"`",
         ));
     }
-    let first =
-        runner::run(&plan::make_plan(script, cluster, seed), cluster, &mut RunObserver::default());
+    let first = runner::run(
+        &plan::make_plan(original, cluster, seed),
+        cluster,
+        &mut RunObserver::default(),
+    );
     let Some(violation) = first.main_violation().cloned() else {
         let message =
             format!("the run with seed {seed} does not fail, so there is nothing to shrink");
         return Err(ScenarioError::new(
-            &script.source.file,
+            &original.source.file,
             message,
-            "give the --seed of a run that fails",
+            "pass the --seed of a failing run",
         ));
     };
-    let mut best = record::standalone(script, cluster, files);
+    let mut best = record::standalone(original, cluster, files);
     if first.violations.is_empty() {
         best.expect.known.clear();
     }
     let mut shrinker = Shrinker {
         target: import_cluster(&best)?,
         seed,
-        check: violation.check.clone(),
+        invariant: violation.invariant.clone(),
         runs: 1,
         best: best.clone(),
         last: (violation, first.fingerprint),
         on_progress,
     };
     if !shrinker.try_candidate(best) {
-        let message = "a scenario file alone does not repeat this failure";
-        let help = "save the files of the cluster, and give their names";
-        return Err(ScenarioError::new(&script.source.file, message, help));
+        let message = "a standalone scenario file does not reproduce this failure";
+        let help = "save the cluster's configuration files and pass their paths";
+        return Err(ScenarioError::new(&original.source.file, message, help));
     }
     let steps_before = shrinker.best.steps.len();
     shrinker.remove_recovery();
@@ -119,13 +125,14 @@ pub fn shrink_on(
     shrinker.remove_unneeded_expectations();
     let Shrinker { best, last: (violation, fingerprint), runs, .. } = shrinker;
     let steps = (steps_before, best.steps.len());
-    let mut about = format!("{}: {}", violation.check, violation.message);
-    about.extend(violation.kind.known().map(|known| format!(" (known: {})", known.name)));
-    let scenario = Scenario { about, seed: Some(seed), fingerprint: Some(fingerprint), ..best };
+    let mut description = format!("{}: {}", violation.invariant, violation.message);
+    description.extend(violation.kind.known().map(|known| format!(" (known: {})", known.name)));
+    let scenario =
+        Scenario { description, seed: Some(seed), fingerprint: Some(fingerprint), ..best };
     Ok(ShrunkScenario { scenario, violation, steps, runs })
 }
 
-/// The cluster that a scenario imports, before the scenario changes it.
+/// The cluster that a scenario imports, before the scenario's overrides are applied.
 fn import_cluster(scenario: &Scenario) -> Result<TargetCluster, ScenarioError> {
     let section = &scenario.cluster_section;
     let files = cluster_files(section, &scenario.source.file);
@@ -140,8 +147,8 @@ struct Shrinker<'a> {
     target: TargetCluster,
 
     seed: u64,
-    /// The check that must fail.
-    check: String,
+    /// The name of the invariant that must still be violated.
+    invariant: String,
     runs: u64,
     best: Scenario,
     /// The violation and the fingerprint of the last run that failed.
@@ -164,9 +171,10 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Guarantees are violated long before everything works again.
+    /// Removes the `recovers` expectation unless it is the one that is violated. Other violations
+    /// occur long before recovery.
     fn remove_recovery(&mut self) {
-        if self.check != RECOVERY.name {
+        if self.invariant != RECOVERY.name {
             self.try_edit(|scenario| scenario.expect.recovery = None);
         }
     }
@@ -178,7 +186,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Removes the permissions without which nothing more fails.
+    /// Removes accepted known issues and allowed losses, if that causes no additional failures.
     fn remove_unneeded_expectations(&mut self) {
         let Some(before) = self.run(&mut self.best.clone()) else { return };
         let edits: [fn(&mut Expectations); 2] = [
@@ -199,20 +207,20 @@ impl Shrinker<'_> {
         }
     }
 
-    /// As [`Self::try_candidate`], for the best scenario with this edit. `false` if the edit
-    /// changes nothing.
+    /// Applies an edit to the best scenario so far and passes it to [`Self::try_candidate`].
+    /// Returns `false` if the edit changes nothing.
     fn try_edit(&mut self, edit: impl FnOnce(&mut Scenario)) -> bool {
         let mut candidate = self.best.clone();
         edit(&mut candidate);
         candidate != self.best && self.try_candidate(candidate)
     }
 
-    /// Whether the main violation is still by the same check, for the same reason. Keeps the
-    /// candidate if it is.
+    /// Runs a candidate, and keeps it if its main violation has the same invariant and reason.
+    /// Returns whether it was kept.
     fn try_candidate(&mut self, mut candidate: Scenario) -> bool {
         let Some(run) = self.run(&mut candidate) else { return false };
         let (wanted, _) = &self.last;
-        // Another reason would be another failure.
+        // A different reason would be a different failure.
         let same = run.main_violation().filter(|violation| {
             !run.violations.is_empty() && violation.identity() == wanted.identity()
         });
@@ -222,8 +230,9 @@ impl Shrinker<'_> {
         true
     }
 
-    /// `None` if the candidate is not a valid scenario. Expectations about clients, topics and
-    /// steps that no longer exist, or about times after its end, are removed from it.
+    /// Runs a candidate, or returns `None` if it is not a valid scenario. First removes any
+    /// expectations that refer to removed clients, topics or steps, or to times after the end of
+    /// the scenario.
     fn run(&mut self, candidate: &mut Scenario) -> Option<Run> {
         let cluster = self.target.resolve(candidate).ok().or_else(|| {
             remove_invalid_expectations(candidate, &self.target)?;
@@ -235,7 +244,7 @@ impl Shrinker<'_> {
         Some(runner::run(&plan, &cluster, &mut RunObserver::default()))
     }
 
-    /// Removes ever smaller groups of steps, single ones in the end.
+    /// Tries to remove chunks of steps, halving the chunk size down to single steps.
     fn remove_steps(&mut self) {
         let mut size = self.best.steps.len().div_ceil(2);
         while size > 0 {
@@ -243,13 +252,14 @@ impl Shrinker<'_> {
             while from < self.best.steps.len() {
                 let mut candidate = self.best.clone();
                 let to = (from + size).min(candidate.steps.len());
-                // `recovers` does not count on a lost node, so it must stay lost. A process that
-                // nobody restarts fails it for a trivial reason.
+                // `recovers` excludes permanently lost nodes, so those must stay lost. Removing the
+                // restart of an exited process would make `recovers` fail for a trivial reason.
                 let has_exit = self.last.0.reason.as_str().ends_with("-exited");
                 let changes_goal = candidate.steps.drain(from..to).any(|step| {
                     step.id.starts_with(LOST) || has_exit && RESTARTED.contains(&step.id.as_str())
                 });
-                if changes_goal && self.check == RECOVERY.name || !self.try_candidate(candidate) {
+                if changes_goal && self.invariant == RECOVERY.name || !self.try_candidate(candidate)
+                {
                     from += size;
                 }
             }
@@ -260,7 +270,7 @@ impl Shrinker<'_> {
     /// Ends the scenario soon after the violation.
     fn end_early(&mut self) {
         let end = Duration::from_secs(self.last.0.at.as_secs() + 1);
-        // A violation at the very end would move with it, for ever.
+        // Never extend the run: a violation at its very end would keep moving with the end.
         if end < self.best.duration.value {
             self.try_edit(|scenario| scenario.duration.value = end);
         }
@@ -295,12 +305,12 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Faults without an end, shorter ones, and round times.
+    /// Tries to make faults permanent or shorter, and to round their times.
     fn simplify_steps(&mut self) {
         for index in 0..self.best.steps.len() {
             if let Some(length) = length_of(&self.best.steps[index]) {
-                // That nothing recovers from a fault without an end would be another failure.
-                if self.check != RECOVERY.name && self.try_length(index, None) {
+                // Not recovering from a permanent fault would be a different failure.
+                if self.invariant != RECOVERY.name && self.try_length(index, None) {
                     continue;
                 }
                 let lengths = [100, 1_000, 2_000, 5_000, 10_000, 20_000].map(Duration::from_millis);
@@ -332,7 +342,7 @@ impl Shrinker<'_> {
     }
 }
 
-/// The `for` of a step.
+/// The duration (`for`) of a step.
 fn length_of(step: &StepEntry) -> Option<Duration> {
     match step.action.kind {
         ActionKind::Request { lasts, .. } => Some(lasts).filter(|lasts| *lasts > Duration::ZERO),
@@ -340,15 +350,15 @@ fn length_of(step: &StepEntry) -> Option<Duration> {
     }
 }
 
-/// The time of a step that has the same one in every run, in ms.
+/// The time of a step in ms, if it is the same in every run.
 fn fixed_time_ms(step: &StepEntry) -> Option<u64> {
     let StepTime::At(window) = &step.when else { return None };
     let is_fixed = window.from == window.to && window.from.anchor == Anchor::Start;
     is_fixed.then(|| window.from.at(0) / 1_000)
 }
 
-/// Keeps the expectations that are valid on their own. `None` if the scenario is invalid even
-/// without any.
+/// Keeps only the expectations that are valid on their own. Returns `None` if the scenario is
+/// invalid even without expectations.
 fn remove_invalid_expectations(scenario: &mut Scenario, target: &TargetCluster) -> Option<()> {
     fn retain_valid<T: Clone>(
         entries: impl Fn(&mut Expectations) -> &mut Vec<T>,
