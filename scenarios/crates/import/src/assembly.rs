@@ -1,4 +1,4 @@
-//! The last step of an import: checks all nodes together and builds the cluster.
+//! The last step of an import: validates the nodes against each other and builds the cluster.
 
 use broker::config::MIGRATION_ENABLE;
 use cluster::migration::FilesPhase;
@@ -36,21 +36,24 @@ pub(super) fn build_cluster(
     if importer.selection.is_some() {
         nodes.retain(&|name| importer.is_selected(name));
     }
-    let migrates = |one: &&ImportedBroker| {
-        one.broker.has_migration_flag()
-            && !one.broker.is_broker()
-            && one.broker.release.has_zookeeper
+    let migrates = |node: &&ImportedBroker| {
+        node.broker.has_migration_flag()
+            && !node.broker.is_broker()
+            && node.broker.release.has_zookeeper
             && !nodes.zookeepers.is_empty()
     };
-    let migration =
-        nodes.brokers.iter().find(migrates).map(|one| one.location_of(&[MIGRATION_ENABLE]).clone());
+    let migration = nodes
+        .brokers
+        .iter()
+        .find(migrates)
+        .map(|node| node.location_of(&[MIGRATION_ENABLE]).clone());
     if migration.is_none() {
         leave_out_migration(importer, &mut nodes);
     }
     let has_zookeeper_brokers = nodes.brokers.iter().any(ImportedBroker::uses_zookeeper);
     if nodes.has_kraft() && !has_zookeeper_brokers && migration.is_none() {
-        let unused = nodes.zookeepers.iter().map(|one| one.zookeeper.name.clone()).collect();
-        nodes.leave_out(unused, "KRaft nodes keep their metadata without it");
+        let unused = nodes.zookeepers.iter().map(|server| server.zookeeper.name.clone()).collect();
+        nodes.leave_out(unused, "KRaft nodes do not use ZooKeeper");
     }
     let names = NameResolver { hosts: &nodes.hosts, published: &nodes.published_ports, help };
     let endpoints = check_ensembles(importer, &mut nodes.zookeepers, &names);
@@ -58,7 +61,7 @@ pub(super) fn build_cluster(
         brokers::check_brokers(importer, &mut nodes.brokers, &nodes.zookeepers, &endpoints, &names);
     let all = connect_string_of_all(&nodes.zookeepers, &endpoints);
     let connect_string = match connect {
-        // The `localhost` of a container cannot be used by the clients of scenarios.
+        // Scenario clients cannot reach a container's `localhost`.
         Some(connect) if !is_reachable_from_docker_host(&connect, &endpoints, &names) => {
             format!("{}{}", all.text, split_chroot(&connect).1)
         }
@@ -70,14 +73,15 @@ pub(super) fn build_cluster(
         }
     };
     if has_zookeeper_brokers && !nodes.zookeepers.is_empty() && migration.is_none() {
-        nodes.leave_out(nodes.kraft_names(), "part of another cluster, which `--only` chooses");
+        nodes
+            .leave_out(nodes.kraft_names(), "belongs to another cluster (select it with `--only`)");
     }
-    let all = nodes.brokers.into_iter().map(|one| Broker {
-        given_cluster_id: one.format.cluster_id_setting(),
-        stated_version: one.version.stated(),
-        ..one.broker
+    let all = nodes.brokers.into_iter().map(|node| Broker {
+        given_cluster_id: node.format.cluster_id_setting(),
+        stated_version: node.version.stated(),
+        ..node.broker
     });
-    let (brokers, controllers) = all.partition(|one| one.is_broker());
+    let (brokers, controllers) = all.partition(|node| node.is_broker());
     let cluster = Cluster {
         hosts: nodes.hosts,
         published_ports: nodes.published_ports,
@@ -92,48 +96,52 @@ pub(super) fn build_cluster(
     };
     if let Some((location, phase)) = migration.zip(FilesPhase::of(&cluster)) {
         let message = format!("the migration to KRaft is {}", phase.describe());
-        let help = "`rehearsal plan migrate` plays the rest; ACLs, quotas and SCRAM are left out";
+        let help = "`rehearsal plan migrate` simulates the remaining steps, except for ACLs, \
+             quotas and SCRAM";
         importer.report(Warning, "F04", &location, "", message, help);
     }
     cluster
 }
 
-/// F04: without a dedicated controller and ZooKeeper in the files, a migration (KIP-866) is
-/// simulated as before its beginning if a broker still uses ZooKeeper, and else as after its end.
+/// F04: a migration (KIP-866) needs both a dedicated controller and ZooKeeper in the files. Without
+/// them, simulates the pre-migration cluster if any broker still uses ZooKeeper, and the
+/// post-migration cluster otherwise.
 fn leave_out_migration(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
-    let Some(first) = nodes.brokers.iter().find(|one| one.broker.has_migration_flag()) else {
+    let Some(first) = nodes.brokers.iter().find(|node| node.broker.has_migration_flag()) else {
         return;
     };
     let is_before = nodes.brokers.iter().any(ImportedBroker::uses_zookeeper);
-    let what = if is_before { "the brokers that still use ZooKeeper" } else { "its KRaft nodes" };
-    let message = format!("the migration to KRaft is not simulated, only {what}");
-    let help = "for that, give the files of ZooKeeper, the dedicated controllers and the brokers";
+    let what = if is_before { "the brokers that still use ZooKeeper" } else { "the KRaft nodes" };
+    let message =
+        format!("the migration to KRaft is not simulated; the simulation includes only {what}");
+    let help =
+        "to simulate it, pass the files for ZooKeeper, the dedicated controllers and the brokers";
     importer.report(Warning, "F04", first.location_of(&[MIGRATION_ENABLE]), "", message, help);
-    for one in &mut nodes.brokers {
-        one.broker.properties.retain(|line| line.key != MIGRATION_ENABLE);
+    for node in &mut nodes.brokers {
+        node.broker.properties.retain(|line| line.key != MIGRATION_ENABLE);
     }
     if is_before {
         nodes.leave_out(nodes.kraft_names(), "a KRaft node in a migration");
-        for one in &mut nodes.brokers {
-            one.broker.properties.retain(|line| line.key != "controller.listener.names");
+        for node in &mut nodes.brokers {
+            node.broker.properties.retain(|line| line.key != "controller.listener.names");
         }
     }
 }
 
 impl ImportedNodes {
     pub fn has_kraft(&self) -> bool {
-        self.brokers.iter().any(|one| one.broker.is_kraft())
+        self.brokers.iter().any(|node| node.broker.is_kraft())
     }
 
-    /// Whether there is no ZooKeeper, although the brokers need one or there is nothing else.
+    /// Whether ZooKeeper is missing although a broker needs it or there are no KRaft nodes.
     pub fn lacks_zookeeper(&self) -> bool {
         self.zookeepers.is_empty()
             && (!self.has_kraft() || self.brokers.iter().any(ImportedBroker::uses_zookeeper))
     }
 
     fn kraft_names(&self) -> Vec<String> {
-        let nodes = self.brokers.iter().filter(|one| one.broker.is_kraft());
-        nodes.map(|one| one.name().to_owned()).collect()
+        let nodes = self.brokers.iter().filter(|node| node.broker.is_kraft());
+        nodes.map(|node| node.name().to_owned()).collect()
     }
 
     fn leave_out(&mut self, names: Vec<String>, reason: &str) {
@@ -143,12 +151,12 @@ impl ImportedNodes {
         }
     }
 
-    /// Keeps the nodes with these names, and their hosts.
+    /// Keeps only the nodes whose names satisfy `is_kept`, and their hosts.
     fn retain(&mut self, is_kept: &dyn Fn(&str) -> bool) {
-        self.zookeepers.retain(|one| is_kept(&one.zookeeper.name));
-        self.brokers.retain(|one| is_kept(one.name()));
-        let servers = self.zookeepers.iter().map(|one| one.zookeeper.host.clone());
-        let brokers = self.brokers.iter().map(|one| one.broker.host.clone());
+        self.zookeepers.retain(|server| is_kept(&server.zookeeper.name));
+        self.brokers.retain(|node| is_kept(node.name()));
+        let servers = self.zookeepers.iter().map(|server| server.zookeeper.host.clone());
+        let brokers = self.brokers.iter().map(|node| node.broker.host.clone());
         let used: SortedSet<String> = servers.chain(brokers).collect();
         let machines = self.hosts.iter().filter(|host| used.contains(&host.name));
         let machines: SortedSet<String> =

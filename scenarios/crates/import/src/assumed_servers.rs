@@ -1,6 +1,6 @@
-//! Servers whose files are not given: the ensemble in the brokers' connect strings, the other
-//! members of an ensemble of which only one server is described, listed KRaft controllers, and the
-//! other brokers of a cluster of which one is described.
+//! Infers servers that have no file: the ensemble in the brokers' connect strings, the remaining
+//! members of a partly described ensemble, listed KRaft controllers, and the remaining brokers when
+//! only one broker is described.
 
 use cluster::{Broker, MYID, Property, ZooKeeper};
 use machine::SortedSet;
@@ -19,20 +19,22 @@ use super::name_resolution::{is_loopback, is_wildcard};
 
 const SERVERS_MAX: usize = 9;
 
-/// Returns the host at an address, which it adds if necessary, and the name for a server there.
+/// Given an address, returns the name of its host (adding the host if necessary) and a name for a
+/// server on that host.
 pub(super) type PlaceServer<'p> = &'p mut dyn FnMut(&str) -> (String, String);
 
 fn assumed() -> Origin {
-    Origin::Derived("assumed, its file is not given".to_owned())
+    Origin::Derived("assumed, no file provided".to_owned())
 }
 
-/// F05: creates the ensemble in the connect string of the first broker that has one.
+/// F05: infers the ensemble from the first broker that has a connect string.
 pub(super) fn assume_ensemble(
     importer: &mut Importer<'_>,
     brokers: &[ImportedBroker],
     place: PlaceServer<'_>,
 ) -> Vec<ImportedZooKeeper> {
-    let connect = brokers.iter().find_map(|one| Some((one, one.setting("zookeeper.connect")?)));
+    let connect =
+        brokers.iter().find_map(|broker| Some((broker, broker.setting("zookeeper.connect")?)));
     let Some((broker, connect)) = connect else { return Vec::new() };
     let mut servers: Vec<(&str, &str)> = Vec::new();
     for (host, port) in server_addresses(split_chroot(connect).0) {
@@ -46,14 +48,14 @@ pub(super) fn assume_ensemble(
     }
     let location = broker.location_of(&["zookeeper.connect"]);
     let addresses: Vec<_> = servers.iter().map(|(host, port)| format!("{host}:{port}")).collect();
-    let noun = if servers.len() > 1 { "one ensemble" } else { "a standalone server" };
+    let noun = if servers.len() > 1 { "an ensemble" } else { "a standalone server" };
     let message = format!(
-        "there is no file for ZooKeeper: {noun} at {} is assumed, with the settings of ZooKeeper's \
-         sample file",
+        "no ZooKeeper configuration provided: assuming {noun} at {}, with the settings from \
+         ZooKeeper's sample file",
         addresses.join(", ")
     );
     importer.is_incomplete = true;
-    let help = "give the files of ZooKeeper too, to see how it really behaves";
+    let help = "pass the ZooKeeper configuration files too, to simulate the real settings";
     importer.report(Warning, "F05", location, "", message, help);
     let same_host = |host: &str, before: usize| {
         servers[..before].iter().filter(|(other, _)| *other == host).count()
@@ -61,7 +63,7 @@ pub(super) fn assume_ensemble(
     let mut entries = Vec::new();
     if servers.len() > 1 {
         for (index, (host, _)) in servers.iter().enumerate() {
-            let offset = same_host(host, index); // servers on one machine need ports of their own
+            let offset = same_host(host, index); // servers on one machine need distinct ports
             let address = format!("{host}:{}:{}", 2888 + offset, 3888 + offset);
             entries.push((format!("server.{}", index + 1), address));
         }
@@ -70,15 +72,16 @@ pub(super) fn assume_ensemble(
     for (index, (host, port)) in servers.iter().enumerate() {
         let id = (index + 1).to_string();
         let (place, mut name) = place(host);
-        if brokers.iter().any(|one| one.name() == name) || same_host(host, servers.len()) > 1 {
+        if brokers.iter().any(|broker| broker.name() == name) || same_host(host, servers.len()) > 1
+        {
             name = format!("{name}-zookeeper-{id}");
         }
-        let folder = format!("/var/lib/zookeeper-{id}");
+        let directory = format!("/var/lib/zookeeper-{id}");
         let lines = [
             ("tickTime", "2000"),
             ("initLimit", "10"),
             ("syncLimit", "5"),
-            ("dataDir", &folder),
+            ("dataDir", &directory),
             ("clientPort", port),
         ];
         let lines = lines.into_iter().chain(entries.iter().map(|(key, value)| (&**key, &**value)));
@@ -99,17 +102,18 @@ pub(super) fn assume_ensemble(
     ensemble
 }
 
-/// F05: adds the servers in the list of a given one that have no file. All servers of an ensemble
-/// have the same `zoo.cfg`, and people keep one.
+/// F05: adds the servers that appear in the first server's list but have no file. All servers in an
+/// ensemble share the same `zoo.cfg`, so users often keep only one copy.
 ///
-/// `is_elsewhere` tells whether an address in the list can belong to a machine without files.
+/// `is_elsewhere` returns whether a listed address may belong to a machine that has no files.
 pub(super) fn assume_members(
     importer: &mut Importer<'_>,
     servers: &mut Vec<ImportedZooKeeper>,
     is_elsewhere: &dyn Fn(&str) -> bool,
     place: PlaceServer<'_>,
 ) {
-    let Some(given) = servers.first().filter(|one| one.zookeeper.startup_failure.is_none()) else {
+    let Some(given) = servers.first().filter(|server| server.zookeeper.startup_failure.is_none())
+    else {
         return;
     };
     let template = given.zookeeper.clone();
@@ -125,14 +129,14 @@ pub(super) fn assume_members(
     for line in &lines {
         let id = line.key.trim_start_matches("server.");
         let address = line.value.split(':').next().unwrap_or_default();
-        let is_given = servers.iter().any(|one| id_of(&one.zookeeper).as_deref() == Some(id));
+        let is_given = servers.iter().any(|server| id_of(&server.zookeeper).as_deref() == Some(id));
         if is_given || is_loopback(address) || is_wildcard(address) || !is_elsewhere(address) {
             continue;
         }
         let (host, name) = place(address);
         let mut server = ZooKeeper { name: name.clone(), host, ..template.clone() };
         server.myid = Some(Property::new(MYID, id, assumed()));
-        // A server may call itself 0.0.0.0 in its own list.
+        // A server may list itself as 0.0.0.0.
         let own_line = format!("server.{own_id}");
         for line in server.properties.iter_mut().filter(|line| line.key == own_line) {
             if let Some((host, ports)) = line.value.split_once(':')
@@ -147,32 +151,38 @@ pub(super) fn assume_members(
     }
     if !names.is_empty() {
         importer.is_incomplete = true;
-        let message =
-            format!("no file for {}: assumed to be like {}", names.join(", "), template.name);
+        let message = format!(
+            "no file for {}: assumed to have the same settings as {}",
+            names.join(", "),
+            template.name
+        );
         importer.remark(Information, "F05", &location, "", message);
     }
 }
 
-/// F05: adds the controllers that a KRaft node lists and that have no file. They are like the first
-/// controller that has one, or else dedicated controllers with the settings of the first broker.
+/// F05: adds the controllers that a KRaft node lists but that have no file. They copy the settings
+/// of the first controller with a file. If there is none, they become dedicated controllers with
+/// the settings of the first broker.
 pub(super) fn assume_controllers(
     importer: &mut Importer<'_>,
     nodes: &mut Vec<ImportedBroker>,
     is_elsewhere: &dyn Fn(&str) -> bool,
     place: PlaceServer<'_>,
 ) {
-    let controllers = || nodes.iter().filter(|one| one.broker.is_controller());
-    let any = || nodes.iter().find(|one| one.broker.is_kraft());
+    let controllers = || nodes.iter().filter(|node| node.broker.is_controller());
+    let any = || nodes.iter().find(|node| node.broker.is_kraft());
     let Some(given) = controllers().next().or_else(any) else { return };
     let listed = given.listed_controllers();
     let location = given.location_of(&QUORUM_KEYS);
     if listed.len() <= controllers().count() || listed.len() > SERVERS_MAX {
         return;
     }
-    let mut free_ids = (1..).filter(|id| nodes.iter().all(|one| one.broker.id() != Some(*id)));
+    let mut free_ids = (1..).filter(|id| nodes.iter().all(|node| node.broker.id() != Some(*id)));
     let mut added: Vec<ImportedBroker> = Vec::new();
-    for controller in listed.iter().filter(|one| is_elsewhere(one.host) && !is_wildcard(one.host)) {
-        if controllers().any(|one| one.broker.id() == controller.id) {
+    for controller in
+        listed.iter().filter(|voter| is_elsewhere(voter.host) && !is_wildcard(voter.host))
+    {
+        if controllers().any(|node| node.broker.id() == controller.id) {
             continue;
         }
         let id = controller.id.or_else(|| free_ids.next()).unwrap_or_default();
@@ -184,7 +194,7 @@ pub(super) fn assume_controllers(
         } else {
             place(controller.host)
         };
-        while nodes.iter().chain(&added).any(|one| one.name() == name) {
+        while nodes.iter().chain(&added).any(|node| node.name() == name) {
             name = format!("{name}-controller-{id}");
         }
         let properties = controller_properties(&given.broker, id, controller);
@@ -194,37 +204,40 @@ pub(super) fn assume_controllers(
     if !added.is_empty() {
         importer.is_incomplete = true;
         let names: Vec<&str> = added.iter().map(ImportedBroker::name).collect();
-        let like =
-            if given.broker.is_controller() { "like" } else { "controllers with the settings of" };
-        let message =
-            format!("no file for {}: assumed to be {like} {}", names.join(", "), given.name());
+        let like = if given.broker.is_controller() {
+            "to have the same settings as"
+        } else {
+            "to run in dedicated controller mode with the settings of"
+        };
+        let message = format!("no file for {}: assumed {like} {}", names.join(", "), given.name());
         importer.remark(Information, "F05", location, "", message);
     }
     nodes.extend(added);
 }
 
-/// What is known about the brokers besides their files.
+/// Information about the brokers from sources other than their configuration files.
 pub(super) struct OtherBrokers {
-    /// Those that have replicas in a listing.
+    /// The ids of the brokers that host replicas in `kafka-topics --describe` output.
     pub ids: SortedSet<i32>,
-    /// The number of all brokers, if the user has told it.
+    /// The total number of brokers, if the user specified it.
     pub count: Option<usize>,
 }
 
-/// F05: people have the file of one broker, and the others differ in their ids and names. There are
-/// at least as many as its replication factors need.
+/// F05: adds brokers when only one broker's file is given. They copy its settings, with different
+/// ids and names. By default, adds enough brokers to satisfy its replication factors.
 pub(super) fn assume_brokers(
     importer: &mut Importer<'_>,
     nodes: &mut Vec<ImportedBroker>,
     others: &OtherBrokers,
     place: PlaceServer<'_>,
 ) {
-    let brokers: Vec<&ImportedBroker> = nodes.iter().filter(|one| one.broker.is_broker()).collect();
+    let brokers: Vec<&ImportedBroker> =
+        nodes.iter().filter(|node| node.broker.is_broker()).collect();
     let [given] = brokers[..] else { return };
     let Some(own_id) = given.broker.id().filter(|id| *id >= 0) else { return };
     let servers =
         server_addresses(split_chroot(given.setting("zookeeper.connect").unwrap_or_default()).0);
-    let controllers = given.listed_controllers().into_iter().map(|one| one.host);
+    let controllers = given.listed_controllers().into_iter().map(|voter| voter.host);
     let quorum: Vec<&str> = servers.map(|(host, _)| host).chain(controllers).collect();
     let is_part_of_cluster =
         !given.broker.is_controller() && quorum.into_iter().any(|host| !is_loopback(host));
@@ -236,9 +249,9 @@ pub(super) fn assume_brokers(
         ids.extend(others.ids.iter().copied());
         count = others.count.or(if others.ids.is_empty() { needed } else { None }).unwrap_or(1);
     }
-    let voters: Vec<i32> = given.listed_controllers().iter().filter_map(|one| one.id).collect();
+    let voters: Vec<i32> = given.listed_controllers().iter().filter_map(|voter| voter.id).collect();
     let is_free =
-        |id: &i32| !voters.contains(id) && nodes.iter().all(|one| one.broker.id() != Some(*id));
+        |id: &i32| !voters.contains(id) && nodes.iter().all(|node| node.broker.id() != Some(*id));
     let mut free_ids = (own_id..i32::MAX).filter(is_free);
     while ids.len() < count.min(NODES_MAX)
         && let Some(id) = free_ids.next()
@@ -254,8 +267,8 @@ pub(super) fn assume_brokers(
     if !added.is_empty() {
         let names = join_names(&added.iter().map(ImportedBroker::name).collect::<Vec<_>>());
         let message = format!(
-            "no file for {names}: assumed to be like {}, without a rack; `--brokers N` tells \
-             their number",
+            "no file for {names}: assumed to have the same settings as {}, but no rack; set the \
+             broker count with `--brokers N`",
             given.name()
         );
         importer.remark(Information, "F05", &given.location, "", message);
@@ -263,7 +276,7 @@ pub(super) fn assume_brokers(
     nodes.extend(added);
 }
 
-/// The settings of `given`, for a controller with another id and address.
+/// Copies the settings of `given` for a controller with a different id and address.
 fn controller_properties(given: &Broker, id: i32, at: &ListedController<'_>) -> Vec<Property> {
     let name = given.list("controller.listener.names").next().unwrap_or("CONTROLLER");
     let mut listeners = vec![format!("{name}://{}:{}", at.host, at.port)];

@@ -1,5 +1,5 @@
-//! Changes that are planned for a cluster: the JSON that `kafka-reassign-partitions` takes, and
-//! scripts with `kafka-configs --alter`. The cluster is imported as it is after them.
+//! Applies planned changes: `kafka-reassign-partitions` JSON files and scripts that run
+//! `kafka-configs --alter`. The imported cluster reflects the state after these changes.
 
 use cluster::Cluster;
 
@@ -20,7 +20,8 @@ pub(super) fn apply_reassignment(
         let name = entry.text_at("topic").unwrap_or_default();
         let number = read_number(importer, entry, "partition").unwrap_or(-1);
         let mut topics = cluster.topics.iter();
-        let topic = topics.position(|one| one.name == name && one.assignment.contains_key(&number));
+        let topic =
+            topics.position(|topic| topic.name == name && topic.assignment.contains_key(&number));
         let is_valid = |ids: &Vec<i32>| {
             let is_once = |id| ids.iter().filter(|other| *other == id).count() == 1;
             !ids.is_empty() && ids.iter().all(|id| brokers.contains(id) && is_once(id))
@@ -30,9 +31,12 @@ pub(super) fn apply_reassignment(
                 cluster.reassign(topic, number, replicas);
                 continue;
             }
-            (None, _) => ("is in no listing", "give a snapshot, or `kafka-topics --describe`"),
+            (None, _) => (
+                "is not described in any file",
+                "pass a snapshot or the output of `kafka-topics --describe`",
+            ),
             (_, None) => {
-                ("gets replicas that it cannot have", "name brokers of the cluster, each once")
+                ("has an invalid replica list", "list only existing brokers, without duplicates")
             }
         };
         return importer.refuse("F05", &entry.span, format!("{name}-{number} {message}"), "", help);
@@ -60,13 +64,13 @@ pub(super) fn apply_config_commands(
         let name =
             option("--topic").or(if is_about_topics { option("--entity-name") } else { None });
         let Some(topic) = cluster.topics.iter_mut().find(|topic| Some(&*topic.name) == name) else {
-            let message = "this command is about no topic in the files";
+            let message = "this command does not refer to a topic described in the files";
             return importer.refuse(
                 "F05",
                 &span,
                 message,
                 "",
-                "only changes of topics are applied",
+                "only topic config changes are supported",
             );
         };
         let added = option("--add-config").unwrap_or_default().split(',');

@@ -1,5 +1,5 @@
-//! The settings of an application's clients: `producer.properties`, `consumer.properties`, and
-//! Spring Boot's `application.yml` or `application.properties` (`KafkaProperties`).
+//! Imports client settings from `producer.properties`, `consumer.properties`, and Spring Boot's
+//! `application.yml` or `application.properties` (`KafkaProperties`).
 
 use std::ops::Range;
 use std::path::Path;
@@ -14,7 +14,7 @@ use super::yaml_syntax::parse_file;
 use super::{Source, properties};
 
 const SPRING: &str = "spring.kafka.";
-/// Spring's names that are not Kafka's with dashes.
+/// Spring properties whose Kafka name differs by more than replacing dashes with dots.
 const SPRING_NAMES: [(&str, &str); 2] = [
     ("auto.commit.interval", "auto.commit.interval.ms"),
     ("transaction.id.prefix", "transactional.id"),
@@ -52,10 +52,12 @@ pub(super) fn add_client_settings(
     let is_spring = found.iter().any(|(key, ..)| key.starts_with("spring."));
     if let Some((.., span)) = found.iter().find(|(key, ..)| key.starts_with("spring.cloud.stream"))
     {
-        let message = "the settings of Spring Cloud Stream are not read, and its default is acks=1";
+        let message =
+            "Spring Cloud Stream settings are not imported; note that it defaults to acks=1";
         importer.leave_out(span, message);
     }
-    // The more specific ones come later and win (`KafkaProperties.buildProducerProperties`).
+    // More specific keys sort later and take precedence
+    // (`KafkaProperties.buildProducerProperties`).
     found.sort_by_key(|(key, ..)| {
         (key.contains(".producer.") || key.contains(".consumer."), key.contains(".properties"))
     });
@@ -76,8 +78,8 @@ pub(super) fn add_client_settings(
             _ => false,
         };
         if is_unreadable {
-            let help = "`--env NAME=VALUE` gives a variable";
-            importer.leave_out(&span, format!("the value of `{key}` cannot be read; {help}"));
+            let help = "set variables with `--env NAME=VALUE`";
+            importer.leave_out(&span, format!("cannot parse the value of `{key}`; {help}"));
             continue;
         }
         let value = if key == "acks" { value.to_lowercase() } else { value };
@@ -94,7 +96,7 @@ pub(super) fn add_client_settings(
     }
 }
 
-/// The settings of the documents that are for every profile, or for an active one.
+/// Returns the settings from documents that apply to all profiles or to an active profile.
 fn active_settings(importer: &mut Importer<'_>, documents: Vec<Vec<Setting>>) -> Vec<Setting> {
     let value_of = |document: &[Setting], keys: &[&str]| {
         document
@@ -103,10 +105,11 @@ fn active_settings(importer: &mut Importer<'_>, documents: Vec<Vec<Setting>>) ->
             .map(|(_, value, _)| value.clone())
     };
     let written = documents.first().and_then(|first| value_of(first, &["spring.profiles.active"]));
-    let active =
-        importer.variable("SPRING_PROFILES_ACTIVE").or(written.filter(|it| !it.contains('$')));
+    let active = importer
+        .variable("SPRING_PROFILES_ACTIVE")
+        .or(written.filter(|profiles| !profiles.contains('$')));
     let is_active = |profile: &str| {
-        active.as_deref().unwrap_or("default").split(',').any(|one| one.trim() == profile.trim())
+        active.as_deref().unwrap_or("default").split(',').any(|name| name.trim() == profile.trim())
     };
     let mut found = Vec::new();
     for document in documents {
@@ -116,9 +119,8 @@ fn active_settings(importer: &mut Importer<'_>, documents: Vec<Vec<Setting>>) ->
                 let is_unclear = active.is_none() || profiles.contains(['!', '&']);
                 let setting = document.iter().find(|(key, ..)| key.starts_with(SPRING));
                 if let (Some((.., span)), true) = (setting, is_unclear) {
-                    let help = "`--env SPRING_PROFILES_ACTIVE=NAME` tells which is active";
-                    importer
-                        .leave_out(span, format!("the profile `{profiles}` is left out; {help}"));
+                    let help = "select the active profile with `--env SPRING_PROFILES_ACTIVE=NAME`";
+                    importer.leave_out(span, format!("profile `{profiles}` is ignored; {help}"));
                 }
             }
             _ => found.extend(document),
@@ -133,7 +135,7 @@ fn flatten(node: &YamlNode, prefix: &str, found: &mut Vec<Setting>) {
         let path = format!("{prefix}{}", key.text.trim_matches(['[', ']']));
         if value.entries().is_empty() {
             let items: Vec<&str> =
-                value.one_or_many().iter().filter_map(|one| one.text()).collect();
+                value.one_or_many().iter().filter_map(|item| item.text()).collect();
             found.push((path, items.join(","), key.span.clone()));
         } else {
             flatten(value, &format!("{path}."), found);
@@ -141,7 +143,7 @@ fn flatten(node: &YamlNode, prefix: &str, found: &mut Vec<Setting>) {
     }
 }
 
-/// The kind of client that a key below `spring.kafka` is for, and Kafka's name for it.
+/// Maps a key under `spring.kafka` to the client type it applies to and its Kafka property name.
 fn from_spring(key: &str) -> (&'static str, String) {
     let kinds = ["producer", "consumer"].into_iter();
     let mut own = kinds.filter_map(|kind| Some((kind, key.strip_prefix(kind)?.strip_prefix('.')?)));
@@ -162,7 +164,8 @@ fn from_spring(key: &str) -> (&'static str, String) {
     (kind, renamed.map_or(dotted, |(_, kafka)| (*kafka).to_owned()))
 }
 
-/// K37. Any other single name may be a load balancer.
+/// K37: warns if the only bootstrap server is a broker. Any other single address may be a load
+/// balancer.
 fn check_bootstrap_servers(
     importer: &mut Importer<'_>,
     list: &str,
@@ -171,12 +174,13 @@ fn check_bootstrap_servers(
 ) {
     let host = list.rsplit_once(':').map_or(list, |(host, _)| host);
     let mut brokers = cluster.brokers.iter();
-    let only = brokers.find(|one| one.host == host || one.client_address() == list);
+    let only = brokers.find(|broker| broker.host == host || broker.client_address() == list);
     if let (Some(only), count @ 2..) = (only, cluster.brokers.len()) {
         let message = format!(
-            "clients know 1 of {count} brokers: one that starts while {} is down does not connect",
+            "`bootstrap.servers` lists only 1 of {count} brokers: a client that starts while {} \
+             is down cannot connect",
             only.name
         );
-        importer.report(Warning, "K37", span, "", message, "list brokers of several zones");
+        importer.report(Warning, "K37", span, "", message, "list brokers from several zones");
     }
 }

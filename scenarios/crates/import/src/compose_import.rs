@@ -18,8 +18,8 @@ use super::name_resolution::{is_docker_host, is_loopback, is_wildcard};
 use super::yaml::YamlNode;
 use super::{Source, brokers};
 
-pub(super) const NAME_HELP: &str =
-    "a host has the names of its service and container, and its aliases on a shared network";
+pub(super) const NAME_HELP: &str = "a container is reachable by its service name, its container \
+     name, or an alias on a shared network";
 
 /// Imports compose files. Later files override earlier ones.
 pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> Cluster {
@@ -38,15 +38,15 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
         && importer.errors.is_empty()
         && let Some((name, reason, span)) = importer.unknown_broker.take()
     {
-        let message = format!("{name} is a broker, and cannot be simulated: {reason}");
+        let message = format!("cannot simulate broker {name}: {reason}");
         importer.refuse("F07", &span, message, "", UNKNOWN_BROKER_HELP);
     }
-    // A broker without roles and without a connect string.
+    // Report a broker that has neither `process.roles` nor a connect string.
     if nodes.lacks_zookeeper()
         && importer.errors.is_empty()
-        && let Some(one) = nodes.brokers.first().filter(|one| !one.uses_zookeeper())
-        && let Some(error) = importer.first_error_of(one.name()).cloned()
-        && let Some(service) = services.iter().find(|service| service.name == one.name())
+        && let Some(broker) = nodes.brokers.first().filter(|broker| !broker.uses_zookeeper())
+        && let Some(error) = importer.first_error_of(broker.name()).cloned()
+        && let Some(service) = services.iter().find(|service| service.name == broker.name())
     {
         let message = format!("{}: {}", service.name, error.message);
         importer.refuse(error.rule, &service.image_span, message, "", error.help);
@@ -54,22 +54,22 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
     if nodes.lacks_zookeeper() && importer.errors.is_empty() {
         let span = services.first().map_or(0..0, |service| service.span.clone());
         let connects =
-            nodes.brokers.iter().filter_map(|one| one.broker.property("zookeeper.connect"));
+            nodes.brokers.iter().filter_map(|broker| broker.broker.property("zookeeper.connect"));
         let mut written = connects.filter(|line| line.origin.location().is_some());
         let connect = written.find(|line| !line.value.is_empty()).map(|line| &line.value);
         let unset: Vec<&str> = importer.unset_variables.iter().map(|name| &**name).collect();
         let help = match nodes.not_deployed.as_slice() {
             _ if !unset.is_empty() => {
-                format!("these variables have no value: {}", join_names(&unset))
+                format!("these variables are not set: {}", join_names(&unset))
             }
             [] if let Some(connect) = connect => {
-                format!("the brokers expect it at `{connect}`: give its compose file too")
+                format!("the brokers expect ZooKeeper at `{connect}`: pass its compose file too")
             }
-            [] => "add services with an image `zookeeper` or `apache/kafka`".to_owned(),
+            [] => "add a service that uses the `zookeeper` or `apache/kafka` image".to_owned(),
             reasons => format!("not simulated: {}", reasons.join("; ")),
         };
-        let what = if nodes.brokers.is_empty() { "Kafka and no ZooKeeper" } else { "ZooKeeper" };
-        importer.refuse("F03", &span, format!("there is no {what} in this file"), "", help);
+        let what = if nodes.brokers.is_empty() { "Kafka or ZooKeeper" } else { "ZooKeeper" };
+        importer.refuse("F03", &span, format!("no {what} service found in this file"), "", help);
     }
     add_servers_elsewhere(importer, &mut nodes);
     add_docker_host(importer, &mut nodes);
@@ -78,8 +78,8 @@ pub(super) fn import_compose(importer: &mut Importer<'_>, files: &[&Source]) -> 
     build_cluster(importer, nodes, connect, NAME_HELP)
 }
 
-/// The addresses that brokers advertise: those of their own machine, if they are not the names of
-/// containers.
+/// The host names that the brokers advertise. A name that is not a container name refers to the
+/// brokers' own machine.
 fn advertised_hosts(brokers: &[ImportedBroker]) -> SortedSet<String> {
     let referenced = brokers.iter().flat_map(brokers::referenced_hosts);
     let advertised = referenced.filter(|(_, key)| *key != "zookeeper.connect");
@@ -91,7 +91,7 @@ pub(super) fn has_alias(hosts: &[Host], name: &str) -> bool {
     networks.any(|network| network.aliases.iter().any(|alias| alias == name))
 }
 
-/// Adds a host on all networks of the cluster, for a server that is not in the files.
+/// Adds a host for a server that is not in the files, and attaches it to all cluster networks.
 pub(super) fn host_elsewhere(hosts: &mut Vec<Host>, address: &str) -> String {
     if let Some(host) = hosts.iter().find(|host| has_alias(std::slice::from_ref(host), address)) {
         return host.name.clone();
@@ -103,9 +103,9 @@ pub(super) fn host_elsewhere(hosts: &mut Vec<Host>, address: &str) -> String {
     };
     let numbered = (2..).map(|number| format!("{label}-{number}"));
     let mut names =
-        std::iter::once(label.to_owned()).chain(numbered).map(|one| sanitize_name(&one));
+        std::iter::once(label.to_owned()).chain(numbered).map(|name| sanitize_name(&name));
     let name = names.find(|name| hosts.iter().all(|host| host.name != *name));
-    let name = name.expect("the numbers do not end");
+    let name = name.expect("the candidates are unbounded");
     let networks: SortedSet<String> =
         hosts.iter().flat_map(|host| &host.networks).map(|network| network.name.clone()).collect();
     let network = |network| Network { name: network, aliases: vec![address.to_owned()] };
@@ -114,8 +114,8 @@ pub(super) fn host_elsewhere(hosts: &mut Vec<Host>, address: &str) -> String {
     name
 }
 
-/// F05: the ensemble of brokers whose ZooKeeper is in another project or on other machines, or has
-/// an unknown image.
+/// F05: infers the ensemble when the brokers' ZooKeeper is in another project, runs on other
+/// machines, or uses an unknown image.
 fn assume_zookeepers(
     importer: &mut Importer<'_>,
     nodes: &mut ImportedNodes,
@@ -125,7 +125,7 @@ fn assume_zookeepers(
     let is_shared = |network: &NetworkAttachment| {
         let mut networks = root.entries_of("networks").iter();
         let settings = networks.find(|(key, _)| *key.text == *network.network);
-        settings.is_some_and(|(_, one)| one.get("external").or(one.get("name")).is_some())
+        settings.is_some_and(|(_, config)| config.get("external").or(config.get("name")).is_some())
     };
     let has_shared_network = services.iter().any(|service| service.networks.iter().any(is_shared));
     let own = advertised_hosts(&nodes.brokers);
@@ -137,7 +137,8 @@ fn assume_zookeepers(
     }
     let exists = |name: &&str| {
         let is_service = services.iter().any(|service| service.name == **name);
-        let is_on_host = is_loopback(name) && nodes.brokers.iter().all(|one| one.uses_host_network);
+        let is_on_host =
+            is_loopback(name) && nodes.brokers.iter().all(|broker| broker.uses_host_network);
         let is_elsewhere = has_shared_network || name.contains('.');
         is_service || is_on_host || (is_elsewhere && !is_loopback(name)) || is_docker_host(name)
     };
@@ -157,7 +158,8 @@ fn assume_zookeepers(
     });
 }
 
-/// F05: a file for one of several machines, whose server or controller lists those on the others.
+/// F05: when a file describes one of several machines, adds the ZooKeeper servers and controllers
+/// that it lists on the other machines.
 pub(super) fn add_servers_elsewhere(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
     let own = advertised_hosts(&nodes.brokers);
     let known = nodes.hosts.clone();
@@ -206,7 +208,7 @@ fn add_service(importer: &mut Importer<'_>, nodes: &mut ImportedNodes, service: 
     }
 }
 
-/// The ports of a service that its machine publishes.
+/// The service's ports that are published on its machine.
 pub(super) fn published_ports(
     service: &Service,
     machine: &str,
@@ -233,8 +235,10 @@ pub(super) fn host_of_service(importer: &mut Importer<'_>, service: &Service) ->
     if let Some(hostname) = &service.hostname
         && !names.contains(&hostname.value)
     {
-        let message =
-            format!("`hostname: {}` is only certain to work in its own container", hostname.value);
+        let message = format!(
+            "`hostname: {}` is only guaranteed to resolve inside its own container",
+            hostname.value
+        );
         importer.remark(Information, "N03", &hostname.span, &service.name, message);
         names.push(hostname.value.clone());
     }
@@ -262,9 +266,10 @@ fn add_docker_host(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
     let mut addresses: SortedMap<String, Location> = SortedMap::new();
     for broker in &nodes.brokers {
         for (name, key) in brokers::referenced_hosts(broker) {
-            // If brokers advertise an address of this machine, others belong to other machines.
+            // If the brokers advertise an address for this machine, any other address belongs to
+            // another machine.
             let is_own =
-                advertised.contains(name) || !advertised.iter().any(|one| is_docker_host(one));
+                advertised.contains(name) || !advertised.iter().any(|host| is_docker_host(host));
             if is_docker_host(name) && is_own && !has_alias(&nodes.hosts, name) {
                 let location = broker.location_of(&[key]).clone();
                 addresses.entry(name.to_owned()).or_insert(location);
@@ -280,7 +285,7 @@ fn add_docker_host(importer: &mut Importer<'_>, nodes: &mut ImportedNodes) {
             addresses.entry(address.to_owned()).or_insert(server.location.clone());
         }
     }
-    let is_needed = nodes.zookeepers.iter().any(|one| one.zookeeper.host == DOCKER_HOST)
+    let is_needed = nodes.zookeepers.iter().any(|server| server.zookeeper.host == DOCKER_HOST)
         && nodes.hosts.iter().all(|host| host.name != DOCKER_HOST);
     if addresses.is_empty() && !is_needed {
         return;

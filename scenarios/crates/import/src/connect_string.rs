@@ -1,4 +1,4 @@
-//! Connect strings, and the ZooKeeper servers that are actually reached through them.
+//! Resolves ZooKeeper connect strings to the servers that they actually reach.
 
 use cluster::Host;
 use machine::SortedSet;
@@ -12,7 +12,7 @@ use super::name_resolution::{Destination, NameResolver, is_loopback};
 pub(super) struct ImportedConnectString {
     pub text: String,
     pub location: Location,
-    /// The names and hosts of the brokers that use it.
+    /// The name and host of each broker that uses this connect string.
     pub brokers: Vec<(String, String)>,
     /// The host that `localhost` refers to, if the brokers do not run in containers of their own.
     pub loopback_host: Option<String>,
@@ -24,9 +24,9 @@ pub(super) struct ZooKeeperEndpoint {
     pub server: String,
     pub host: String,
     pub port: u16,
-    /// The port for clients with TLS.
+    /// The TLS client port.
     pub secure_port: Option<u16>,
-    /// The same for all servers of an ensemble.
+    /// The ensemble number, shared by all servers in an ensemble.
     pub ensemble: usize,
     /// Whether enough servers of the ensemble can reach each other to form a quorum.
     pub has_quorum: bool,
@@ -38,7 +38,8 @@ impl ZooKeeperEndpoint {
     }
 }
 
-/// N02, N03, N04, K16, Z02. Returns the connect string for clients in the simulation.
+/// Validates a connect string (N02, N03, N04, K16, Z02). Returns the connect string for simulated
+/// clients.
 pub(super) fn check_connect_string(
     importer: &mut Importer<'_>,
     endpoints: &[ZooKeeperEndpoint],
@@ -48,7 +49,10 @@ pub(super) fn check_connect_string(
     let at = &connect.location;
     let (list, chroot) = split_chroot(&connect.text);
     if chroot.contains(',') {
-        let message = format!("the chroot must be after the last server: here it is `{chroot}`");
+        let message = format!(
+            "everything from the first `/` is parsed as the chroot, which makes the chroot \
+             `{chroot}`"
+        );
         let help = "write the chroot once, after the last server: `a:2181,b:2181/kafka`";
         importer.report(Error, "K16", at, "", message, help);
     }
@@ -61,47 +65,61 @@ pub(super) fn check_connect_string(
         used.push(format!("{name}:{port}"));
         if is_loopback(name) {
             for (broker, host) in &connect.brokers {
-                if !endpoints.iter().any(|one| one.host == *host && one.has_port(number)) {
-                    let message =
-                        format!("`{name}:{port}` is its own container, where no ZooKeeper runs");
-                    let help = "use the name of ZooKeeper's service: `zookeeper:2181`";
+                if !endpoints
+                    .iter()
+                    .any(|endpoint| endpoint.host == *host && endpoint.has_port(number))
+                {
+                    let message = format!(
+                        "`{name}:{port}` refers to the broker's own container, which does not \
+                         run ZooKeeper"
+                    );
+                    let help = "use the ZooKeeper service name: `zookeeper:2181`";
                     importer.report(Error, "N03", at, broker, message, help);
                 }
             }
             continue;
         }
         let Some(place) = names.destination_anywhere(name, number) else {
-            let message = format!("no host is called `{name}`, as in the connect string");
+            let message = format!("unknown host `{name}` in the connect string");
             importer.report(Error, "N03", at, "", message, names.help);
             continue;
         };
         for (broker, broker_host) in &connect.brokers {
             if names.resolve_from(broker_host, name).is_none() {
-                let message = format!("it shares no network with `{name}` of its connect string");
-                importer.report(Error, "N02", at, broker, message, "put both on one network");
+                let message =
+                    format!("no shared network with `{name}`, which is in the connect string");
+                importer.report(
+                    Error,
+                    "N02",
+                    at,
+                    broker,
+                    message,
+                    "attach both services to the same network",
+                );
             }
         }
-        let there = || endpoints.iter().filter(|one| one.host == place.host);
+        let there = || endpoints.iter().filter(|endpoint| endpoint.host == place.host);
         let carries = |host: &Host| host.machine.as_deref() == Some(place.host);
-        if let Some(endpoint) = there().find(|one| one.has_port(place.port)) {
+        if let Some(endpoint) = there().find(|endpoint| endpoint.has_port(place.port)) {
             if endpoint.has_quorum {
                 ensembles.insert(endpoint.ensemble);
             }
         } else if let Some(ZooKeeperEndpoint { port: actual, .. }) = there().next() {
-            let message = format!("nothing listens on {name}:{port}: the client port is {actual}");
-            let help = format!("containers reach it at {name}:{actual}, whatever `ports` says");
+            let message = format!("nothing listens on {name}:{port}; the client port is {actual}");
+            let help =
+                format!("use {name}:{actual} between containers; `ports` does not apply to them");
             importer.report(Error, "N04", at, "", message, help);
         } else if names.hosts.iter().any(carries) {
             let message =
-                format!("nothing listens on {name}:{port}: no container publishes {port}");
-            let help = "publish the client port of ZooKeeper: `\"2181:2181\"`";
+                format!("nothing listens on {name}:{port}, because no container publishes {port}");
+            let help = "publish the ZooKeeper client port: `\"2181:2181\"`";
             importer.report(Error, "N04", at, "", message, help);
         }
     }
     if ensembles.len() > 1 {
         let message = format!(
-            "the connect string lists servers of {} separate ensembles: each client connects to \
-             one of them at random",
+            "the connect string lists servers from {} separate ensembles, and each client connects \
+             to one of them at random",
             ensembles.len()
         );
         importer.report(Error, "Z02", at, "", message, "give all servers the same server list");
@@ -114,7 +132,7 @@ pub(super) fn endpoint_at<'e>(
     place: Option<Destination<'_>>,
 ) -> Option<&'e ZooKeeperEndpoint> {
     let place = place?;
-    endpoints.iter().find(|one| one.host == place.host && one.has_port(place.port))
+    endpoints.iter().find(|endpoint| endpoint.host == place.host && endpoint.has_port(place.port))
 }
 
 /// Whether a client on the Docker host can reach any of the servers.

@@ -1,6 +1,6 @@
-//! A cluster of which the files declare the nodes and their settings, while an operator, a chart or
-//! a cloud does the wiring. Listeners, voters and connect strings are generated here, so mistakes
-//! in addresses are not found.
+//! Builds a cluster from files that only declare nodes and settings, and leave networking to an
+//! operator, a Helm chart or a cloud provider. Listeners, voters and connect strings are generated
+//! here, so address errors are not detected.
 
 use std::rc::Rc;
 use std::str::FromStr;
@@ -17,18 +17,18 @@ use super::importer::Importer;
 use super::properties;
 use super::yaml::YamlNode;
 
-/// How to get a cluster in whose files cannot be read.
-pub(super) const SNAPSHOT_HELP: &str =
-    "ask the cluster itself: `rehearsal snapshot --bootstrap-server HOST:PORT --save cluster.yaml`";
+/// The hint shown when a cluster's files cannot be imported.
+pub(super) const SNAPSHOT_HELP: &str = "snapshot the running cluster: `rehearsal snapshot \
+     --bootstrap-server HOST:PORT --save cluster.yaml`";
 
-/// More nodes of one kind are taken for a mistake.
+/// The maximum number of nodes of one kind. A larger count is treated as an input error.
 pub(super) const NODES_MAX: usize = 1_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
     Broker,
     Controller,
-    /// A broker that is a controller too.
+    /// Both broker and controller.
     Combined,
     ZooKeeper,
 }
@@ -59,7 +59,7 @@ pub(super) struct DeclaredNode {
     pub name: String,
     pub id: i32,
     pub role: Role,
-    /// Of `server.properties` or `zoo.cfg`. Later ones override earlier ones.
+    /// The `server.properties` or `zoo.cfg` settings. Later entries override earlier ones.
     pub settings: Vec<Property>,
     pub zone: Option<String>,
     pub container: Option<Container>,
@@ -72,7 +72,7 @@ impl DeclaredNode {
         Self { name, id, role, settings: Vec::new(), zone: None, container: None, location }
     }
 
-    /// Makes its zone its `broker.rack`.
+    /// Sets `broker.rack` to the broker's zone.
     pub fn use_zone_as_rack(&mut self, origin: &Origin) {
         if let Some(zone) = self.zone.as_ref().filter(|_| self.role.is_broker()) {
             self.settings.push(Property::new("broker.rack", zone, origin.clone()));
@@ -80,7 +80,8 @@ impl DeclaredNode {
     }
 }
 
-/// It uses ZooKeeper if a node has that role, and otherwise KRaft.
+/// The declared nodes and Kafka version. The cluster runs in ZooKeeper mode if any node has the
+/// ZooKeeper role, and in KRaft mode otherwise.
 pub(super) struct DeclaredCluster {
     pub nodes: Vec<DeclaredNode>,
     pub version: Version,
@@ -88,7 +89,7 @@ pub(super) struct DeclaredCluster {
     pub location: Location,
 }
 
-/// Whether a setting is about the identity, the addresses or the security of a node.
+/// Whether a setting configures a node's identity, addresses or security.
 pub(super) fn is_generated_key(key: &str) -> bool {
     let starts = [
         "advertised.",
@@ -110,8 +111,9 @@ pub(super) fn is_generated_key(key: &str) -> bool {
     keys.contains(&key) || starts.iter().any(|start| key.starts_with(start))
 }
 
-/// Whether a snapshot keeps this setting of a broker: Kafka knows it, and it is neither about
-/// security nor about what tells the brokers apart. Those of plug-ins may contain anything.
+/// Whether snapshots include this broker setting: it must be a known Kafka setting that is neither
+/// security-related nor specific to one broker. Plug-in settings are excluded because they may
+/// contain anything.
 pub fn is_simulated_setting(key: &str) -> bool {
     let others = [
         "broker.rack",
@@ -135,10 +137,11 @@ impl DeclaredCluster {
         self.nodes.iter().any(|node| node.role != Role::Broker)
     }
 
-    /// Adds `zk-1`, … or dedicated controllers, which have the settings of the first broker.
+    /// Adds ZooKeeper servers (`zk-1`, …) or dedicated controllers. Controllers copy the settings
+    /// of the first broker.
     pub fn add_quorum(&mut self, role: Role, count: usize) -> &mut [DeclaredNode] {
         let before = self.nodes.len();
-        let mut settings = self.nodes.first().map(|one| one.settings.clone()).unwrap_or_default();
+        let mut settings = self.nodes.first().map(|node| node.settings.clone()).unwrap_or_default();
         settings.retain(|line| role != Role::ZooKeeper && line.key != "broker.rack");
         let highest = self.nodes.iter().map(|node| node.id).max().unwrap_or_default();
         for number in (1..).take(count) {
@@ -160,12 +163,12 @@ impl DeclaredCluster {
         self.with_role(|role| role == Role::ZooKeeper)
     }
 
-    /// Wires the nodes together, and checks them like those of any other files.
+    /// Generates the nodes' addresses, then runs the same checks as for any other input.
     pub fn build(mut self, importer: &mut Importer<'_>) -> Cluster {
         let is_kraft = self.zookeepers().next().is_none();
         if !is_kraft && self.version.is_at_least(4, 0) {
-            let message = format!("Kafka {} does not work with ZooKeeper", self.version);
-            let help = "use Kafka 3.9, as the simulation does";
+            let message = format!("Kafka {} does not support ZooKeeper mode", self.version);
+            let help = "use Kafka 3.9, which is simulated instead";
             importer.report_unsimulated("V04", &self.location, "", message, help);
             self.version = Version::assumed(3, 9, 1);
         }
@@ -192,7 +195,8 @@ impl DeclaredCluster {
             let location = node.location.clone();
             nodes.brokers.push(ImportedBroker::on_machine(broker, location, self.version));
         }
-        let zones = self.nodes.iter().filter_map(|one| Some((one.name.clone(), one.zone.clone()?)));
+        let zones =
+            self.nodes.iter().filter_map(|node| Some((node.name.clone(), node.zone.clone()?)));
         Cluster { zones: zones.collect(), ..build_cluster(importer, nodes, None, "") }
     }
 
@@ -202,7 +206,7 @@ impl DeclaredCluster {
         let for_voters = format!("CONTROLLER://{}:9093", node.name);
         set("log.dirs", "/kafka");
         if !is_kraft {
-            let servers = self.zookeepers().map(|one| format!("{}:2181", one.name));
+            let servers = self.zookeepers().map(|server| format!("{}:2181", server.name));
             set("broker.id", &node.id.to_string());
             set("broker.id.generation.enable", "false");
             set("listeners", &for_clients);
@@ -219,11 +223,11 @@ impl DeclaredCluster {
         set("controller.listener.names", "CONTROLLER");
         let voters = self.with_role(Role::is_controller);
         if self.has_dynamic_voters {
-            let addresses: Vec<_> = voters.map(|one| format!("{}:9093", one.name)).collect();
+            let addresses: Vec<_> = voters.map(|voter| format!("{}:9093", voter.name)).collect();
             set("controller.quorum.bootstrap.servers", &addresses.join(","));
         } else {
             let entries: Vec<_> =
-                voters.map(|one| format!("{}@{}:9093", one.id, one.name)).collect();
+                voters.map(|voter| format!("{}@{}:9093", voter.id, voter.name)).collect();
             set("controller.quorum.voters", &entries.join(","));
         }
     }
@@ -243,9 +247,9 @@ impl DeclaredCluster {
             }
         }
         if self.zookeepers().count() > 1 {
-            properties.extend(self.zookeepers().map(|one| {
-                let address = format!("{}:2888:3888", one.name);
-                Property::new(&format!("server.{}", one.id), &address, generated())
+            properties.extend(self.zookeepers().map(|server| {
+                let address = format!("{}:2888:3888", server.name);
+                Property::new(&format!("server.{}", server.id), &address, generated())
             }));
         }
         let version = self.version.bundled_zookeeper();
@@ -271,7 +275,7 @@ fn generated() -> Origin {
     Origin::Derived("generated for the simulation".to_owned())
 }
 
-/// The settings in a mapping, or in a text with the lines of a properties file.
+/// Reads settings from a YAML mapping, or from a string in properties format.
 pub(super) fn read_settings(importer: &mut Importer<'_>, node: Option<&YamlNode>) -> Vec<Property> {
     let Some(node) = node else { return Vec::new() };
     let mut found = Vec::new();
@@ -281,13 +285,14 @@ pub(super) fn read_settings(importer: &mut Importer<'_>, node: Option<&YamlNode>
         found.push((key.to_owned(), entry.value.trim().to_owned(), node.span.start + offset));
     }
     for (key, value) in node.entries() {
-        let items: Vec<&str> = value.one_or_many().iter().filter_map(|one| one.text()).collect();
+        let items: Vec<&str> = value.one_or_many().iter().filter_map(|item| item.text()).collect();
         found.push((key.text.to_string(), items.join(","), key.span.start));
     }
     let mut settings = Vec::new();
     for (key, value, start) in found {
         if value.contains('$') && is_broker_key(&key) && !is_generated_key(&key) {
-            let message = format!("`{key}` is `{value}`, which is not known: it is left out");
+            let message =
+                format!("`{key}` is ignored because its value `{value}` cannot be resolved");
             importer.leave_out_setting(&(start..start), &key, message);
         } else {
             settings.push(Property::new(&key, &value, importer.origin(&(start..start))));
@@ -296,7 +301,7 @@ pub(super) fn read_settings(importer: &mut Importer<'_>, node: Option<&YamlNode>
     settings
 }
 
-/// The number at a path, if there is one. Anything else there ends the import.
+/// Reads the number at `path`, if present. A non-numeric value aborts the import.
 pub(super) fn read_number<T: FromStr>(
     importer: &mut Importer<'_>,
     node: &YamlNode,
@@ -306,12 +311,12 @@ pub(super) fn read_number<T: FromStr>(
     let number = value.text().and_then(|text| text.trim().parse().ok());
     if number.is_none() {
         let message = format!("`{path}` is not a number");
-        importer.refuse("Y06", &value.span, message, "here", "write the number itself");
+        importer.refuse("Y06", &value.span, message, "here", "use a literal number");
     }
     number
 }
 
-/// As [`read_number`], for a number of nodes.
+/// Like [`read_number`], but for a node count.
 pub(super) fn read_count(
     importer: &mut Importer<'_>,
     node: &YamlNode,
@@ -319,8 +324,14 @@ pub(super) fn read_count(
 ) -> Option<usize> {
     let count = read_number(importer, node, path)?;
     if count > NODES_MAX {
-        let message = format!("`{path}`: more than {NODES_MAX} nodes cannot be simulated");
-        importer.refuse("F05", &node.at(path)?.span, message, "too many", "use fewer");
+        let message = format!("`{path}`: cannot simulate more than {NODES_MAX} nodes");
+        importer.refuse(
+            "F05",
+            &node.at(path)?.span,
+            message,
+            "too many",
+            "reduce the number of nodes",
+        );
         return None;
     }
     Some(count)

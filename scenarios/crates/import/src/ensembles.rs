@@ -1,6 +1,7 @@
-//! Checks all ZooKeeper servers together: which of them reach each other and form an ensemble.
+//! Validates the ZooKeeper servers against each other: which can reach each other, and which
+//! ensembles they form.
 //!
-//! Each configuration is parsed like the server itself does. A server with an invalid configuration
+//! Each configuration is parsed the way ZooKeeper parses it. A server with an invalid configuration
 //! does not start.
 
 use cluster::keys::ZOOKEEPER_KEYS;
@@ -19,7 +20,7 @@ use super::imported::ImportedZooKeeper;
 use super::importer::Importer;
 use super::name_resolution::{NameResolver, is_loopback};
 
-/// A server that starts.
+/// A server whose configuration is valid, so it starts.
 struct StartingServer<'s> {
     server: &'s ImportedZooKeeper,
     config: QuorumPeerConfig,
@@ -48,23 +49,23 @@ pub(super) fn check_ensembles(
     let all: Vec<StartingServer<'_>> = starting
         .filter_map(|(server, config)| Some(StartingServer { server, config: config? }))
         .collect();
-    for one in &all {
+    for member in &all {
         let is_alone =
-            servers.iter().filter(|other| other.zookeeper.host == one.host()).count() < 2;
-        check_server_list(importer, one, names, is_alone);
+            servers.iter().filter(|other| other.zookeeper.host == member.host()).count() < 2;
+        check_server_list(importer, member, names, is_alone);
     }
     let ensembles = group_into_ensembles(&all, names);
     check_duplicate_ids(importer, &all, &ensembles);
     check_equal_lists(importer, &all, &ensembles);
-    let endpoint = |(one, ensemble): (&StartingServer<'_>, usize)| {
-        let address = one.config.client_port_address.as_deref()?;
+    let endpoint = |(member, ensemble): (&StartingServer<'_>, usize)| {
+        let address = member.config.client_port_address.as_deref()?;
         Some(ZooKeeperEndpoint {
-            server: one.name().to_owned(),
-            host: one.host().to_owned(),
+            server: member.name().to_owned(),
+            host: member.host().to_owned(),
             port: address.rsplit(':').next()?.parse().ok()?,
-            secure_port: one.server.zookeeper.secure_client_port(),
+            secure_port: member.server.zookeeper.secure_client_port(),
             ensemble,
-            has_quorum: has_quorum(&all, one, names),
+            has_quorum: has_quorum(&all, member, names),
         })
     };
     all.iter().zip(ensembles).filter_map(endpoint).collect()
@@ -90,7 +91,7 @@ fn read_config(
         Err(error) => {
             report_config_error(importer, server, &error);
             server.zookeeper.startup_failure = Some(match error.kind {
-                ConfigErrorKind::Refused => format!("exits at start: {error}"),
+                ConfigErrorKind::Refused => format!("exits on startup: {error}"),
                 ConfigErrorKind::NotModelled => format!("not simulated: {error}"),
             });
             None
@@ -120,20 +121,21 @@ fn report_config_error(
     let (rule, help) = match key {
         Some(key) if key.starts_with("server.") => (
             "Z07",
-            "one entry per server: cp-zookeeper separates them with `;`, the official image with \
-             blanks; only 3.5 and later accept a client port after `;`",
+            "use one entry per server: cp-zookeeper separates entries with `;` and the official \
+             image with spaces; a client port after `;` requires 3.5 or later",
         ),
         None if mentions(&["myid", "serverid", "My id"]) => {
-            ("Z05", "give each server its own id, the N of its own `server.N` line")
+            ("Z05", "give each server a unique id that matches the N in its `server.N` line")
         }
         _ if mentions(&["clientPort"]) => ("Z06", "set the client port"),
-        _ if mentions(&["initLimit", "syncLimit"]) => {
-            ("Z11", "an ensemble needs initLimit and syncLimit; ZooKeeper's sample has 10 and 5")
-        }
-        _ => ("Z11", "correct it: the server refuses to start"),
+        _ if mentions(&["initLimit", "syncLimit"]) => (
+            "Z11",
+            "an ensemble requires initLimit and syncLimit; ZooKeeper's sample file uses 10 and 5",
+        ),
+        _ => ("Z11", "fix the setting so that the server can start"),
     };
     let problem = match error.kind {
-        ConfigErrorKind::Refused => "the server exits at start",
+        ConfigErrorKind::Refused => "the server exits on startup",
         ConfigErrorKind::NotModelled => "the server cannot be simulated",
     };
     let setting = key.map(|key| format!(" (in `{key}`)")).unwrap_or_default();
@@ -151,36 +153,36 @@ fn report_config_warning(
     let is_entry = warning.key.starts_with("server.");
     let (rule, severity, help) = match warning.kind {
         ConfigWarningKind::Logged if warning.key == "clientPort" => {
-            ("Z06", Error, "end its own `server.N` entry with `;2181`, or set clientPort")
+            ("Z06", Error, "append `;2181` to the server's own `server.N` entry, or set clientPort")
         }
         ConfigWarningKind::Logged if !is_entry => {
-            ("Z08", Warning, "write a value that ZooKeeper accepts")
+            ("Z08", Warning, "use a value that ZooKeeper accepts")
         }
-        // The only server is meant to be standalone.
+        // A single server is presumably meant to run standalone.
         ConfigWarningKind::Logged if warning.message.contains("only one server") && is_only => {
             return;
         }
         ConfigWarningKind::Logged if warning.message.contains("only one server") => {
-            ("Z03", Warning, "it runs standalone: list all servers, or none")
+            ("Z03", Warning, "the server runs standalone: list all servers, or none")
         }
         ConfigWarningKind::Logged => {
-            let help = "three servers tolerate the loss of one, five of two; an even number adds \
-                        nothing";
+            let help = "three servers tolerate one failure and five tolerate two; an even number \
+                 adds no fault tolerance";
             ("Z09", Warning, help)
         }
-        // The table of settings has it.
+        // Already shown in the settings table.
         ConfigWarningKind::NotModelled => return,
         // Other unknown keys become system properties, which plug-ins may read.
         ConfigWarningKind::Unknown => {
             let names = ZOOKEEPER_KEYS.iter().map(|key| key.name);
             let Some(meant) = misspelt_key(&warning.key, names) else { return };
-            let message = format!("ZooKeeper does not know `{}`: it has no effect", warning.key);
+            let message = format!("unknown ZooKeeper setting `{}` is ignored", warning.key);
             let location = server.location_of(&warning.key);
             let help = format!("did you mean `{meant}`?");
             let name = &server.zookeeper.name;
             return importer.report(Warning, "Z08", location, name, message, help);
         }
-        ConfigWarningKind::Repeated => ("Y04", Warning, "keep one of them"),
+        ConfigWarningKind::Repeated => ("Y04", Warning, "remove the duplicate"),
     };
     // Do not report the default server list of an image.
     let is_logged = warning.kind == ConfigWarningKind::Logged && rule != "Z03";
@@ -190,56 +192,56 @@ fn report_config_warning(
     }
 }
 
-/// N03, Z04, Z05: entries of the server list that lead to no server, or to the wrong one.
+/// N03, Z04, Z05: reports server list entries that resolve to no server or to the wrong server.
 fn check_server_list(
     importer: &mut Importer<'_>,
-    one: &StartingServer<'_>,
+    member: &StartingServer<'_>,
     names: &NameResolver<'_>,
     is_alone: bool,
 ) {
-    let host = names.hosts.iter().find(|host| host.name == one.host());
+    let host = names.hosts.iter().find(|host| host.name == member.host());
     let is_container = host.is_none_or(|host| {
         host.machine.is_some() || host.networks.iter().all(|network| network.name != "host")
     });
-    for (id, server) in &one.config.servers {
-        let location = one.server.location_of(&format!("server.{id}"));
-        let resolved = names.resolve_from(one.host(), &server.host);
-        let found = server_host(one, server, names);
+    for (id, server) in &member.config.servers {
+        let location = member.server.location_of(&format!("server.{id}"));
+        let resolved = names.resolve_from(member.host(), &server.host);
+        let found = server_host(member, server, names);
         if is_loopback(&server.host) {
-            if is_container && is_alone && one.config.servers.len() > 1 {
-                let message = "localhost in the server list is the container itself: it finds no \
-                               other server";
-                let help = "use the names of the services, or `network_mode: host`";
-                importer.report(Error, "Z04", location, one.name(), message, help);
+            if is_container && is_alone && member.config.servers.len() > 1 {
+                let message = "localhost in the server list refers to the container itself, so \
+                     no other server is reachable";
+                let help = "use the service names, or `network_mode: host`";
+                importer.report(Error, "Z04", location, member.name(), message, help);
             }
         } else if resolved.is_none() {
             let message = match names.resolve_anywhere(&server.host) {
                 Some(_) => {
-                    format!("it shares no network with `{}` of its server list", server.host)
+                    format!("no shared network with `{}`, which is in the server list", server.host)
                 }
-                None => format!("no host is called `{}`, as in its server list", server.host),
+                None => format!("unknown host `{}` in the server list", server.host),
             };
-            importer.report(Error, "N03", location, one.name(), message, names.help);
-        } else if *id == one.config.id
+            importer.report(Error, "N03", location, member.name(), message, names.help);
+        } else if *id == member.config.id
             && is_container
-            && resolved == Some(names.docker_host_of(one.host()))
+            && resolved == Some(names.docker_host_of(member.host()))
         {
             let message = format!(
-                "`server.{id}` is {}, the address of its machine and not of its container: it \
-                 cannot open its ports for the other servers there",
+                "`server.{id}` is {}, which is the machine's address rather than the \
+                 container's, so the server cannot bind its quorum and election ports",
                 server.host
             );
-            let help = "write 0.0.0.0 in the server's own entry, or use `network_mode: host`";
-            importer.report(Error, "Z04", location, one.name(), message, help);
-        } else if *id == one.config.id && found != Some(one.host()) {
-            let message = format!("its id is {id}, but `server.{id}` is {}", server.host);
-            let help = "the id must be the N of the server's own `server.N` entry";
-            importer.report(Error, "Z05", location, one.name(), message, help);
+            let help = "use 0.0.0.0 in the server's own entry, or `network_mode: host`";
+            importer.report(Error, "Z04", location, member.name(), message, help);
+        } else if *id == member.config.id && found != Some(member.host()) {
+            let message = format!("myid is {id}, but `server.{id}` is {}", server.host);
+            let help = "the id must match the N in the server's own `server.N` entry";
+            importer.report(Error, "Z05", location, member.name(), message, help);
         }
     }
 }
 
-/// The host that one server finds at the address of another.
+/// The host that `from` reaches when it connects to the quorum address of `server`.
 fn server_host<'h>(
     from: &StartingServer<'_>,
     server: &QuorumServer,
@@ -249,57 +251,57 @@ fn server_host<'h>(
     place.map(|place| place.host)
 }
 
-/// Z05
+/// Z05: reports duplicate server ids within an ensemble.
 fn check_duplicate_ids(
     importer: &mut Importer<'_>,
     all: &[StartingServer<'_>],
     ensembles: &[usize],
 ) {
     let mut first: SortedMap<(usize, ServerId), &str> = SortedMap::new();
-    for (one, ensemble) in all.iter().zip(ensembles).filter(|(one, _)| !one.config.is_standalone())
+    for (member, ensemble) in
+        all.iter().zip(ensembles).filter(|(member, _)| !member.config.is_standalone())
     {
-        let holder = *first.entry((*ensemble, one.config.id)).or_insert(one.name());
-        if holder != one.name() {
-            let message = format!("it has the same id as {holder}: {}", one.config.id);
-            let help = "give each server its own id (ZOO_MY_ID, ZOOKEEPER_SERVER_ID, myid)";
-            importer.report(Error, "Z05", &one.server.location, one.name(), message, help);
+        let holder = *first.entry((*ensemble, member.config.id)).or_insert(member.name());
+        if holder != member.name() {
+            let message = format!("server id {} is already used by {holder}", member.config.id);
+            let help = "give each server a unique id (ZOO_MY_ID, ZOOKEEPER_SERVER_ID or myid)";
+            importer.report(Error, "Z05", &member.server.location, member.name(), message, help);
         }
     }
 }
 
 /// Z14: members of one ensemble with different server lists.
 fn check_equal_lists(importer: &mut Importer<'_>, all: &[StartingServer<'_>], ensembles: &[usize]) {
-    let ids = |one: &StartingServer<'_>| {
-        let ids: Vec<String> = one.config.servers.keys().map(ToString::to_string).collect();
+    let ids = |member: &StartingServer<'_>| {
+        let ids: Vec<String> = member.config.servers.keys().map(ToString::to_string).collect();
         ids.join(", ")
     };
     let mut first: SortedMap<usize, &StartingServer<'_>> = SortedMap::new();
     let mut reported = SortedSet::new();
-    let members = all.iter().zip(ensembles).filter(|(one, _)| !one.config.is_standalone());
-    for (one, ensemble) in members {
-        let other = *first.entry(*ensemble).or_insert(one);
-        if ids(one) == ids(other) || !reported.insert(*ensemble) {
+    let members = all.iter().zip(ensembles).filter(|(member, _)| !member.config.is_standalone());
+    for (member, ensemble) in members {
+        let other = *first.entry(*ensemble).or_insert(member);
+        if ids(member) == ids(other) || !reported.insert(*ensemble) {
             continue;
         }
         let message = format!(
-            "its server list has the ids {}, and that of {} has {}: the servers do not agree on \
-             what a quorum is",
-            ids(one),
+            "the server list has ids {}, but the list on {} has {}, so the servers disagree on the \
+             quorum",
+            ids(member),
             other.name(),
             ids(other)
         );
-        let help =
-            "give all servers the same list, and restart them one at a time, the leader last";
-        importer.report(Warning, "Z14", &one.server.location, one.name(), message, help);
+        let help = "give all servers the same list, then restart them one at a time, leader last";
+        importer.report(Warning, "Z14", &member.server.location, member.name(), message, help);
     }
 }
 
 /// The ensemble number of each server. Servers that list each other form an ensemble.
 fn group_into_ensembles(all: &[StartingServer<'_>], names: &NameResolver<'_>) -> Vec<usize> {
     let mut ensembles: Vec<usize> = (0..all.len()).collect();
-    for (index, one) in all.iter().enumerate() {
-        for server in one.config.servers.values() {
-            let Some(host) = server_host(one, server, names) else { continue };
+    for (index, member) in all.iter().enumerate() {
+        for server in member.config.servers.values() {
+            let Some(host) = server_host(member, server, names) else { continue };
             for (other, peer) in all.iter().enumerate() {
                 if peer.host() == host && !peer.config.is_standalone() {
                     let a = ensembles[index];
@@ -313,35 +315,36 @@ fn group_into_ensembles(all: &[StartingServer<'_>], names: &NameResolver<'_>) ->
     ensembles
 }
 
-/// Whether the servers with these ids are a majority of the server list.
+/// Whether `member` is standalone or can reach a majority of the servers in its list.
 fn has_quorum(
     all: &[StartingServer<'_>],
-    one: &StartingServer<'_>,
+    member: &StartingServer<'_>,
     names: &NameResolver<'_>,
 ) -> bool {
-    let servers = &one.config.servers;
+    let servers = &member.config.servers;
     let found = servers.iter().filter(|(id, server)| {
-        let host = server_host(one, server, names);
+        let host = server_host(member, server, names);
         all.iter().any(|peer| peer.config.id == **id && Some(peer.host()) == host)
     });
-    one.config.is_standalone() || found.count() >= majority_of(servers.len())
+    member.config.is_standalone() || found.count() >= majority_of(servers.len())
 }
 
-/// A connect string with all servers, used if the files contain none. Of several real ensembles it
-/// has the first.
+/// Builds a connect string that lists every server, for files that contain none. If the servers
+/// form several working multi-server ensembles, lists only the first.
 pub(super) fn connect_string_of_all(
     servers: &[ImportedZooKeeper],
     endpoints: &[ZooKeeperEndpoint],
 ) -> ImportedConnectString {
     let address = |server: &ImportedZooKeeper| {
-        let endpoint = endpoints.iter().find(|one| one.server == server.zookeeper.name);
+        let endpoint = endpoints.iter().find(|endpoint| endpoint.server == server.zookeeper.name);
         format!("{}:{}", server.zookeeper.host, endpoint.map_or(2181, |endpoint| endpoint.port))
     };
-    let members = |ensemble| endpoints.iter().filter(move |one| one.ensemble == ensemble);
-    let are_ensembles =
-        endpoints.iter().all(|one| one.has_quorum && members(one.ensemble).count() > 1);
+    let members = |ensemble| endpoints.iter().filter(move |endpoint| endpoint.ensemble == ensemble);
+    let are_ensembles = endpoints
+        .iter()
+        .all(|endpoint| endpoint.has_quorum && members(endpoint.ensemble).count() > 1);
     let is_used = |server: &&ImportedZooKeeper| {
-        let own = endpoints.iter().find(|one| one.server == server.zookeeper.name);
+        let own = endpoints.iter().find(|endpoint| endpoint.server == server.zookeeper.name);
         !are_ensembles || own.is_none_or(|own| own.ensemble == endpoints[0].ensemble)
     };
     ImportedConnectString {

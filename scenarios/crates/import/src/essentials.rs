@@ -1,7 +1,7 @@
-//! Cuts files down to what a simulation needs, so that they can be passed on.
+//! Strips files down to what the simulation needs, so that they can be shared safely.
 //!
-//! Secrets come in too many forms to be found by their looks. But no run depends on one. So
-//! whatever can be erased without changing the simulated cluster is erased.
+//! Secrets take too many forms to detect by pattern, but no simulation depends on one. This module
+//! therefore erases everything that can be erased without changing the simulated cluster.
 
 use std::ops::Range;
 
@@ -12,13 +12,13 @@ use machine::SortedSet;
 
 use super::{Source, import_sources};
 
-/// How many bytes are imported in all, at most. That takes some seconds.
+/// The limit on the total bytes imported across all attempts. Reaching it takes a few seconds.
 const WORK_MAX: usize = 100 << 20;
-/// What gives a file its structure. Everything else belongs to a word.
+/// Characters that carry a file's structure. Any other non-whitespace character is part of a word.
 const PUNCTUATION: &str = "\"'\\:=,;[]{}";
 
-/// The same cluster in files without their other lines, and with `x` for their other words.
-/// `None` if they are invalid, or too large for this.
+/// Returns files that describe the same cluster, with irrelevant lines blanked and irrelevant words
+/// overwritten with `x`. Returns `None` if the files are invalid or too large.
 pub fn essentials(sources: &[Source]) -> Option<Vec<Source>> {
     let keys = modelled_keys(&import_sources(sources).ok()?);
     let cluster = simulated(sources, &keys)?;
@@ -36,8 +36,8 @@ pub fn essentials(sources: &[Source]) -> Option<Vec<Source>> {
     Some(eraser.sources)
 }
 
-/// `options` with a mask for every variable whose value changes nothing in the simulation of
-/// `cluster`, which `import` returns for them.
+/// Returns `options` with every variable masked whose value does not affect the simulation.
+/// `cluster` must be the result of `import(options)`.
 pub fn essential_options(
     options: &ImportOptions,
     cluster: &Cluster,
@@ -48,7 +48,7 @@ pub fn essential_options(
         return essential;
     }
     let keys = modelled_keys(cluster);
-    // An error in the files fails every run.
+    // Errors must be preserved too, because an error in the files fails every run.
     let relevant = |cluster: Cluster| {
         let errors: Vec<_> = cluster.errors().map(|finding| finding.rule).collect();
         (errors, simulated_part(cluster, &keys))
@@ -71,12 +71,12 @@ fn simulated(sources: &[Source], keys: &SortedSet<String>) -> Option<Cluster> {
     Some(simulated_part(import_sources(sources).ok()?, keys))
 }
 
-/// The cluster, without what is only said about it, and with no other settings than `keys`.
+/// Strips findings and other report-only data from the cluster, and all settings not in `keys`.
 fn simulated_part(mut cluster: Cluster, keys: &SortedSet<String>) -> Cluster {
     cluster.findings.clear();
     cluster.not_deployed.clear();
     cluster.ignored_settings.clear();
-    // The playground has clients of its own.
+    // The playground uses its own clients.
     cluster.clients = ClientSettings::default();
     for server in &mut cluster.zookeepers {
         server.properties.retain(|property| keys.contains(property.key.trim()));
@@ -105,7 +105,8 @@ struct Eraser {
 }
 
 impl Eraser {
-    /// Overwrites as many of the pieces as it can. Nothing moves: settings know their places.
+    /// Overwrites as many pieces as possible without changing the cluster. Preserves offsets,
+    /// because settings record their locations.
     fn erase(&mut self, file: usize, pieces: &[Range<usize>], filler: char) -> Option<()> {
         self.work += self.sources.iter().map(|source| source.text.len()).sum::<usize>();
         if self.work > WORK_MAX {
@@ -121,7 +122,8 @@ impl Eraser {
         }
         self.sources[file].text = before;
         if pieces.len() > 1 {
-            // A key of YAML can only go after the lines below it.
+            // Erase the second half first: a YAML key can be removed only after the lines nested
+            // under it.
             let (first, second) = pieces.split_at(pieces.len() / 2);
             self.erase(file, second, filler)?;
             self.erase(file, first, filler)?;
@@ -162,7 +164,7 @@ sasl.oauthbearer.token.endpoint.url=https://a/?code=LEAK
     const PRODUCER: &str = "acks=1\nplugin.auth=LEAK\n";
 
     #[test]
-    fn the_cluster_stays_and_no_secret_does() {
+    fn removes_secrets_and_preserves_the_cluster() {
         let file = |name: &str, text: &str| Source { name: name.to_owned(), text: text.to_owned() };
         for sources in [
             [file("compose.yml", COMPOSE), file("producer.properties", PRODUCER)],

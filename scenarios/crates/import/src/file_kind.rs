@@ -1,4 +1,4 @@
-//! Detects the kind of a file by its name, or else by its content.
+//! Detects a file's type from its name, falling back to its content.
 
 use std::path::Path;
 
@@ -12,22 +12,22 @@ pub(super) enum FileKind {
     ZooKeeper,
     /// `server.properties`, `controller.properties`
     Broker,
-    /// Resources, such as Strimzi's or a StatefulSet.
+    /// Kubernetes resources, such as a StatefulSet or Strimzi's custom resources.
     Kubernetes,
-    /// Those of Bitnami's chart.
+    /// Values for Bitnami's Helm chart.
     HelmValues,
     Terraform,
     /// Written by `rehearsal snapshot`.
     Snapshot,
-    /// Of `kafka-topics`, `kafka-configs` and `kafka-metadata-quorum`.
+    /// Output of `kafka-topics`, `kafka-configs` or `kafka-metadata-quorum`.
     ToolOutput,
-    /// The settings of producers and consumers.
+    /// Producer or consumer settings.
     Client,
-    /// The JSON that `kafka-reassign-partitions` takes.
+    /// A `kafka-reassign-partitions` JSON file.
     Reassignment,
     /// A script with `kafka-configs --alter`.
     ConfigCommands,
-    /// A format that is known and not read, with its name.
+    /// A recognised but unsupported format, with a description for the error message.
     Unsupported(&'static str),
     /// A file that is only read if another file refers to it: `.env`, `myid`, `Dockerfile`.
     Auxiliary,
@@ -41,7 +41,7 @@ pub(super) fn detect_kind(source: &Source) -> Option<FileKind> {
     }
 }
 
-/// `None` for a compose file, and for what is no YAML.
+/// Detects the type from YAML keys. Returns `None` for compose files and non-YAML files.
 fn by_yaml_keys(text: &str) -> Option<FileKind> {
     let is_key =
         |line: &str, key: &str| line.strip_prefix(key).is_some_and(|rest| rest.starts_with(':'));
@@ -66,7 +66,7 @@ fn by_yaml_keys(text: &str) -> Option<FileKind> {
         FileKind::Snapshot
     } else if at_top(&["apiVersion"]) && at_top(&["kind"]) {
         if text.contains("{{ .Values") || text.contains("{{- ") || text.contains("{{ include") {
-            FileKind::Unsupported("a template of a Helm chart, and not what `helm template` prints")
+            FileKind::Unsupported("an unrendered Helm template (render it with `helm template`)")
         } else {
             FileKind::Kubernetes
         }
@@ -80,9 +80,9 @@ fn by_yaml_keys(text: &str) -> Option<FileKind> {
         || at_top(&["all", "- hosts"])
         || text.contains("[kafka_broker]")
     {
-        FileKind::Unsupported("a file of Ansible")
+        FileKind::Unsupported("an Ansible file")
     } else if at_top(&["cp-kafka"]) || anywhere(&["configurationOverrides"]) {
-        FileKind::Unsupported("the values of another Helm chart than Bitnami's")
+        FileKind::Unsupported("a values file for a non-Bitnami Helm chart")
     } else if text.contains("AWS::MSK::") {
         FileKind::Unsupported("a CloudFormation template")
     } else if anywhere(&of_bitnami)
@@ -90,9 +90,7 @@ fn by_yaml_keys(text: &str) -> Option<FileKind> {
     {
         FileKind::HelmValues
     } else if has_replicas {
-        FileKind::Unsupported(
-            "the values of a Helm chart, with none of the keys of Bitnami's Kafka",
-        )
+        FileKind::Unsupported("a Helm values file without any keys from Bitnami's Kafka chart")
     } else {
         return None;
     })
@@ -151,8 +149,9 @@ fn by_content(text: &str) -> Option<FileKind> {
     if keys().any(|key| matches!(key, "bootstrap.servers" | "acks" | "group.id")) {
         return Some(FileKind::Client);
     }
-    let is_zookeeper =
-        |key: &&str| key.starts_with("server.") || zookeeper_keys.split(' ').any(|one| one == *key);
+    let is_zookeeper = |key: &&str| {
+        key.starts_with("server.") || zookeeper_keys.split(' ').any(|known| known == *key)
+    };
     let zookeeper = keys().filter(is_zookeeper).count();
     match keys().filter(|key| broker::config::is_broker_key(key)).count() {
         0 if zookeeper == 0 => None,

@@ -1,4 +1,4 @@
-//! Parses image references, and determines the versions of Kafka and ZooKeeper from their tags.
+//! Parses image references and derives the Kafka and ZooKeeper versions from their tags.
 
 use std::fmt;
 
@@ -9,10 +9,10 @@ use zookeeper::release::ZooKeeperRelease;
 /// A parsed image reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Image {
-    /// As written.
+    /// The reference as written in the file.
     pub text: String,
-    /// Without registry, tag and digest: `confluentinc/cp-zookeeper`. For a copy in another
-    /// registry, the name of the original.
+    /// The name without registry, tag or digest: `confluentinc/cp-zookeeper`. For a mirrored image,
+    /// the name of the original.
     pub repository: String,
     pub tag: String,
     pub vendor: Vendor,
@@ -66,20 +66,21 @@ const KNOWN_IMAGES: [(&str, Vendor, Server); 18] = [
     ("wurstmeister/zookeeper", Vendor::Wurstmeister, Server::ZooKeeper),
 ];
 
-/// The original of an image, which may be in a private registry, a proxy or a mirror
+/// Identifies a known image, even if it is pulled from a private registry, proxy or mirror
 /// (`registry.corp/proxy/confluentinc/cp-kafka`).
 fn known_image(path: &str, is_mirrored: bool) -> Option<(&'static str, Vendor, Server)> {
-    let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
-    // Copies of official images have no vendor in their path, and those of Confluent often none.
+    let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
+    // Mirrors of official images have no vendor in their path, and mirrors of Confluent images
+    // often omit it.
     let has_vendor = |known: &str| match name {
         "zookeeper" => {
             let proxies = ["cache", "hub", "mirror", "proxy", "remote"];
-            let is_proxy = is_mirrored && proxies.iter().any(|proxy| folder.contains(proxy));
-            (folder.is_empty() || is_proxy) && known == "library/zookeeper"
+            let is_proxy = is_mirrored && proxies.iter().any(|proxy| directory.contains(proxy));
+            (directory.is_empty() || is_proxy) && known == "library/zookeeper"
         }
         _ => {
             name.starts_with("cp-")
-                && (is_mirrored || folder.is_empty())
+                && (is_mirrored || directory.is_empty())
                 && known.ends_with(&format!("/{name}"))
         }
     };
@@ -128,7 +129,7 @@ impl Image {
             || ["//", ":/", "/:", "::"].iter().any(|part| text.contains(part))
     }
 
-    /// The reason why the image cannot be pulled, and the one to use instead.
+    /// If the image cannot be pulled, returns the reason and a hint that names a replacement.
     pub fn replacement(&self) -> Option<(String, String)> {
         let Self { text, repository, tag, .. } = self;
         if let Some(name) = repository.strip_prefix("bitnami/")
@@ -136,25 +137,25 @@ impl Image {
         {
             // https://github.com/bitnami/containers/issues/83267
             let message = format!(
-                "Docker Hub no longer has `{text}`: Bitnami moved its images to `bitnamilegacy` in \
-                 2025"
+                "`{text}` is no longer on Docker Hub: Bitnami moved its images to \
+                 `bitnamilegacy` in 2025"
             );
             if name == "kafka" && self.kafka_version().is_at_least(4, 1) {
-                let help =
-                    "those end with Kafka 4.0: use `apache/kafka`, or Bitnami's own registry";
+                let help = "the legacy images stop at Kafka 4.0: use `apache/kafka` or Bitnami's \
+                     own registry";
                 return Some((message, help.to_owned()));
             }
             let tag = if text.contains(':') { format!(":{tag}") } else { String::new() };
-            return Some((message, format!("write `bitnamilegacy/{name}{tag}`")));
+            return Some((message, format!("use `bitnamilegacy/{name}{tag}`")));
         }
         if repository == "confluentinc/cp-zookeeper" && leading_numbers(tag).first() >= Some(&8) {
             let message = format!("`{text}` does not exist: 7.9 is the last version");
-            return Some((message, "write `confluentinc/cp-zookeeper:7.9.0`".to_owned()));
+            return Some((message, "use `confluentinc/cp-zookeeper:7.9.0`".to_owned()));
         }
         None
     }
 
-    /// The last image that runs brokers with ZooKeeper, of this vendor if it has one.
+    /// The newest image that supports ZooKeeper mode, from the same vendor if possible.
     pub fn last_with_zookeeper(&self) -> String {
         let repository = &self.repository;
         match self.vendor {
@@ -229,17 +230,18 @@ impl Image {
             (_, [3]) => Version::assumed(3, 9, 0),
             (Vendor::Wurstmeister | Vendor::Unknown, _) | (_, [2]) => Version::assumed(2, 8, 1),
             (Vendor::Lenses, _) => Version::assumed(3, 9, 0),
-            // `bitnamilegacy` ends there.
+            // The newest version in `bitnamilegacy`.
             (Vendor::Bitnami, _) => Version::assumed(4, 0, 0),
             _ => Version::LATEST_KAFKA,
         }
     }
 
-    /// Whether Bitnami's image has the scripts of July 2023, which were rewritten for KRaft. The
-    /// releases that were maintained then got them with a revision (`3.4.1-debian-11-r50`).
+    /// Whether this Bitnami image has the start scripts that were rewritten for KRaft in July 2023.
+    /// Releases maintained at that time received them in an image revision (`3.4.1-debian-11-r50`).
     pub fn has_new_bitnami_scripts(&self) -> bool {
         let version = self.kafka_version();
-        let revision = self.tag.rsplit_once("-debian-11-r").and_then(|(_, one)| one.parse().ok());
+        let revision =
+            self.tag.rsplit_once("-debian-11-r").and_then(|(_, number)| number.parse().ok());
         let first = [([3, 2, 3], 161), ([3, 3, 2], 176), ([3, 4, 1], 50), ([3, 5, 1], 4)];
         match first.iter().find(|(numbers, _)| *numbers == version.numbers) {
             Some((_, first)) => revision.is_none_or(|revision: u32| revision >= *first),
@@ -249,7 +251,7 @@ impl Image {
     }
 }
 
-/// The versions of Kafka and ZooKeeper in each release of Debezium's images.
+/// The Kafka and ZooKeeper versions in each Debezium image release.
 const DEBEZIUM_RELEASES: [([u32; 2], [u32; 3], [u32; 3]); 12] = [
     ([0, 0], [2, 3, 0], [3, 4, 14]),
     ([1, 0], [2, 4, 0], [3, 5, 6]),
@@ -269,7 +271,7 @@ const DEBEZIUM_RELEASES: [([u32; 2], [u32; 3], [u32; 3]); 12] = [
 fn debezium_versions(release: [u32; 2]) -> (Version, Version) {
     let known = DEBEZIUM_RELEASES.iter().rfind(|(known, ..)| *known <= release);
     let (known, kafka, zookeeper) = *known.expect("the table starts with 0.0");
-    // Since 3.2, images of one release have been built with several versions.
+    // Since 3.2, images of the same Debezium release have shipped with different versions.
     let version = |numbers| {
         if known == release && release < [3, 2] {
             Version { numbers, precision: Precision::Exact }
@@ -287,11 +289,11 @@ pub(super) struct Version {
     precision: Precision,
 }
 
-/// How much the files tell about a version.
+/// How precisely the files specify a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Precision {
     Exact,
-    /// All but the last number.
+    /// The major and minor versions are known, but not the patch version.
     Release,
     Assumed,
     /// This release or a later one.
@@ -302,7 +304,7 @@ impl Version {
     pub const LATEST_KAFKA: Self =
         Self { numbers: KafkaRelease::LATEST.first_version(), precision: Precision::AtLeast };
 
-    /// The latest release, where nothing tells which it is.
+    /// The latest release, assumed when the files do not indicate a version.
     pub const ASSUMED_KAFKA: Self = Self { precision: Precision::Assumed, ..Self::LATEST_KAFKA };
 
     pub const fn assumed(major: u32, minor: u32, patch: u32) -> Self {
@@ -326,8 +328,8 @@ impl Version {
         Self { numbers: [major, minor, patch], precision: Precision::Release }
     }
 
-    /// What the files tell about the version of `software`, and which release is simulated.
-    /// `None` if both are the same.
+    /// Describes the version of `software` in the files and the release that is simulated. Returns
+    /// `None` if the version is known and matches the simulated release.
     pub fn difference(&self, software: &str, simulated: &str) -> Option<String> {
         let is_same = match self.precision {
             Precision::Release => format!("{simulated}.").starts_with(&format!("{self}.")),
@@ -344,7 +346,7 @@ impl Version {
         })
     }
 
-    /// Major and minor, unless they are assumed.
+    /// The major and minor version, or `None` if the version is assumed.
     pub fn stated(&self) -> Option<(u32, u32)> {
         (self.precision != Precision::Assumed).then_some((self.numbers[0], self.numbers[1]))
     }
@@ -357,12 +359,12 @@ impl Version {
         self.precision == Precision::Assumed
     }
 
-    /// Whether it is known to be this very release.
+    /// Whether the version is known, rather than assumed, to be exactly this release.
     pub fn is_release(&self, numbers: [u32; 3]) -> bool {
         self.numbers == numbers && !self.is_assumed()
     }
 
-    /// The ZooKeeper that Kafka's distribution contains (`gradle/dependencies.gradle`).
+    /// The ZooKeeper version bundled with this Kafka version (`gradle/dependencies.gradle`).
     pub fn bundled_zookeeper(&self) -> Self {
         let numbers = match self.numbers {
             [..2, ..] => [3, 4, 10],
@@ -409,7 +411,7 @@ impl fmt::Display for Version {
     }
 }
 
-/// `3.5.9-alpine` is 3, 5, 9; `latest` is nothing.
+/// Returns `[3, 5, 9]` for `3.5.9-alpine`, and an empty list for `latest`.
 fn leading_numbers(tag: &str) -> Vec<u32> {
     let end = tag.find(|letter: char| !letter.is_ascii_digit() && letter != '.');
     tag[..end.unwrap_or(tag.len())].split('.').map_while(|part| part.parse().ok()).collect()

@@ -1,5 +1,5 @@
-//! Servers and brokers as described by a single file or container, before they are checked
-//! together.
+//! ZooKeeper servers and brokers as described by a single file or container, before they are
+//! validated against each other.
 
 use std::ops::Range;
 
@@ -14,7 +14,7 @@ use super::storage_tool::FormatArguments;
 pub(super) const QUORUM_KEYS: [&str; 2] =
     ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
 
-/// The host and the port in `host:port`. The port is 0 if it is not valid.
+/// Splits `host:port`. Returns port 0 if the port is invalid.
 pub(super) fn split_address(address: &str) -> (&str, u16) {
     let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
     (host.rsplit("//").next().unwrap_or_default(), port.parse().unwrap_or_default())
@@ -30,7 +30,7 @@ pub(super) struct ListedController<'a> {
 }
 
 impl<'a> ListedController<'a> {
-    /// `setting` returns the value of a key.
+    /// Parses the listed controllers. `setting` looks up a value by key.
     pub fn all(setting: &dyn Fn(&str) -> Option<&'a str>) -> Vec<Self> {
         let list = QUORUM_KEYS.into_iter().filter_map(setting).find(|list| !list.is_empty());
         let parse = |entry: &'a str| {
@@ -42,50 +42,54 @@ impl<'a> ListedController<'a> {
     }
 }
 
-/// What becomes of data when its container is replaced, as by `down` and `up`.
+/// Describes which data is lost when a container is recreated, as by `docker compose down` and
+/// `up`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Storage {
-    /// The folders that are empty afterwards. None outside of containers.
+    /// The directories whose data is lost. Empty for nodes that do not run in a container.
     pub lost: Vec<String>,
-    /// Whether other folders are kept.
+    /// Whether some of the node's other directories survive.
     pub is_partly_lost: bool,
-    /// Whether they are in the container itself, so that `up` after an edit is enough.
+    /// Whether a lost directory is in the container's own file system, so it is lost when `docker
+    /// compose up` recreates the container after a configuration change.
     pub is_in_container: bool,
-    /// A mount above a lost folder. It does not contain it, because the image has a volume there.
+    /// A mount on a parent of a lost directory. It does not cover the directory, because the image
+    /// declares its own volume there.
     pub misplaced: Option<(Location, String)>,
 }
 
 impl Storage {
     /// `locate` returns the location of a mount.
     pub fn of(
-        folders: &[&str],
+        directories: &[&str],
         mounts: &[Mount],
         image_volumes: &[&str],
         locate: impl Fn(&Mount) -> Location,
     ) -> Self {
         let mut storage = Self::default();
-        for folder in folders {
+        for directory in directories {
             let is_above = |volume: &&str| {
-                folder
+                directory
                     .strip_prefix(*volume)
                     .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
             };
-            let volume = image_volumes.iter().copied().filter(is_above).max_by_key(|one| one.len());
-            let mount = mounts.iter().filter(|mount| mount.contains(folder));
+            let volume =
+                image_volumes.iter().copied().filter(is_above).max_by_key(|volume| volume.len());
+            let mount = mounts.iter().filter(|mount| mount.contains(directory));
             let mount = mount.max_by_key(|mount| mount.target.len());
-            // Docker puts an anonymous volume over each folder that the image declares as one,
-            // unless something is mounted at exactly this folder or below.
+            // Docker mounts an anonymous volume on each directory that the image declares as a
+            // volume. Only a mount at or below that directory overrides it.
             let is_hidden = |mount: &&Mount| mount.target.len() < volume.map_or(0, str::len);
             if mount.is_some_and(|mount| mount.source.is_some() && !is_hidden(&mount)) {
                 continue;
             }
-            storage.lost.push((*folder).to_owned());
+            storage.lost.push((*directory).to_owned());
             storage.is_in_container |= volume.is_none() && mount.is_none();
             if let Some(mount) = mount.filter(|mount| mount.source.is_some()) {
                 storage.misplaced = Some((locate(mount), mount.target.clone()));
             }
         }
-        storage.is_partly_lost = storage.lost.len() < folders.len();
+        storage.is_partly_lost = storage.lost.len() < directories.len();
         storage
     }
 
@@ -101,7 +105,7 @@ pub(super) struct ImportedZooKeeper {
 }
 
 impl ImportedZooKeeper {
-    /// The location of a setting, or else of the server.
+    /// The location of a setting, falling back to the server's location.
     pub fn location_of(&self, key: &str) -> &Location {
         self.written_location(key).unwrap_or(&self.location)
     }
@@ -120,17 +124,18 @@ pub(super) struct ImportedBroker {
     pub format: FormatArguments,
     pub ports: Vec<PortMapping>,
     pub mounts: Vec<Mount>,
-    /// The folders that the image declares as volumes.
+    /// The directories that the image declares as volumes.
     pub image_volumes: &'static [&'static str],
-    /// Determined when all settings are known.
+    /// Computed once all settings are known.
     pub storage: Storage,
-    /// Whether it uses the network of its host: `network_mode: host`, or no container at all.
+    /// Whether the node uses its host's network: it has `network_mode: host` or does not run in a
+    /// container.
     pub uses_host_network: bool,
     pub is_container: bool,
     pub auto_create_topics: Vec<AutoCreateTopic>,
 }
 
-/// A topic that the start script of a container tries to create.
+/// A topic that a container's start script tries to create.
 pub(super) struct AutoCreateTopic {
     pub topic: Topic,
     pub span: Range<usize>,
@@ -162,7 +167,7 @@ impl ImportedBroker {
         !self.broker.is_kraft() && self.setting("zookeeper.connect").is_some()
     }
 
-    /// Empty unless it is a KRaft node.
+    /// The controllers that this node lists. Empty in ZooKeeper mode.
     pub fn listed_controllers(&self) -> Vec<ListedController<'_>> {
         ListedController::all(&|key| if self.broker.is_kraft() { self.setting(key) } else { None })
     }
@@ -173,7 +178,7 @@ impl ImportedBroker {
             return None;
         }
         let id = self.broker.id()?;
-        Some(self.listed_controllers().iter().find(|one| one.id == Some(id))?.host)
+        Some(self.listed_controllers().iter().find(|voter| voter.id == Some(id))?.host)
     }
 
     pub fn format_location(&self) -> &Location {
@@ -188,7 +193,7 @@ impl ImportedBroker {
         self.broker.property(key).map(|line| line.value.trim())
     }
 
-    /// The location of the first of these settings that is present, or else of the broker.
+    /// The location of the first of `keys` that is set, falling back to the broker's location.
     pub fn location_of(&self, keys: &[&str]) -> &Location {
         let lines = keys.iter().filter_map(|key| self.broker.property(key));
         lines.filter_map(|line| line.origin.location()).next().unwrap_or(&self.location)

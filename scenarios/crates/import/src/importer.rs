@@ -1,5 +1,5 @@
-//! Collects the results of an import: errors that end it, and findings and ignored settings that
-//! become part of the cluster.
+//! Collects the results of an import: fatal errors, and the findings and ignored settings that are
+//! stored in the cluster.
 //!
 //! The texts of all files are concatenated, so that a single byte range identifies both the file
 //! and the location in it.
@@ -23,7 +23,7 @@ pub(super) struct Located<T> {
     pub span: Range<usize>,
 }
 
-/// Anything that has a location for findings.
+/// A location that a finding can point to.
 pub(super) trait Place {
     fn locate(&self, importer: &Importer<'_>) -> Location;
 }
@@ -40,52 +40,53 @@ impl Place for Range<usize> {
     }
 }
 
-/// Reads something by its name; `None` if it does not exist.
+/// Looks up a value by name. Returns `None` if it does not exist.
 pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// What an import reads besides the given files.
+/// Access to inputs other than the given files: referenced files and environment variables.
 #[derive(Clone, Copy)]
-pub(super) struct Surroundings<'a> {
-    /// The content of a file, by path.
+pub(super) struct Environment<'a> {
+    /// Reads a file by path.
     pub file: Lookup<'a>,
-    /// A variable of the shell.
+    /// Reads an environment variable.
     pub variable: Lookup<'a>,
 }
 
 pub(super) struct Importer<'a> {
     files: Vec<SourceFile>,
-    surroundings: Surroundings<'a>,
-    /// The files that were requested.
+    surroundings: Environment<'a>,
+    /// The paths that the import has tried to read.
     requested: RefCell<SortedSet<String>>,
-    /// The variables of the file `.env`. Those of the shell take precedence.
+    /// The variables from `.env`. Environment variables take precedence.
     pub env_file: SortedMap<String, String>,
-    /// Paths in compose files are relative to the folder of this file.
+    /// The main compose file. Relative paths are resolved against its directory.
     pub main_file: String,
-    /// Precedes the names of services: files of several machines may use the same ones.
+    /// A prefix for service names, because the files for different machines may reuse the same
+    /// names.
     pub name_prefix: String,
-    /// Keep only these nodes.
+    /// If set, only these nodes are imported.
     pub selection: Option<SortedSet<String>>,
     /// The first broker that cannot be simulated: its name, the reason and a location.
     pub unknown_broker: Option<(String, String, Range<usize>)>,
-    /// Variables without a value that the files use.
+    /// Variables that the files reference but that are not set.
     pub unset_variables: SortedSet<String>,
-    /// Whether some servers of the cluster have no files, so that there may be more brokers too.
+    /// Whether some servers have no file, in which case the cluster may also have more brokers.
     pub is_incomplete: bool,
-    /// Errors that end the import.
+    /// Errors that abort the import.
     pub errors: Vec<Diagnostic>,
-    /// Findings with the name of their node. The name is empty if they concern the whole cluster.
+    /// Findings, each with the name of its node. The name is empty for cluster-wide findings.
     findings: Vec<(String, Finding)>,
     /// Topics created by commands in the files.
     pub created_topics: Vec<Located<Topic>>,
-    /// Where each topic of a listing or a resource is described.
+    /// The location of each topic's description in tool output or a resource.
     pub topic_locations: SortedMap<String, Location>,
-    /// Ports that containers publish which are not part of the cluster, such as proxies.
+    /// Ports published by containers outside the cluster, such as proxies.
     pub ports_of_others: SortedSet<u16>,
     pub ignored: Vec<IgnoredSetting>,
 }
 
 struct SourceFile {
-    /// The offset of its text.
+    /// The file's offset in the concatenated text.
     base: usize,
     name: String,
     text: Arc<str>,
@@ -94,7 +95,7 @@ struct SourceFile {
 }
 
 impl<'a> Importer<'a> {
-    pub fn new(surroundings: Surroundings<'a>) -> Self {
+    pub fn new(surroundings: Environment<'a>) -> Self {
         Self {
             files: Vec::new(),
             surroundings,
@@ -124,19 +125,19 @@ impl<'a> Importer<'a> {
         base
     }
 
-    /// The content of a file. The path is relative to the working directory of the user.
+    /// Reads a file. The path is relative to the user's working directory.
     pub fn read(&self, path: &str) -> Option<String> {
         self.requested.borrow_mut().insert(normalize_path(path));
         (self.surroundings.file)(path)
     }
 
-    /// A variable for `${NAME}`: from the shell, or else from the file `.env`.
+    /// Resolves `${NAME}` from the environment, falling back to `.env`.
     pub fn variable(&self, name: &str) -> Option<String> {
         (self.surroundings.variable)(name).or_else(|| self.env_file.get(name).cloned())
     }
 
-    /// Resolves a path relative to the folder of the compose file.
-    pub fn path_beside(&self, path: &str) -> String {
+    /// Resolves a path relative to the compose file's directory.
+    pub fn resolve_path(&self, path: &str) -> String {
         join_path(&self.main_file, path)
     }
 
@@ -145,7 +146,7 @@ impl<'a> Importer<'a> {
         self.selection.as_ref().is_none_or(|nodes| nodes.contains(node))
     }
 
-    /// The name of a service among those of all machines.
+    /// The service name with its machine prefix, which makes it unique across machines.
     fn full_name(&self, service: &str) -> String {
         match service {
             "" => String::new(),
@@ -153,14 +154,14 @@ impl<'a> Importer<'a> {
         }
     }
 
-    /// Whether another file refers to this one.
+    /// Whether another file references `path`.
     pub fn is_requested(&self, path: &str) -> bool {
         self.requested.borrow().contains(&normalize_path(path))
     }
 
     fn file_at(&self, place: usize) -> &SourceFile {
         let file = self.files.iter().rfind(|file| file.base <= place);
-        file.expect("a place is in a file that was added")
+        file.expect("every offset belongs to an added file")
     }
 
     /// The content of the file at offset `base`.
@@ -174,7 +175,7 @@ impl<'a> Importer<'a> {
         file.text.get(span.start - file.base..span.end - file.base).unwrap_or_default()
     }
 
-    /// Whether reports would mask this word in the lines of a span.
+    /// Whether reports would mask `word` in the lines covered by `span`.
     pub fn is_masked(&self, word: &str, span: &Range<usize>) -> bool {
         let file = self.file_at(span.start);
         let before = file.text.get(..span.start - file.base).unwrap_or_default();
@@ -194,7 +195,7 @@ impl<'a> Importer<'a> {
         Origin::File(self.location(span))
     }
 
-    /// Reports an error that ends the import.
+    /// Reports an error that aborts the import.
     pub fn refuse(
         &mut self,
         code: &'static str,
@@ -229,7 +230,7 @@ impl<'a> Importer<'a> {
         self.findings.push((self.full_name(node), finding));
     }
 
-    /// Adds an error that does not show in a simulation.
+    /// Adds an error finding whose effect the simulation does not reproduce.
     pub fn report_unsimulated(
         &mut self,
         rule: &'static str,
@@ -244,7 +245,7 @@ impl<'a> Importer<'a> {
         }
     }
 
-    /// Adds a finding that most files have. It takes one line.
+    /// Adds a finding without a hint. These are common, so the report prints each on one line.
     pub fn remark(
         &mut self,
         severity: Severity,
@@ -256,28 +257,31 @@ impl<'a> Importer<'a> {
         self.report(severity, rule, place, node, message, "");
     }
 
-    /// F08: adds something that the files do not tell, and on which answers rest.
+    /// F08: records an assumption that the results depend on.
     pub fn assume(&mut self, place: &impl Place, message: impl Into<String>) {
         self.remark(Severity::Information, "F08", place, "", message);
     }
 
-    /// F09: zones that are guessed, so that no gate about zones passes.
+    /// F09: records that zone placement is a guess, which makes any `what-if` requirement about
+    /// zones fail.
     pub fn guess_zones(&mut self, place: &impl Place, message: impl Into<String>) {
         self.remark(Severity::Warning, "F09", place, "", message);
     }
 
-    /// F10: something that may decide what is survived is not read, so that no gate passes.
+    /// F10: records that skipped input may affect fault tolerance, which makes every `what-if`
+    /// requirement fail.
     pub fn leave_out(&mut self, place: &impl Place, message: impl Into<String>) {
         self.remark(Severity::Warning, "F10", place, "", message);
     }
 
-    /// F05, or F10 if it may decide what is survived: the value of a setting is not known.
+    /// Reports a setting with an unknown value: F10 if it may affect fault tolerance, and F05
+    /// otherwise.
     pub fn leave_out_setting(&mut self, place: &impl Place, key: &str, message: String) {
         let words = ["replica", "isr", "unclean", "session.timeout", "broker.rack"];
         if words.iter().any(|word| key.contains(word)) {
             self.leave_out(place, message);
         } else {
-            self.report(Severity::Warning, "F05", place, "", message, "write its value");
+            self.report(Severity::Warning, "F05", place, "", message, "use a literal value");
         }
     }
 
@@ -300,16 +304,17 @@ impl<'a> Importer<'a> {
         }
     }
 
-    /// Withdraws what was said about a service on the assumption that it is a server.
+    /// Withdraws the findings for these rules about a node, for example when a service turns out
+    /// not to be a server.
     pub fn withdraw_findings(&mut self, node: &str, rules: &[&str]) {
         let node = self.full_name(node);
         self.findings.retain(|(of, finding)| *of != node || !rules.contains(&finding.rule));
     }
 
-    /// The first error about the settings of this Kafka node.
+    /// The first error about this Kafka node whose effect is simulated.
     pub fn first_error_of(&self, node: &str) -> Option<&Finding> {
-        let mut own = self.findings.iter().filter(|(of, _)| of == node).map(|(_, one)| one);
-        own.find(|one| one.severity == Severity::Error && one.is_simulated)
+        let mut own = self.findings.iter().filter(|(of, _)| of == node).map(|(_, finding)| finding);
+        own.find(|finding| finding.severity == Severity::Error && finding.is_simulated)
     }
 
     /// All findings, the most severe first. Identical findings about several nodes are merged.
@@ -338,10 +343,10 @@ impl<'a> Importer<'a> {
     }
 }
 
-/// Longer lists are shortened.
+/// Lists with more names than this are truncated.
 const NAMES_MAX: usize = 12;
 
-/// `a`, `a and b`, `a, b and c`
+/// Joins names into a list: `a`, `a and b`, `a, b and c`.
 pub fn join_names<S: AsRef<str>>(names: &[S]) -> String {
     let names: Vec<&str> =
         names.iter().map(AsRef::as_ref).filter(|name| !name.is_empty()).collect();
@@ -356,20 +361,20 @@ pub fn join_names<S: AsRef<str>>(names: &[S]) -> String {
     }
 }
 
-/// A name for scenarios and reports: letters, digits, `.`, `_` and `-`, at most 60 of them.
+/// Converts a name for use in scenarios and reports: at most 60 letters, digits, `.`, `_` and `-`.
 pub(super) fn sanitize_name(name: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
     let plain = name.chars().take(60).map(|letter| if is_plain(letter) { letter } else { '-' });
     plain.collect::<String>().trim_matches(['-', '.']).to_owned()
 }
 
-/// Resolves `path` relative to the folder of `file`.
+/// Resolves `path` relative to the directory of `file`.
 pub(super) fn join_path(file: &str, path: &str) -> String {
-    // A pipe (`<(docker compose config)`) has no folder.
-    let is_pipe = ["/dev/", "/proc/"].iter().any(|folder| file.starts_with(folder));
-    let folder = if is_pipe { None } else { Path::new(file).parent() };
-    let folder = folder.unwrap_or(Path::new(""));
-    folder.join(path.strip_prefix("./").unwrap_or(path)).display().to_string()
+    // A pipe (`<(docker compose config)`) has no directory.
+    let is_pipe = ["/dev/", "/proc/"].iter().any(|directory| file.starts_with(directory));
+    let directory = if is_pipe { None } else { Path::new(file).parent() };
+    let directory = directory.unwrap_or(Path::new(""));
+    directory.join(path.strip_prefix("./").unwrap_or(path)).display().to_string()
 }
 
 /// Normalises a path: removes `.` and `x/..`.

@@ -1,8 +1,8 @@
-//! `${VARIABLE}` in compose files (`$NAME`, `${NAME}`, `:-`, `-`, `:?`, `?`, `:+`, `+`, and `$$`
-//! for a dollar sign), and the files that set variables.
+//! Variable interpolation in compose files (`$NAME`, `${NAME}`, `:-`, `-`, `:?`, `?`, `:+`, `+`,
+//! and `$$` for a dollar sign), and parsing of env files.
 //!
-//! As in Compose, the variables of the shell take precedence over those of the `.env` file beside
-//! the compose file.
+//! As in Compose, environment variables take precedence over the `.env` file next to the compose
+//! file.
 use std::ops::Range;
 
 use machine::SortedMap;
@@ -14,7 +14,7 @@ use super::yaml::YamlNode;
 /// The maximum nesting depth of defaults.
 const DEPTH_MAX: usize = 8;
 
-/// Starts to read a project with this compose file, and the `.env` beside it.
+/// Makes this compose file the current project and loads the `.env` file next to it.
 pub(super) fn open_project(importer: &mut Importer<'_>, compose_file: &str) {
     compose_file.clone_into(&mut importer.main_file);
     let text = importer.read(&join_path(compose_file, ".env"));
@@ -30,27 +30,29 @@ pub(super) fn text_of(importer: &mut Importer<'_>, node: &YamlNode) -> Option<St
     match interpolate(text, &|name| importer.variable(name)) {
         Ok((resolved, unset)) => {
             for name in unset {
-                // In `pa$sword`, the name is a part of the secret.
+                // Do not print the variable name: in `pa$sword`, it is part of the secret.
                 let written = format!("${name}");
                 let is_inside = text.contains(&written) && text != written;
                 if is_inside && importer.is_masked(&written, &node.span) {
-                    let message = "the `$` in this secret begins a variable that is not set";
-                    let help = "set the variable, or write `$$` for a dollar sign";
+                    let message =
+                        "the `$` in this secret is parsed as a variable, which is not set";
+                    let help = "set the variable, or use `$$` for a literal dollar sign";
                     importer.report(Warning, "Y06", &node.span, "", message, help);
                     continue;
                 }
                 let message = format!(
-                    "`${{{name}}}` is set neither in the shell nor in `.env`, and has no default: \
-                     it is empty"
+                    "`${{{name}}}` is not set in the environment or `.env` and has no default, \
+                     so it expands to an empty string"
                 );
-                let help = format!("`export {name}=…`, `--env {name}=…`, or a line in `.env`");
+                let help =
+                    format!("set it with `export {name}=…`, with `--env {name}=…`, or in `.env`");
                 importer.report(Warning, "Y06", &node.span, "", message, help);
                 importer.unset_variables.insert(name);
             }
             Some(resolved)
         }
         Err(message) => {
-            let help = "see Compose's interpolation: ${NAME}, ${NAME:-default}, $$";
+            let help = "use Compose's interpolation syntax: ${NAME}, ${NAME:-default} or $$";
             importer.refuse("Y06", &node.span, message, "here", help);
             None
         }
@@ -64,7 +66,7 @@ pub(super) fn located_text(
     Some(Located { value: text_of(importer, node)?, span: node.span.clone() })
 }
 
-/// The first variable without a value in a part of the files.
+/// Finds the first variable in `span` that is empty or unset and has no default.
 pub(super) fn empty_variable(importer: &Importer<'_>, span: &Range<usize>) -> Option<Range<usize>> {
     let text = importer.text_in(span);
     text.match_indices('$').find_map(|(at, _)| {
@@ -76,10 +78,12 @@ pub(super) fn empty_variable(importer: &Importer<'_>, span: &Range<usize>) -> Op
     })
 }
 
-/// Resolves the variables in a text. Also returns those that are neither set nor have a default.
+/// Interpolates the variables in `text`. Also returns the names of unset variables that have no
+/// default.
 ///
 /// # Errors
-/// Expressions that Compose rejects: invalid syntax, or a required variable (`:?`) that is not set.
+/// Fails on expressions that Compose rejects: invalid syntax, or a required variable (`:?`) that is
+/// not set.
 pub(super) fn interpolate(
     text: &str,
     variables: Lookup<'_>,
@@ -98,7 +102,7 @@ struct Interpolation<'v> {
 impl Interpolation<'_> {
     fn add_text(&mut self, text: &str, depth: usize) -> Result<(), String> {
         if depth > DEPTH_MAX {
-            return Err(format!("more than {DEPTH_MAX} defaults inside each other"));
+            return Err(format!("defaults are nested more than {DEPTH_MAX} levels deep"));
         }
         let mut rest = text;
         while let Some((before, after)) = rest.split_once('$') {
@@ -115,7 +119,8 @@ impl Interpolation<'_> {
                 let name = variable_name(after);
                 if name.is_empty() {
                     return Err(format!(
-                        "a `$` without a name in `{text}`: write `$$` for a dollar"
+                        "`$` without a variable name in `{text}`: use `$$` for a literal dollar \
+                         sign"
                     ));
                 }
                 self.add_variable(name);
@@ -130,7 +135,7 @@ impl Interpolation<'_> {
     fn add_braced(&mut self, inner: &str, depth: usize) -> Result<(), String> {
         let name = variable_name(inner);
         if name.is_empty() {
-            return Err(format!("`${{{inner}}}` has no name"));
+            return Err(format!("`${{{inner}}}` has no variable name"));
         }
         let form = &inner[name.len()..];
         // With a colon, an empty variable counts as unset.
@@ -147,7 +152,7 @@ impl Interpolation<'_> {
             }
             (Some('+'), Some(other), Some(_)) => self.add_text(other, depth + 1)?,
             (Some('+'), _, _) => {}
-            _ => return Err(format!("Compose does not know the form `${{{inner}}}`")),
+            _ => return Err(format!("Compose does not support the syntax `${{{inner}}}`")),
         }
         Ok(())
     }
@@ -190,7 +195,7 @@ pub(super) struct EnvLine {
     pub value: Option<String>,
     /// Whether the value is in single quotes, so that variables in it are not resolved.
     pub is_literal: bool,
-    /// In bytes.
+    /// The byte range of the line.
     pub span: Range<usize>,
 }
 

@@ -1,17 +1,17 @@
-//! Imports a [`Cluster`] from users' files: compose files, `zoo.cfg`, `zookeeper.properties`,
-//! `server.properties`, `controller.properties`, resources of Kubernetes, Helm values, Terraform
-//! files, snapshots, the output of Kafka's tools, the settings of clients, and planned changes.
+//! Imports a [`Cluster`] from a user's files: compose files, `zoo.cfg`, `zookeeper.properties`,
+//! `server.properties`, `controller.properties`, Kubernetes resources, Helm values, Terraform
+//! files, snapshots, Kafka tool output, client settings and planned changes.
 //!
-//! The result is the cluster that would actually run, including all mistakes, with findings about
-//! them. Only files that Compose or Java reject end the import. Assumptions are reported, and
-//! nothing is corrected.
+//! The result is the cluster that would actually run, including any misconfigurations, which are
+//! reported as findings. Only files that Compose or Java would reject abort the import. Assumptions
+//! are reported, and nothing is corrected.
 //!
-//! There are two kinds of importer. Compose and properties files contain real addresses, whose
-//! mistakes are simulated. Operators, charts, cloud resources and snapshots only declare nodes and
-//! settings: they fill a `DeclaredCluster` (`declared.rs`), which generates the addresses.
+//! There are two kinds of importer. Compose and properties files contain real addresses, so address
+//! errors are simulated. Operators, charts, cloud resources and snapshots only declare nodes and
+//! settings. They populate a `DeclaredCluster` (`declared.rs`), which generates the addresses.
 //!
-//! Files that are shared in a link are not searched for secrets, because a search misses unknown
-//! forms. Instead, `essentials.rs` erases everything that does not change the imported cluster.
+//! Files shared through a link are not scanned for secrets, because a scan would miss unknown
+//! formats. Instead, `essentials.rs` erases everything that does not affect the imported cluster.
 
 mod assembly;
 mod assumed_servers;
@@ -55,7 +55,7 @@ use report::inspect::Severity::{Information, Warning};
 use report::origin::Location;
 
 use file_kind::FileKind;
-use importer::{Importer, Surroundings, normalize_path};
+use importer::{Environment, Importer, normalize_path};
 use kubernetes::Resources;
 use tool_output::ToolOutput;
 
@@ -68,28 +68,29 @@ pub use tool_output::VOTER_SILENCE_MS;
 /// A file in memory.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
 pub struct Source {
-    /// The path of the file, as shown in findings. References to other files are relative to its
-    /// folder.
+    /// The file's path, as shown in findings. References to other files are relative to its
+    /// directory.
     pub name: String,
     pub text: String,
 }
 
-/// Imports the cluster described by these files: a compose file, or one file per server, and
-/// optionally the output of `kafka-topics --describe`. The file `-` is the standard input.
+/// Imports the cluster described by these files: a compose file or one file per server, and
+/// optionally the output of `kafka-topics --describe`. The file name `-` means standard input.
 ///
-/// Files that they refer to are also read (`.env`, a mounted `zoo.cfg`, a `myid` beside a
-/// `zoo.cfg`), and the variables of the shell that they use.
+/// Also reads any files they reference (`.env`, a mounted `zoo.cfg`, a `myid` next to a `zoo.cfg`)
+/// and any environment variables they use.
 ///
 /// # Errors
-/// The files cannot be read or parsed, are rejected by Compose, or contain no cluster.
+/// Fails if the files cannot be read or parsed, would be rejected by Compose, or contain no
+/// cluster.
 pub fn import_files(files: &[PathBuf]) -> Result<Cluster, Vec<Diagnostic>> {
     import_files_with(files, &ImportOptions::default())
 }
 
-/// As [`import_files`], with options.
+/// Like [`import_files`], but with options.
 ///
 /// # Errors
-/// The errors of [`import_files`], or there is no node with the requested name.
+/// Fails like [`import_files`], or if no node has the requested name.
 pub fn import_files_with(
     files: &[PathBuf],
     options: &ImportOptions,
@@ -108,7 +109,7 @@ pub fn import_files_with(
     if !errors.is_empty() {
         return Err(errors);
     }
-    // A file that others refer to must be a regular one: reading a pipe could take forever.
+    // Referenced files must be regular files, because reading a pipe could block forever.
     let is_file = |path: &Path| path.metadata().is_ok_and(|data| data.is_file());
     let source_files = std::cell::RefCell::new(files.to_vec());
     let find = |path: &str| {
@@ -116,38 +117,41 @@ pub fn import_files_with(
         source_files.borrow_mut().push(path.to_owned());
         read_limited(path).ok()
     };
-    // Compose always knows the working directory.
+    // `PWD` is always available to Compose.
     let working_directory = || std::env::current_dir().ok().map(|path| path.display().to_string());
     let variable = |name: &str| {
         let set = std::env::var(name).ok();
         set.or_else(|| (name == "PWD").then(working_directory).flatten())
     };
-    let cluster = import_with(&sources, Surroundings { file: &find, variable: &variable }, options);
+    let cluster = import_with(&sources, Environment { file: &find, variable: &variable }, options);
     Ok(Cluster { source_files: source_files.take().into_iter().collect(), ..cluster? })
 }
 
-/// Imports files from memory. No other files are read, and no variables of the shell.
+/// Imports files from memory, without reading other files or environment variables.
 ///
 /// # Errors
-/// The errors of [`import_files`].
+/// Fails like [`import_files`].
 pub fn import_sources(sources: &[Source]) -> Result<Cluster, Vec<Diagnostic>> {
     import_sources_with(sources, &ImportOptions::default())
 }
 
-/// As [`import_sources`], with options.
+/// Like [`import_sources`], but with options.
 ///
 /// # Errors
-/// The errors of [`import_files_with`].
+/// Fails like [`import_files_with`].
 pub fn import_sources_with(
     sources: &[Source],
     options: &ImportOptions,
 ) -> Result<Cluster, Vec<Diagnostic>> {
     let find = |path: &str| {
         let path = normalize_path(path);
-        sources.iter().find(|one| normalize_path(&one.name) == path).map(|one| one.text.clone())
+        sources
+            .iter()
+            .find(|source| normalize_path(&source.name) == path)
+            .map(|source| source.text.clone())
     };
     let variable = |name: &str| matches!(name, "HOME" | "PWD").then(|| ".".to_owned());
-    import_with(sources, Surroundings { file: &find, variable: &variable }, options)
+    import_with(sources, Environment { file: &find, variable: &variable }, options)
 }
 
 fn read_limited(file: &Path) -> Result<String, String> {
@@ -163,7 +167,7 @@ fn read_limited(file: &Path) -> Result<String, String> {
 }
 
 fn too_long() -> String {
-    format!("it is longer than {} MiB", yaml::BYTES_MAX >> 20)
+    format!("the file is larger than {} MiB", yaml::BYTES_MAX >> 20)
 }
 
 /// An error about a whole file.
@@ -171,22 +175,23 @@ fn file_error(code: &'static str, name: &str, message: impl Into<String>) -> Dia
     Diagnostic::error(code, (name, "".into()), 0..0, message)
 }
 
-/// Also records the options in the cluster, with the variables that came from the shell.
+/// Imports the cluster and records the options in it, including the environment variables that were
+/// used.
 fn import_with(
     sources: &[Source],
-    surroundings: Surroundings<'_>,
+    surroundings: Environment<'_>,
     options: &ImportOptions,
 ) -> Result<Cluster, Vec<Diagnostic>> {
     let used = std::cell::RefCell::new(options.clone());
     let variable = |name: &str| {
         let value = (surroundings.variable)(name)?;
-        // These locate files on this machine.
+        // `HOME` and `PWD` are specific to this machine, so they are not recorded.
         if !matches!(name, "HOME" | "PWD") {
             used.borrow_mut().variables.insert(name.to_owned(), value.clone());
         }
         Some(value)
     };
-    let recording = Surroundings { variable: &variable, ..surroundings };
+    let recording = Environment { variable: &variable, ..surroundings };
     let cluster = import_chosen_cluster(sources, recording, options)?;
     let import =
         |options: &ImportOptions| import_chosen_cluster(sources, surroundings, options).ok();
@@ -194,15 +199,16 @@ fn import_with(
     Ok(Cluster { import_options, ..cluster })
 }
 
-/// Imports all nodes, and then again only those of the requested cluster if there are others.
+/// Imports all nodes. If they form several clusters, imports again with only the requested
+/// cluster's nodes.
 fn import_chosen_cluster(
     sources: &[Source],
-    surroundings: Surroundings<'_>,
+    surroundings: Environment<'_>,
     options: &ImportOptions,
 ) -> Result<Cluster, Vec<Diagnostic>> {
     let variable =
         |name: &str| options.variables.get(name).cloned().or_else(|| (surroundings.variable)(name));
-    let surroundings = Surroundings { variable: &variable, ..surroundings };
+    let surroundings = Environment { variable: &variable, ..surroundings };
     let cluster = import_nodes(sources, surroundings, options, None)?;
     let Some(only) = &options.only else { return Ok(cluster) };
     if let Some(nodes) = cluster.kafka_clusters.iter().find(|nodes| nodes.contains(only)) {
@@ -211,11 +217,11 @@ fn import_chosen_cluster(
     let brokers = cluster.kafka_nodes().map(|broker| &*broker.name);
     let names: Vec<&str> =
         brokers.chain(cluster.zookeepers.iter().map(|server| &*server.name)).collect();
-    // The pods of Strimzi begin with the name of their cluster.
+    // Strimzi pod names start with the cluster name.
     if names.iter().any(|name| name == only || name.starts_with(&format!("{only}-"))) {
         return Ok(cluster);
     }
-    let error = file_error("E0301", &sources[0].name, format!("there is no node `{only}`"));
+    let error = file_error("E0301", &sources[0].name, format!("unknown node `{only}`"));
     let help = did_you_mean(only, names.iter().copied());
     let help = help.unwrap_or_else(|| format!("the nodes are {}", join_names(&names)));
     Err(vec![Diagnostic { help: Some(help), ..error }])
@@ -236,17 +242,18 @@ impl<'s> Files<'s> {
             }
             let (message, help) = match file_kind::detect_kind(source) {
                 Some(FileKind::Unsupported(what)) => {
-                    (format!("`{name}` is {what}, which is not read"), declared::SNAPSHOT_HELP)
+                    (format!("`{name}` is {what}, which is not supported"), declared::SNAPSHOT_HELP)
                 }
                 Some(FileKind::Terraform) if cfg!(not(feature = "terraform")) => (
-                    format!("`{name}` is a file of Terraform"),
-                    "they need the feature `terraform` of the crate `rehearsal-cluster`",
+                    format!("`{name}` is a Terraform file"),
+                    "Terraform support requires the `terraform` feature of the \
+                     `rehearsal-import` crate",
                 ),
                 Some(kind) => {
                     files.push((kind, source));
                     continue;
                 }
-                None => (format!("cannot tell what kind of file `{name}` is"), KINDS_HELP),
+                None => (format!("cannot determine the file type of `{name}`"), KINDS_HELP),
             };
             errors.push(Diagnostic {
                 help: Some(help.to_owned()),
@@ -257,19 +264,18 @@ impl<'s> Files<'s> {
     }
 
     fn of_kind(&self, kind: FileKind) -> Vec<&'s Source> {
-        self.0.iter().filter(|(one, _)| *one == kind).map(|(_, source)| *source).collect()
+        self.0.iter().filter(|(other, _)| *other == kind).map(|(_, source)| *source).collect()
     }
 }
 
-const KINDS_HELP: &str = "read are compose files, `server.properties`, `zoo.cfg`, resources of \
-                          Kubernetes and Strimzi, Bitnami's Helm values, MSK in Terraform, the \
-                          settings of clients, snapshots, and what `kafka-topics --describe` \
-                          prints";
+const KINDS_HELP: &str = "supported inputs: compose files, `server.properties`, `zoo.cfg`, \
+     Kubernetes and Strimzi resources, Bitnami Helm values, Terraform for MSK, client settings, \
+     snapshots, and the output of `kafka-topics --describe`";
 
 /// Imports all nodes, or only the selected ones.
 fn import_nodes(
     sources: &[Source],
-    surroundings: Surroundings<'_>,
+    surroundings: Environment<'_>,
     options: &ImportOptions,
     selection: Option<SortedSet<String>>,
 ) -> Result<Cluster, Vec<Diagnostic>> {
@@ -311,12 +317,14 @@ fn import_nodes(
     }
     cluster.findings = importer.take_findings();
     let ignored = std::mem::take(&mut importer.ignored).into_iter();
-    cluster.ignored_settings =
-        ignored.filter(|one| one.node.is_empty() || importer.is_selected(&one.node)).collect();
+    cluster.ignored_settings = ignored
+        .filter(|setting| setting.node.is_empty() || importer.is_selected(&setting.node))
+        .collect();
     Ok(cluster)
 }
 
-/// Imports the nodes from the kind of files that tells most about them. F02 for the others.
+/// Imports the nodes from the most informative type of file. Reports F02 for unused files of other
+/// types.
 fn import_servers(
     importer: &mut Importer<'_>,
     files: &Files<'_>,
@@ -352,8 +360,9 @@ fn import_servers(
         None => tools.import(importer),
     };
     if cluster.is_none() && importer.errors.is_empty() {
-        let error = file_error("F03", &files.0[0].1.name, "these files describe no broker");
-        let help = format!("give the files of the brokers too, or {}", declared::SNAPSHOT_HELP);
+        let error = file_error("F03", &files.0[0].1.name, "these files do not describe any broker");
+        let help =
+            format!("pass the broker configuration files too, or {}", declared::SNAPSHOT_HELP);
         importer.errors.push(Diagnostic { help: Some(help), ..error });
     }
     for (kind, source) in &files.0 {
@@ -363,11 +372,13 @@ fn import_servers(
             && !read.contains(source)
             && !importer.is_requested(&source.name)
         {
-            let message =
-                format!("`{}` is not read: {} does not refer to it", source.name, first.name);
+            let message = format!(
+                "`{}` is ignored because {} does not reference it",
+                source.name, first.name
+            );
             let help = match main {
                 Some(Compose) => "mount it into a service, or import it without the compose file",
-                _ => "give only one description of the nodes",
+                _ => "pass only one description of the nodes",
             };
             importer.report(Warning, "F02", &Location::line(&source.name, 1), "", message, help);
         }
@@ -382,7 +393,7 @@ fn import_compose_files(importer: &mut Importer<'_>, files: Vec<&Source>) -> Clu
     }
     if let [_, .., last] = files.as_slice() {
         let message = "several compose files are merged, as with `docker compose -f … -f …`";
-        let help = "give the files of separate projects separately";
+        let help = "check separate projects one at a time";
         importer.report(Information, "F06", &Location::line(&last.name, 1), "", message, help);
     }
     compose_import::import_compose(importer, &files)

@@ -1,5 +1,6 @@
-//! One compose file for each machine: the same services with other ids. The files are not merged,
-//! as Compose would do with `-f … -f …`: each describes a machine with its own services.
+//! Imports one compose file per machine, where the files define the same services with different
+//! ids. Unlike with `docker compose -f … -f …`, the files are not merged: each describes a machine
+//! with its own services.
 
 use cluster::{Cluster, DOCKER_HOST, Host, Network};
 use machine::SortedMap;
@@ -34,23 +35,24 @@ const ID_VARIABLES: [&str; 10] = [
     "ZOO_SERVER_ID",
 ];
 
-/// Whether all files define a service completely, each with an id of its own.
+/// Whether, for every pair of files, some service is fully defined in both but has different ids.
 pub(super) fn are_separate_machines(importer: &mut Importer<'_>, files: &[&Source]) -> bool {
     if files.len() < 2 {
         return false;
     }
     let ids: Vec<_> = files.iter().map(|file| ids_of_services(importer, file)).collect();
-    let differ = |one: &SortedMap<String, String>, other: &SortedMap<String, String>| {
-        one.iter().any(|(service, id)| other.get(service).is_some_and(|other| other != id))
+    let differ = |first: &SortedMap<String, String>, other: &SortedMap<String, String>| {
+        first.iter().any(|(service, id)| other.get(service).is_some_and(|other| other != id))
     };
     let mut pairs = ids
         .iter()
         .enumerate()
-        .flat_map(|(at, one)| ids[..at].iter().map(move |other| (one, other)));
-    pairs.all(|(one, other)| differ(one, other))
+        .flat_map(|(at, first)| ids[..at].iter().map(move |other| (first, other)));
+    pairs.all(|(first, other)| differ(first, other))
 }
 
-/// The ids in a file, by service. A service without an image only changes another one.
+/// The node ids in a file, keyed by service. Skips services without an image, which only override
+/// another definition.
 fn ids_of_services(importer: &mut Importer<'_>, file: &Source) -> SortedMap<String, String> {
     open_project(importer, &file.name);
     let variable = |name: &str| importer.variable(name);
@@ -89,7 +91,8 @@ pub(super) fn import_machines(importer: &mut Importer<'_>, files: &[&Source]) ->
     }
     add_listed_addresses(&mut nodes);
     let location = Location::line(&files[0].name, 1);
-    let message = format!("{} files with different ids: one for each machine", files.len());
+    let message =
+        format!("{} files with different ids: each is treated as a separate machine", files.len());
     importer.remark(Information, "F06", &location, "", message);
     if nodes.lacks_zookeeper() && importer.errors.is_empty() {
         let hosts = &mut nodes.hosts;
@@ -100,22 +103,22 @@ pub(super) fn import_machines(importer: &mut Importer<'_>, files: &[&Source]) ->
     }
     add_servers_elsewhere(importer, &mut nodes);
     if nodes.lacks_zookeeper() && importer.errors.is_empty() {
-        let message = "there is no ZooKeeper in these files";
-        importer.refuse("F03", &(0..0), message, "", "give the files of all machines");
+        let message = "no ZooKeeper server found in these files";
+        importer.refuse("F03", &(0..0), message, "", "pass the files for all machines");
     }
     build_cluster(importer, nodes, None, NAME_HELP)
 }
 
-/// The folder of the file, or else a number.
+/// Names a machine after its file's directory, falling back to `machine-N`.
 fn machine_name(file: &str, index: usize, hosts: &[Host]) -> String {
     let parts: Vec<&str> = file.split(['/', '\\']).collect();
-    let folder = parts.iter().rev().nth(1).map(|folder| sanitize_name(folder));
+    let directory = parts.iter().rev().nth(1).map(|directory| sanitize_name(directory));
     let is_free = |name: &String| !name.is_empty() && hosts.iter().all(|host| host.name != *name);
-    folder.filter(is_free).unwrap_or_else(|| format!("machine-{}", index + 1))
+    directory.filter(is_free).unwrap_or_else(|| format!("machine-{}", index + 1))
 }
 
-/// Containers have a host of their own, which other machines reach through published ports.
-/// Services with `network_mode: host` run on the machine itself.
+/// Adds a machine and its services. Each container is a separate host, which other machines reach
+/// through published ports. Services with `network_mode: host` run on the machine itself.
 fn add_machine(
     importer: &mut Importer<'_>,
     nodes: &mut ImportedNodes,
@@ -177,10 +180,10 @@ fn add_machine(
     nodes.hosts.push(Host { name: machine, networks, machine: None });
 }
 
-/// The network of all machines.
+/// The network that connects all machines.
 const MACHINES: &str = "host";
 
-/// The container of a service. Other services use its names only on the same machine.
+/// Creates the host for a service's container. Its service names resolve only on the same machine.
 fn container_on(importer: &mut Importer<'_>, machine: &str, service: &Service) -> Host {
     let mut host = host_of_service(importer, service);
     host.name = format!("{machine}-{}", host.name);
@@ -193,8 +196,8 @@ fn container_on(importer: &mut Importer<'_>, machine: &str, service: &Service) -
     host
 }
 
-/// Adds the addresses that machines have only in the server lists of others: a server in a
-/// container calls itself `0.0.0.0`.
+/// Adds machine addresses that appear only in other servers' lists. A server in a container lists
+/// itself as `0.0.0.0`.
 fn add_listed_addresses(nodes: &mut ImportedNodes) {
     let lines = |server: &ImportedZooKeeper| server.zookeeper.properties.clone();
     let listed: Vec<_> = nodes.zookeepers.iter().flat_map(lines).collect();
@@ -214,7 +217,7 @@ fn add_listed_addresses(nodes: &mut ImportedNodes) {
     }
 }
 
-/// The ports that a member of an ensemble opens for the others.
+/// The quorum and election ports of an ensemble member.
 fn ports_for_peers(server: &ImportedZooKeeper) -> Vec<u16> {
     let release = server.zookeeper.release;
     let Ok((config, _)) = server.zookeeper.config(release, release.mechanisms()) else {
@@ -224,7 +227,7 @@ fn ports_for_peers(server: &ImportedZooKeeper) -> Vec<u16> {
     own.into_iter().flat_map(|own| [own.quorum_port, own.election_port]).collect()
 }
 
-/// N04: the servers of an ensemble on other machines use the published ports.
+/// N04: the quorum and election ports must be published for ensemble members on other machines.
 fn check_peer_ports(
     importer: &mut Importer<'_>,
     service: &Service,
@@ -232,7 +235,8 @@ fn check_peer_ports(
 ) {
     for port in server.map(ports_for_peers).unwrap_or_default() {
         if service.ports.iter().all(|mapping| mapping.container_port != port) {
-            let message = format!("port {port} is not published: the other servers need it");
+            let message =
+                format!("port {port} is not published, so the other servers cannot connect to it");
             let help = format!("publish it: `\"{port}:{port}\"`");
             importer.report(Error, "N04", &service.span, &service.name, message, help);
         }

@@ -6,7 +6,7 @@ use cluster::{DOCKER_HOST, Host, PublishedPort};
 pub(super) struct NameResolver<'h> {
     pub hosts: &'h [Host],
     pub published: &'h [PublishedPort],
-    /// The help for a name that does not resolve.
+    /// The hint shown when a name does not resolve.
     pub help: &'h str,
 }
 
@@ -87,8 +87,9 @@ impl<'h> NameResolver<'h> {
 
     /// The destination of a published port.
     pub fn published_destination(&self, by: &str, port: u16) -> Option<Destination<'h>> {
-        let is_it = |one: &&PublishedPort| one.host_port == port && one.published_by == by;
-        let published = self.published.iter().find(is_it)?;
+        let is_match =
+            |mapping: &&PublishedPort| mapping.host_port == port && mapping.published_by == by;
+        let published = self.published.iter().find(is_match)?;
         let host = &published.host;
         let port = published.container_port;
         Some(Destination { host, port, is_loopback: published.is_loopback })

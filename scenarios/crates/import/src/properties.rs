@@ -1,8 +1,9 @@
-//! Parses Java properties files like `java.util.Properties.load`, with the location of each entry.
+//! Parses Java properties files the way `java.util.Properties.load` does, and records the location
+//! of each entry.
 //!
-//! Supports `#` and `!` comments, `=`, `:` or whitespace between key and value, a backslash at the
-//! end of a line, and `\uXXXX`. There are no errors: Java only rejects an invalid `\u`, which is
-//! read as the letter `u` here.
+//! Supports `#` and `!` comments, `=`, `:` or whitespace as the separator, backslash line
+//! continuations, and `\uXXXX`. Parsing never fails. Java rejects only an invalid `\u` escape,
+//! which this parser reads as the letter `u`.
 
 use std::ops::Range;
 
@@ -11,7 +12,7 @@ pub struct Entry {
     pub key: String,
     /// Includes trailing whitespace.
     pub value: String,
-    /// The line number of its key, from 1.
+    /// The 1-based line number of the key.
     pub line: usize,
     /// The byte range of the entry.
     pub span: Range<usize>,
@@ -75,7 +76,7 @@ fn is_blank(letter: char) -> bool {
     matches!(letter, ' ' | '\t' | '\u{c}')
 }
 
-/// Whether an odd number of backslashes ends the line.
+/// Whether the line ends with an odd number of backslashes.
 fn is_continued(letters: &[char]) -> bool {
     letters.iter().rev().take_while(|letter| **letter == '\\').count() % 2 == 1
 }
@@ -134,7 +135,7 @@ fn unescape(letters: &[char]) -> String {
     text
 }
 
-/// Four hexadecimal digits: one UTF-16 unit.
+/// Parses four hexadecimal digits as one UTF-16 code unit.
 fn code_unit(letters: &[char], at: usize) -> Option<u16> {
     let digits: String = letters.get(at..at + 4)?.iter().collect();
     if digits.starts_with('+') { None } else { u16::from_str_radix(&digits, 16).ok() }

@@ -1,4 +1,5 @@
-//! The file that `rehearsal snapshot` writes. `docs/reference/snapshot.md` describes its keys.
+//! Imports the file that `rehearsal snapshot` writes. `docs/reference/snapshot.md` describes its
+//! keys.
 
 use std::rc::Rc;
 
@@ -20,8 +21,14 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
     let location = importer.location(&root.span);
     let version = root.text_at("kafka-version").and_then(Version::parse);
     let (Some("1"), Some(mut version)) = (root.text_at("rehearsal-snapshot"), version) else {
-        let message = "this snapshot has another format than 1, or no `kafka-version`";
-        importer.refuse("F01", &(base..base), message, "", "take it again with this `rehearsal`");
+        let message = "this snapshot does not use format version 1, or has no `kafka-version`";
+        importer.refuse(
+            "F01",
+            &(base..base),
+            message,
+            "",
+            "take a new snapshot with this version of `rehearsal`",
+        );
         return None;
     };
     for line in root.items_of("assumed") {
@@ -29,9 +36,10 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
     }
     let elr = root.at("features").map(|all| all.get_text("eligible.leader.replicas.version"));
     if version.is_at_least(4, 1) && matches!(elr, Some(None | Some("0"))) {
-        let message = format!("Kafka {version} without eligible leader replicas is taken for 4.0");
+        let message =
+            format!("Kafka {version} without eligible leader replicas is simulated as 4.0");
         importer.assume(&location, message);
-        version = Version::parse("4.0").expect("it is a version");
+        version = Version::parse("4.0").expect("the literal is a valid version");
     }
     let mut declared = DeclaredCluster::new(version, location);
     let kraft_version = root.at("features").and_then(|all| all.get_text("kraft.version"));
@@ -53,8 +61,9 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
         }
     }
     if !declared.has_quorum() || root.items_of("brokers").is_empty() {
-        let message = "this snapshot has no brokers, or neither controllers nor ZooKeepers";
-        importer.refuse("F03", &(base..base), message, "", "take it again");
+        let message =
+            "this snapshot has no brokers, or has neither controllers nor ZooKeeper servers";
+        importer.refuse("F03", &(base..base), message, "", "take a new snapshot");
         return None;
     }
     let mut cluster = Cluster { state, ..declared.build(importer) };
@@ -68,7 +77,8 @@ pub(super) fn import_snapshot(importer: &mut Importer<'_>, source: &Source) -> O
     Some(cluster)
 }
 
-/// Brokers with the same host in their addresses are on one machine, unless that is a proxy.
+/// Places brokers whose addresses share a host on one machine, unless that host appears to be a
+/// proxy.
 fn share_machines(importer: &mut Importer<'_>, brokers: &[Rc<YamlNode>], cluster: &mut Cluster) {
     let mut by_host: SortedMap<&str, Vec<String>> = SortedMap::new();
     for broker in brokers {
@@ -79,20 +89,23 @@ fn share_machines(importer: &mut Importer<'_>, brokers: &[Rc<YamlNode>], cluster
     }
     for (host, names) in by_host.into_iter().filter(|(_, names)| names.len() > 1) {
         let sharing = cluster.brokers.iter().filter(|broker| names.contains(&broker.name));
-        // One machine is not in two racks.
+        // A machine cannot be in two racks, so the host must be a proxy.
         if sharing.map(|broker| broker.rack()).collect::<SortedSet<_>>().len() > 1 {
-            let message =
-                format!("{} are all at {host}, which is taken for a proxy", join_names(&names));
+            let message = format!(
+                "{} share the host {host}, which is assumed to be a proxy",
+                join_names(&names)
+            );
             importer.assume(&brokers[0].span, message);
             continue;
         }
-        for shared in cluster.hosts.iter_mut().filter(|one| names.contains(&one.name)) {
+        for shared in cluster.hosts.iter_mut().filter(|candidate| names.contains(&candidate.name)) {
             shared.machine = Some(sanitize_name(host));
         }
     }
 }
 
-/// Returns its name. A controller with the id of a broker is that broker.
+/// Adds a node and returns its name. A controller with the same id as a broker makes that broker a
+/// combined node.
 fn add_node(
     importer: &mut Importer<'_>,
     cluster: &mut DeclaredCluster,
@@ -101,7 +114,7 @@ fn add_node(
     common: &[Property],
 ) -> Option<String> {
     let Some(id) = read_number(importer, entry, "id") else {
-        importer.refuse("F05", &entry.span, "a node without an `id`", "here", "write its id");
+        importer.refuse("F05", &entry.span, "this node has no `id`", "here", "add an `id`");
         return None;
     };
     let location: Location = importer.location(&entry.span);
@@ -135,7 +148,7 @@ fn read_topic(importer: &mut Importer<'_>, topic: &YamlNode) -> Option<TopicDraf
         let replicas = read_ids(partition.items_of("replicas")).filter(|ids| !ids.is_empty());
         let (Some(replicas), Some(isr)) = (replicas, read_ids(partition.items_of("isr"))) else {
             let help = "expected: `{ leader: 1, replicas: [1, 2, 3], isr: [1, 2, 3] }`";
-            importer.refuse("F05", &partition.span, "a partition that cannot be read", "", help);
+            importer.refuse("F05", &partition.span, "cannot parse this partition", "", help);
             return None;
         };
         let leader = read_number(importer, partition, "leader");

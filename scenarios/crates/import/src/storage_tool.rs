@@ -1,12 +1,13 @@
-//! `kafka-storage format` (`StorageTool`), which gives a KRaft node its cluster id and, in a
-//! dynamic quorum, the first voters. The scripts of images run it, or the command of a container.
+//! Models `kafka-storage format` (`StorageTool`), which sets a KRaft node's cluster id and, for a
+//! dynamic quorum, its initial voters. An image's start script or the container's command runs it.
 
 use cluster::{CLUSTER_ID, Property};
 use kafka_wire::id::{BrokerId, Uuid};
 use kraft::raft::InitialControllers;
 use report::origin::{Location, Origin};
 
-/// The arguments of `kafka-storage format`. What the files do not tell is assumed to be right.
+/// The arguments of `kafka-storage format`. Arguments that the files do not specify are assumed to
+/// be correct.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FormatArguments {
     pub cluster_id: ClusterIdArgument,
@@ -45,7 +46,8 @@ pub(super) enum VotersArgument {
 }
 
 impl VotersArgument {
-    /// Parses the value of `--initial-controllers`: `id@host:port:directory-id`, with commas.
+    /// Parses the value of `--initial-controllers`: a comma-separated list of
+    /// `id@host:port:directory-id`.
     pub fn parse_list(text: &str) -> Self {
         let parse = |entry: &str| {
             let (id, rest) = entry.split_once('@')?;
@@ -65,7 +67,7 @@ impl VotersArgument {
     }
 }
 
-/// `Uuid.fromString`, which also accepts padding.
+/// Parses a UUID like `Uuid.fromString`, which also accepts padding.
 pub(super) fn parse_uuid(text: &str) -> Option<Uuid> {
     Uuid::parse(text.strip_suffix("==").unwrap_or(text))
 }

@@ -1,6 +1,6 @@
-//! Amazon MSK in Terraform files: `aws_msk_cluster` with its `aws_msk_configuration`, or one of two
-//! common modules. What the configuration leaves out has MSK's default ("Default Amazon MSK
-//! configuration" in its developer guide).
+//! Imports Amazon MSK clusters from Terraform files: an `aws_msk_cluster` with its
+//! `aws_msk_configuration`, or one of two common modules. Omitted settings use MSK's defaults
+//! ("Default Amazon MSK configuration" in the developer guide).
 
 use std::ops::Range;
 
@@ -17,18 +17,18 @@ use super::importer::{Importer, join_path, normalize_path};
 use super::topics::{TopicDraft, add_topic_draft};
 use super::{Source, properties};
 
-/// Read beside the first file, unless they are given.
+/// Files that are read automatically from the first file's directory.
 const USUAL_FILES: [&str; 3] = ["variables.tf", "locals.tf", "terraform.tfvars"];
-/// Locals may refer to each other in a circle.
+/// Limits evaluation depth, because locals may contain circular references.
 const DEPTH_MAX: usize = 12;
 
-/// The names under which a resource or a module takes what matters.
+/// The names of a module's input variables for subnets and broker properties.
 struct Inputs {
     subnets: &'static str,
     properties: &'static str,
 }
 
-/// By a part of their `source`.
+/// Supported modules, identified by a substring of their `source`.
 const MODULES: [(&str, Inputs); 2] = [
     (
         "msk-kafka-cluster",
@@ -64,7 +64,7 @@ struct File {
     body: Body,
 }
 
-/// A block with the file in which it stands.
+/// A block and the file that contains it.
 #[derive(Clone, Copy)]
 struct Placed<'m> {
     block: &'m Block,
@@ -85,7 +85,7 @@ impl<'m> Placed<'m> {
         Some(Self { block, ..self })
     }
 
-    /// Of an attribute, or else of the block's first word.
+    /// The span of an attribute, falling back to the block's keyword.
     fn span(self, key: &str) -> Range<usize> {
         let span = self.get(key).and_then(Span::span).or(self.block.ident.span()).unwrap_or(0..0);
         self.file.base + span.start..self.file.base + span.end
@@ -117,7 +117,8 @@ pub(super) fn import_terraform(
     };
     let version = value(cluster, "kafka_version").and_then(Value::text);
     let instance = value(group, "instance_type").or(value(group, "broker_node_instance_type"));
-    let is_express = instance.and_then(Value::text).is_some_and(|one| one.starts_with("express."));
+    let is_express =
+        instance.and_then(Value::text).is_some_and(|name| name.starts_with("express."));
     let is_tiered =
         value(cluster, "storage_mode").and_then(Value::text).is_some_and(|mode| mode == "TIERED");
     let Some(brokers @ 1..=NODES_MAX) = brokers else {
@@ -129,9 +130,10 @@ pub(super) fn import_terraform(
     let location = importer.location(&cluster.span(""));
     let zones = zones.unwrap_or_else(|| {
         let zones = if brokers.is_multiple_of(3) { 3 } else { 2 };
-        // Each zone has as many brokers.
+        // MSK places the same number of brokers in each zone, so a broker count that is a multiple
+        // of 6 fits both two and three zones.
         if brokers.is_multiple_of(6) {
-            importer.guess_zones(&location, "the subnets are not known: 3 zones are assumed");
+            importer.guess_zones(&location, "the subnets are unknown: assuming 3 zones");
         }
         zones
     });
@@ -146,13 +148,18 @@ pub(super) fn import_terraform(
         node.use_zone_as_rack(&Origin::Derived("the zone of its subnet".to_owned()));
         declared.nodes.push(node);
     }
-    let is_kraft = numbers.is_at_least(4, 0) || version.is_some_and(|one| one.ends_with("kraft"));
-    let (role, noun) =
-        if is_kraft { (Role::Controller, "controllers") } else { (Role::ZooKeeper, "ZooKeepers") };
+    let is_kraft =
+        numbers.is_at_least(4, 0) || version.is_some_and(|version| version.ends_with("kraft"));
+    let (role, noun) = if is_kraft {
+        (Role::Controller, "controllers")
+    } else {
+        (Role::ZooKeeper, "ZooKeeper servers")
+    };
     for (index, voter) in declared.add_quorum(role, 3).iter_mut().enumerate() {
         voter.zone = zone(index);
     }
-    importer.assume(&location, format!("the {noun} are Amazon's: 3 are assumed, in 3 zones"));
+    importer
+        .assume(&location, format!("Amazon manages the {noun}: assuming 3 of them, one per zone"));
     // Amazon does not document the settings of the internal topics.
     importer.is_incomplete = true;
     let mut cluster = declared.build(importer);
@@ -161,9 +168,9 @@ pub(super) fn import_terraform(
 }
 
 fn refuse_unknown<T>(importer: &mut Importer<'_>, block: Placed<'_>, key: &str) -> Option<T> {
-    let message = format!("the value of `{key}` is not known");
+    let message = format!("cannot determine the value of `{key}`");
     let help = format!(
-        "give its variable with `--env NAME=VALUE` or in a .tfvars file, or {SNAPSHOT_HELP}"
+        "set its variable with `--env NAME=VALUE` or in a .tfvars file, or {SNAPSHOT_HELP}"
     );
     importer.refuse("Y06", &block.span(key), message, "", help);
     None
@@ -192,16 +199,16 @@ impl Module {
     fn read(importer: &mut Importer<'_>, sources: &[&Source]) -> Option<Self> {
         let mut sources: Vec<Source> = sources.iter().map(|source| (*source).clone()).collect();
         for name in USUAL_FILES.map(|name| join_path(&sources[0].name, name)) {
-            if sources.iter().all(|one| normalize_path(&one.name) != normalize_path(&name)) {
+            if sources.iter().all(|source| normalize_path(&source.name) != normalize_path(&name)) {
                 sources.extend(importer.read(&name).map(|text| Source { name, text }));
             }
         }
         let json = join_path(&sources[0].name, "terraform.tfvars.json");
         if importer.read(&json).is_some() {
-            let message = "the variables in `terraform.tfvars.json` are not read";
+            let message = "variables in `terraform.tfvars.json` are not imported";
             importer.leave_out(&Location::line(&json, 1), message);
         }
-        // Terraform's order: the later value of a variable wins.
+        // Use Terraform's precedence order, in which later values override earlier ones.
         sources.sort_by_key(|source| match &source.name {
             name if name.ends_with(".tf") => (0, None),
             name if name.ends_with("terraform.tfvars") => (1, None),
@@ -216,7 +223,13 @@ impl Module {
                 Err(error) => {
                     let at = base + text.floor_char_boundary(error.location().offset());
                     let message = format!("not valid HCL: {}", error.message());
-                    importer.refuse("F01", &(at..at), message, "here", "see `terraform validate`");
+                    importer.refuse(
+                        "F01",
+                        &(at..at),
+                        message,
+                        "here",
+                        "run `terraform validate` for details",
+                    );
                     return None;
                 }
             }
@@ -229,29 +242,31 @@ impl Module {
             .0
             .iter()
             .flat_map(|file| file.body.blocks().map(move |block| Placed { block, file }));
-        all.filter(move |one| one.block.has_ident(kind))
+        all.filter(move |placed| placed.block.has_ident(kind))
     }
 
     fn resource(&self, kind: &str, name: &str) -> Option<Placed<'_>> {
-        self.blocks("resource").find(|one| one.label(0) == kind && one.label(1) == name)
+        self.blocks("resource")
+            .find(|resource| resource.label(0) == kind && resource.label(1) == name)
     }
 
-    /// The block of the cluster, with the names of its inputs if it is a module.
+    /// Finds the cluster's block, and its input names if the block is a module.
     fn find_cluster(
         &self,
         importer: &mut Importer<'_>,
     ) -> Option<(Placed<'_>, Option<&'static Inputs>)> {
-        let resources = self.blocks("resource").filter(|one| one.label(0) == "aws_msk_cluster");
-        let modules = self.blocks("module").filter_map(|one| {
-            let source = one.get("source")?.as_str()?;
-            Some((one, Some(&MODULES.iter().find(|(name, _)| source.contains(name))?.1)))
+        let resources =
+            self.blocks("resource").filter(|resource| resource.label(0) == "aws_msk_cluster");
+        let modules = self.blocks("module").filter_map(|module| {
+            let source = module.get("source")?.as_str()?;
+            Some((module, Some(&MODULES.iter().find(|(name, _)| source.contains(name))?.1)))
         });
-        let all: Vec<_> = resources.map(|one| (one, None)).chain(modules).collect();
+        let all: Vec<_> = resources.map(|resource| (resource, None)).chain(modules).collect();
         let (span, message) = match all[..] {
             [only] => return Some(only),
             [] => (
                 self.0[0].base..self.0[0].base,
-                "of Terraform's resources only `aws_msk_cluster` is read, and there is none",
+                "no `aws_msk_cluster` found; other Terraform cluster resources are not supported",
             ),
             [_, (second, _), ..] => (second.span(""), "these files describe several MSK clusters"),
         };
@@ -259,7 +274,8 @@ impl Module {
         None
     }
 
-    /// The settings that the files give to a cluster. `None` if they cannot be known.
+    /// The broker settings that the files define for a cluster. Returns `None` if they cannot be
+    /// determined.
     fn configuration(
         &self,
         importer: &mut Importer<'_>,
@@ -274,7 +290,7 @@ impl Module {
             (None, None)
                 if cluster
                     .child("dynamic")
-                    .is_some_and(|one| one.label(0) == "configuration_info") =>
+                    .is_some_and(|block| block.label(0) == "configuration_info") =>
             {
                 return refuse_unknown(importer, cluster, "configuration_info");
             }
@@ -294,9 +310,12 @@ impl Module {
         };
         let Some(expression) = block.get(key) else { return Some(Vec::new()) };
         let pairs: Option<Vec<(String, String)>> = match self.evaluate(importer, expression, 0) {
-            Some(Value::Text(text)) => {
-                Some(properties::parse(&text).into_iter().map(|one| (one.key, one.value)).collect())
-            }
+            Some(Value::Text(text)) => Some(
+                properties::parse(&text)
+                    .into_iter()
+                    .map(|entry| (entry.key, entry.value))
+                    .collect(),
+            ),
             Some(Value::Map(entries)) => {
                 entries.into_iter().map(|(key, value)| Some((key, value?.text()?))).collect()
             }
@@ -322,7 +341,7 @@ impl Module {
             match self.topic(importer, block, partitions, config) {
                 Some(draft) => add_topic_draft(importer, draft, cluster),
                 None => {
-                    let message = format!("the topics of `{}` cannot be read", block.label(1));
+                    let message = format!("cannot evaluate topic resource `{}`", block.label(1));
                     importer.leave_out(&block.span(""), message);
                 }
             }
@@ -349,7 +368,8 @@ impl Module {
         Some(draft)
     }
 
-    /// `None` for what only `terraform apply` knows, and for most functions.
+    /// Evaluates an expression. Returns `None` for values known only after `terraform apply`, and
+    /// for most functions.
     fn evaluate(
         &self,
         importer: &Importer<'_>,
@@ -407,7 +427,8 @@ impl Module {
             }
             Expression::Traversal(path) => {
                 let root = path.expr.as_variable()?.as_str();
-                let operators: Vec<_> = path.operators.iter().map(|one| one.value()).collect();
+                let operators: Vec<_> =
+                    path.operators.iter().map(|operator| operator.value()).collect();
                 self.look_up(importer, root, &operators, depth + 1)?
             }
             _ => return None,
@@ -427,16 +448,19 @@ impl Module {
         let evaluate = |inner: &Expression| self.evaluate(importer, inner, depth);
         let mut value = match (root, rest) {
             ("path", []) => Value::Text(".".to_owned()),
-            ("local", _) => evaluate(self.blocks("locals").find_map(|one| one.get(name))?)?,
+            ("local", _) => evaluate(self.blocks("locals").find_map(|block| block.get(name))?)?,
             ("var", _) => {
                 let given =
                     importer.variable(&format!("TF_VAR_{name}")).or(importer.variable(name));
                 let assigned = self.0.iter().rev().find_map(|file| file.body.get_attribute(name));
-                let default =
-                    || self.blocks("variable").find(|one| one.label(0) == name)?.get("default");
+                let default = || {
+                    self.blocks("variable")
+                        .find(|variable| variable.label(0) == name)?
+                        .get("default")
+                };
                 match given {
                     Some(text) => Value::Text(text),
-                    None => evaluate(assigned.map(|one| &one.value).or_else(default)?)?,
+                    None => evaluate(assigned.map(|attribute| &attribute.value).or_else(default)?)?,
                 }
             }
             (kind, [TraversalOperator::FullSplat(_) | TraversalOperator::AttrSplat(_), ..]) => {

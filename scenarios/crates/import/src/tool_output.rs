@@ -1,5 +1,5 @@
-//! What `kafka-metadata-quorum describe` and `kafka-configs --describe` print. With the listing of
-//! the topics, that is enough for a cluster.
+//! Parses the output of `kafka-metadata-quorum describe` and `kafka-configs --describe`. Together
+//! with `kafka-topics --describe`, this is enough to describe a cluster.
 
 use broker::config::is_broker_key;
 use cluster::{Cluster, Property};
@@ -12,29 +12,30 @@ use super::image::Version;
 use super::importer::Importer;
 use super::topics::TopicDrafts;
 
-/// A voter that has not fetched for so long counts as down.
+/// A voter that has not fetched for this many milliseconds is considered down.
 pub const VOTER_SILENCE_MS: i64 = 5_000;
 
-/// Everything that was pasted.
+/// The combined contents of all tool output files.
 #[derive(Default)]
 pub(super) struct ToolOutput {
     pub topics: TopicDrafts,
     voters: SortedSet<i32>,
     active_controller: Option<i32>,
-    /// By voter: when it has last fetched, in ms.
+    /// The last fetch timestamp in milliseconds, keyed by voter id.
     last_fetches: SortedMap<i32, i64>,
-    /// Whether the status shows that some voter has not caught up for long.
+    /// Whether the quorum status shows a voter that has been lagging for a long time.
     has_silent_voter: bool,
     observers: SortedSet<i32>,
-    /// By broker; `None` for the defaults of all.
+    /// Broker settings, keyed by broker id. The key `None` holds the cluster-wide defaults.
     broker_settings: SortedMap<Option<i32>, Vec<Property>>,
-    /// Whether the listing has a column that came with Kafka 2.8, and one that came with 3.7.
+    /// Whether the topic listing has the `TopicId` column (added in Kafka 2.8) and the `Elr` column
+    /// (added in 3.7).
     has_topic_ids: bool,
     has_eligible_replicas: bool,
     location: Location,
 }
 
-/// Whose settings the next lines are.
+/// The entity that the following config lines belong to.
 enum Section {
     None,
     Broker(Option<i32>),
@@ -50,7 +51,8 @@ pub(super) fn is_tool_output(line: &str) -> bool {
         || section_of(line).is_some()
 }
 
-/// `Dynamic configs for topic orders are:`, `All configs for broker 1 are:`
+/// Parses a section header: `Dynamic configs for topic orders are:`, `All configs for broker 1
+/// are:`.
 fn section_of(line: &str) -> Option<Section> {
     let (_, entity) = line.strip_suffix(" are:")?.split_once(" configs for ")?;
     Some(match entity.split_once(' ')? {
@@ -114,7 +116,9 @@ impl ToolOutput {
                 }
                 (Section::Broker(_), Some(_)) => {}
                 _ if is_about_quorum => {}
-                _ => importer.ignore("", content, "", &span, "not from `kafka-topics --describe`"),
+                _ => {
+                    importer.ignore("", content, "", &span, "not `kafka-topics --describe` output")
+                }
             }
         }
     }
@@ -146,7 +150,8 @@ impl ToolOutput {
         true
     }
 
-    /// The settings of a broker. One that was not described is like the first that was.
+    /// A broker's settings. A broker that is missing from the output gets the settings of the first
+    /// described broker, except for the rack.
     fn settings_of(&self, id: i32) -> Vec<Property> {
         let mut settings = self.broker_settings.get(&None).cloned().unwrap_or_default();
         if let Some(own) = self.broker_settings.get(&Some(id)) {
@@ -157,7 +162,7 @@ impl ToolOutput {
         settings
     }
 
-    /// The cluster, if no other file describes it. `None` if no broker is named.
+    /// Builds the cluster from tool output alone. Returns `None` if the output mentions no broker.
     pub fn import(&self, importer: &mut Importer<'_>) -> Option<Cluster> {
         let mut brokers = self.topics.broker_ids();
         brokers.extend(self.observers.iter().chain(self.broker_settings.keys().flatten()).copied());
@@ -187,24 +192,24 @@ impl ToolOutput {
             let (role, noun) = if is_kraft {
                 (Role::Controller, "dedicated controllers")
             } else {
-                (Role::ZooKeeper, "ZooKeepers")
+                (Role::ZooKeeper, "ZooKeeper servers")
             };
             let count = servers.unwrap_or(3);
             declared.add_quorum(role, count);
-            let hint = "`kafka-metadata-quorum describe --status` tells that of KRaft";
-            importer
-                .assume(location, format!("the quorum is assumed to be {count} {noun}; {hint}"));
+            let hint = "for KRaft, add the output of `kafka-metadata-quorum describe --status`";
+            importer.assume(location, format!("assuming a quorum of {count} {noun}; {hint}"));
         }
         if self.broker_settings.is_empty() {
             let message = format!(
-                "brokers are assumed to have no racks, and the defaults of Kafka {version}; \
-                 `kafka-configs --describe --all --entity-type brokers` tells their settings"
+                "assuming brokers with no racks and Kafka {version} defaults; for the real \
+                 settings, add the output of `kafka-configs --describe --all --entity-type \
+                 brokers`"
             );
             importer.assume(location, message);
         }
         let cluster = declared.build(importer);
         if self.broker_settings.is_empty() {
-            // These would be about settings that nobody has seen.
+            // These findings would be based on assumed settings.
             for node in cluster.kafka_nodes() {
                 importer.withdraw_findings(&node.name, &["K14", "K23"]);
             }
@@ -212,7 +217,7 @@ impl ToolOutput {
         Some(cluster)
     }
 
-    /// Gives the nodes of other files the settings that they really have, and their roles.
+    /// Applies the reported settings and quorum state to nodes imported from other files.
     pub fn apply_to(&self, importer: &mut Importer<'_>, cluster: &mut Cluster) {
         let now = self.last_fetches.values().max().copied().unwrap_or_default();
         let is_silent = |id: i32| {
@@ -222,8 +227,8 @@ impl ToolOutput {
         let down: Vec<String> = down.map(|node| node.name.clone()).collect();
         cluster.state.down.extend(down);
         if self.has_silent_voter && self.last_fetches.is_empty() {
-            let message = "a voter is far behind, and may be down; \
-                           `kafka-metadata-quorum describe --replication` tells which";
+            let message = "a voter is far behind and may be down; to identify it, add the output \
+                 of `kafka-metadata-quorum describe --replication`";
             importer.leave_out(&self.location, message);
         }
         let is_active = |id: i32| cluster.kafka_nodes().find(|node| node.id() == Some(id));

@@ -1,5 +1,5 @@
-//! Topics from the output of `kafka-topics --describe`, from snapshots and resources, and those
-//! created by commands in the files.
+//! Imports topics from `kafka-topics --describe` output, snapshots, resources, and topic creation
+//! commands in the files.
 //!
 //! Kafka 2.3 prints `Topic:orders`, 2.5 `Topic: orders`, and later versions more columns. The tabs
 //! between columns may have been replaced by spaces.
@@ -85,7 +85,7 @@ impl TopicDraft {
         self.assignment.insert(number, replicas);
     }
 
-    /// Reads a mapping with topic configs.
+    /// Reads a mapping of topic configs.
     pub fn read_config(&mut self, importer: &mut Importer<'_>, config: Option<&YamlNode>) {
         for (key, value) in config.map_or(&[][..], YamlNode::entries) {
             read_topic_config(
@@ -99,7 +99,7 @@ impl TopicDraft {
     }
 }
 
-/// The topics of all listings, in the order in which they were first named.
+/// The topics from all listings, in order of first appearance.
 #[derive(Default)]
 pub(super) struct TopicDrafts {
     drafts: Vec<TopicDraft>,
@@ -115,7 +115,7 @@ impl TopicDrafts {
         &mut self.drafts[self.places[name]]
     }
 
-    /// Returns whether the line is one of `kafka-topics --describe`.
+    /// Parses a line of `kafka-topics --describe` output. Returns `false` for any other line.
     pub fn read_line(
         &mut self,
         importer: &mut Importer<'_>,
@@ -128,14 +128,14 @@ impl TopicDrafts {
         true
     }
 
-    /// Takes a line of `kafka-configs --describe`.
+    /// Records a topic config from `kafka-configs --describe` output.
     pub fn set_config(&mut self, topic: &str, key: &str, value: &str, span: &Range<usize>) {
         if topic_keys().any(|known| known == key) {
             self.draft(topic, span).config.insert(key.to_owned(), value.to_owned());
         }
     }
 
-    /// The brokers that have replicas.
+    /// The ids of the brokers that host replicas.
     pub fn broker_ids(&self) -> SortedSet<i32> {
         self.drafts.iter().flat_map(|draft| draft.assignment.values().flatten()).copied().collect()
     }
@@ -147,7 +147,8 @@ impl TopicDrafts {
     }
 }
 
-/// Adds a topic to the cluster. Where its replicas are outranks what a resource asks for.
+/// Adds a topic to the cluster. An actual replica assignment takes precedence over a resource's
+/// specification.
 pub(super) fn add_topic_draft(
     importer: &mut Importer<'_>,
     mut draft: TopicDraft,
@@ -158,7 +159,8 @@ pub(super) fn add_topic_draft(
     let Some(mut topic) = finish_topic(importer, draft, &cluster.brokers) else { return };
     if let Some(place) = cluster.topics.iter().position(|known| known.name == topic.name) {
         if topic.assignment.is_empty() || !cluster.topics[place].assignment.is_empty() {
-            let message = format!("topic {} is described twice: the first one counts", topic.name);
+            let message =
+                format!("topic {} is described twice: using the first description", topic.name);
             return importer.report(Warning, "F05", &span, "", message, "remove one of them");
         }
         cluster.topics.remove(place);
@@ -172,8 +174,8 @@ pub(super) fn add_topic_draft(
     cluster.topics.push(topic);
 }
 
-/// The settings for an internal topic only count when it is created. Coordinators use the number of
-/// partitions that it has.
+/// Broker settings for an internal topic apply only when the topic is created. Coordinators use its
+/// actual partition count, so this overrides the setting on all brokers.
 fn adopt_internal_topic(
     importer: &Importer<'_>,
     topic: &mut Topic,
@@ -185,7 +187,8 @@ fn adopt_internal_topic(
         TRANSACTION_STATE => "transaction.state.log.num.partitions",
         _ => return,
     };
-    let created_with = cluster.internal_topic_by_settings(&topic.name).map(|one| one.config);
+    let created_with =
+        cluster.internal_topic_by_settings(&topic.name).map(|internal| internal.config);
     for (key, value) in created_with.unwrap_or_default() {
         topic.config.entry(key).or_insert(value);
     }
@@ -199,7 +202,7 @@ fn columns(line: &str) -> Vec<(&str, &str)> {
         word.starts_with(|letter: char| letter.is_ascii_uppercase())
             && word.chars().all(|letter| letter.is_ascii_alphanumeric())
     };
-    let mut starts: Vec<(usize, usize)> = Vec::new(); // of the name, of the value
+    let mut starts: Vec<(usize, usize)> = Vec::new(); // offsets of the name and the value
     let mut word = 0;
     for (at, letter) in line.char_indices() {
         if letter.is_whitespace() {
@@ -225,11 +228,17 @@ fn read_line(importer: &mut Importer<'_>, draft: &mut TopicDraft, line: &Describ
     for (column, value) in &line.columns {
         if TRANSIENT_COLUMNS.contains(column) {
             if !matches!(*value, "" | "N/A") {
-                importer.ignore(name, column, value, &line.span, "a simulation starts without it");
+                importer.ignore(
+                    name,
+                    column,
+                    value,
+                    &line.span,
+                    "not part of the simulation's initial state",
+                );
             }
         } else if !COLUMNS.contains(column) {
             let hint = did_you_mean(column, COLUMNS).unwrap_or_default();
-            let reason = format!("not a column of `kafka-topics --describe`; {hint}");
+            let reason = format!("not a `kafka-topics --describe` column; {hint}");
             let reason = reason.trim_end_matches("; ");
             importer.ignore(name, column, value, &line.span, reason);
         }
@@ -257,7 +266,7 @@ fn read_topic_line(importer: &mut Importer<'_>, draft: &mut TopicDraft, line: &D
     }
 }
 
-/// K18
+/// Records a topic config, or reports K18 if the key is unknown.
 fn read_topic_config(
     importer: &mut Importer<'_>,
     draft: &mut TopicDraft,
@@ -270,7 +279,7 @@ fn read_topic_config(
         return;
     }
     let name = &draft.name;
-    let help = did_you_mean(key, topic_keys()).unwrap_or("it is ignored".to_owned());
+    let help = did_you_mean(key, topic_keys()).unwrap_or("the setting is ignored".to_owned());
     let message = format!("topic {name}: `{key}` is not a topic setting");
     importer.ignore(name, key, value, span, "not a topic setting");
     importer.report(Warning, "K18", span, "", message, help);
@@ -284,14 +293,15 @@ fn read_partition_line(
     let name = &draft.name;
     let replicas = line.get("Replicas").and_then(parse_broker_ids);
     let (Some(partition), Some(replicas)) =
-        (line.parse::<i32>("Partition").filter(|it| *it >= 0), replicas)
+        (line.parse::<i32>("Partition").filter(|number| *number >= 0), replicas)
     else {
-        let message = format!("a line about a partition of `{name}` that cannot be read");
+        let message = format!("cannot parse this partition line for `{name}`");
         let help =
             "expected: `Topic: orders  Partition: 0  Leader: 1  Replicas: 1,2,3  Isr: 1,2,3`";
         return importer.refuse("F05", &line.span, message, "this line", help);
     };
-    // What is left out is as in a healthy cluster. Without a leader, the tool prints `none` or -1.
+    // Missing columns default to a healthy partition. The tool prints `none` or -1 if there is no
+    // leader.
     let isr = match line.get("Isr") {
         Some(list) => parse_broker_ids(list).unwrap_or_default(),
         None => replicas.clone(),
@@ -303,12 +313,12 @@ fn read_partition_line(
     draft.add_partition(partition, replicas, PartitionState { leader, isr });
 }
 
-/// `1,2,3`
+/// Parses a list such as `1,2,3`.
 fn parse_broker_ids(text: &str) -> Option<Vec<i32>> {
     text.split(',').map(|id| id.trim().parse().ok()).collect()
 }
 
-/// F05. `None` if the topic cannot be simulated.
+/// Validates a topic (F05). Returns `None` if it cannot be simulated.
 fn finish_topic(
     importer: &mut Importer<'_>,
     draft: TopicDraft,
@@ -322,13 +332,13 @@ fn finish_topic(
     let factor = factor.unwrap_or_else(|| i16::try_from(most).unwrap_or(i16::MAX));
     if partitions < 1 || factor < 1 {
         let message = format!("topic `{name}` has no partitions or no replicas");
-        let help = "paste both its line with PartitionCount and the lines of its partitions";
+        let help = "include both the PartitionCount line and the partition lines";
         importer.refuse("F05", &span, message, "this topic", help);
         return None;
     }
     if partitions > PARTITIONS_MAX {
         let message = format!("topic `{name}` has more than {PARTITIONS_MAX} partitions");
-        let help = "use fewer: a simulation needs only a few of them";
+        let help = "reduce the partition count: a simulation needs only a few";
         importer.refuse("F05", &span, message, "too many to simulate", help);
         return None;
     }
@@ -336,8 +346,9 @@ fn finish_topic(
         && described < partitions
     {
         let message = format!(
-            "topic {name} has at least {partitions} partitions, and only {described} of them are \
-             described: the others are assumed to be in sync, on the brokers of the first"
+            "topic {name} has at least {partitions} partitions, but the listing describes only \
+             {described}: the rest are assumed to be in sync, with the same replicas as the \
+             first"
         );
         importer.leave_out(&span, message);
         for number in 0..partitions {
@@ -367,13 +378,15 @@ fn check_replicas(
     let count = brokers.len();
     let message = if !missing.is_empty() {
         let ids = join_names(&missing);
-        format!("topic {name} has replicas on brokers that are in no file: {ids}")
+        format!("topic {name} has replicas on brokers that no file describes: {ids}")
     } else if usize::try_from(factor).is_ok_and(|factor| factor > count) {
-        format!("topic {name} has {factor} replicas, and the number of brokers is {count}")
+        format!(
+            "topic {name} has replication factor {factor}, but the broker count is only {count}"
+        )
     } else {
         return;
     };
-    let help = "give the files of all brokers, or leave the topic out";
+    let help = "pass the files for all brokers, or omit the topic";
     importer.report(Error, "F05", span, "", message, help);
 }
 
@@ -393,7 +406,7 @@ pub(super) fn add_created_topics(importer: &mut Importer<'_>, cluster: &mut Clus
                 "topic {name} is not created: Replication factor: {factor} larger than available \
                  brokers: {count}"
             );
-            let help = "use at most as many replicas as there are brokers";
+            let help = "use a replication factor no larger than the number of brokers";
             importer.report(Warning, "K20", &span, "", message, help);
             continue;
         }

@@ -1,5 +1,5 @@
-//! Findings about what a cluster cannot lose, as far as they follow from where its replicas and its
-//! voters are. Topics with the same weakness share one finding.
+//! Reports fault-tolerance weaknesses that follow from replica and voter placement. Topics with the
+//! same weakness share one finding.
 
 use cluster::{Broker, Cluster, Topic, UNCLEAN_ELECTION};
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, is_internal};
@@ -11,11 +11,11 @@ use zookeeper::quorum::majority_of;
 use super::brokers::check_min_insync_replicas;
 use super::importer::{Importer, join_names};
 
-/// `start` is the location of findings that have no line of their own.
+/// Runs all checks. `start` is the location for findings that do not refer to a specific line.
 pub(super) fn check_weaknesses(importer: &mut Importer<'_>, cluster: &Cluster, start: &Location) {
     check_voters(importer, cluster, start);
     let described =
-        cluster.topics.iter().filter(|one| importer.topic_locations.contains_key(&one.name));
+        cluster.topics.iter().filter(|topic| importer.topic_locations.contains_key(&topic.name));
     let described: Vec<&Topic> = described.collect();
     check_replication(importer, cluster, &described);
     check_zones(importer, cluster, &described);
@@ -23,7 +23,7 @@ pub(super) fn check_weaknesses(importer: &mut Importer<'_>, cluster: &Cluster, s
     check_unclean_election(importer, cluster, &described, start);
 }
 
-/// `topic orders` or `topics orders and audit`, and the location of the first.
+/// Returns a label (`topic orders`, `topics orders and audit`) and the location of the first topic.
 fn describe(importer: &Importer<'_>, topics: &[&Topic]) -> Option<(String, Location)> {
     let location = importer.topic_locations[&topics.first()?.name].clone();
     let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
@@ -31,7 +31,7 @@ fn describe(importer: &Importer<'_>, topics: &[&Topic]) -> Option<(String, Locat
     Some((format!("{noun} {}", join_names(&names)), location))
 }
 
-/// K33
+/// K33: reports zones whose failure would leave the voters without a quorum.
 fn check_voters(importer: &mut Importer<'_>, cluster: &Cluster, start: &Location) {
     let voters = cluster.voters();
     let zones = cluster.nodes_by_zone();
@@ -42,20 +42,20 @@ fn check_voters(importer: &mut Importer<'_>, cluster: &Cluster, start: &Location
         let there: Vec<&str> = nodes.into_iter().filter(|node| voters.contains(node)).collect();
         if voters.len() - there.len() < majority_of(voters.len()) {
             let message = format!(
-                "zone {zone} has {} of {} voters ({}): without it there is no quorum",
+                "zone {zone} has {} of {} voters ({}), so the quorum is lost if this zone fails",
                 there.len(),
                 voters.len(),
                 join_names(&there)
             );
-            let node = cluster.kafka_nodes().find(|one| one.name == there[0]);
+            let node = cluster.kafka_nodes().find(|node| node.name == there[0]);
             let line = node.and_then(|node| node.property("broker.rack")?.origin.location());
-            let help = "spread the voters over three zones";
+            let help = "spread the voters across three zones";
             importer.report(Warning, "K33", line.unwrap_or(start), "", message, help);
         }
     }
 }
 
-/// K15, K23, K24
+/// K15, K23, K24: checks replication factors and `min.insync.replicas`.
 fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&Topic]) {
     let mut alike: SortedMap<(i16, usize), Vec<&Topic>> = SortedMap::new();
     for topic in topics {
@@ -65,16 +65,20 @@ fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&
             .push(topic);
     }
     let is_capped = cluster.brokers.iter().any(Broker::caps_min_isr);
-    let are_pods =
-        cluster.brokers.iter().any(|one| one.container.is_some_and(|it| it.pod.is_some()));
+    let are_pods = cluster
+        .brokers
+        .iter()
+        .any(|broker| broker.container.is_some_and(|container| container.pod.is_some()));
     for ((factor, least), topics) in alike {
         let Some((names, location)) = describe(importer, &topics) else { continue };
         let least = u32::try_from(least).unwrap_or(u32::MAX);
         let factor = u32::try_from(factor).unwrap_or_default();
         check_min_insync_replicas(importer, &location, "", &names, least, factor, is_capped);
         if are_pods && factor > 1 && least >= factor {
-            let message = format!("{names}: every rolling update interrupts acks=all, too");
-            let help = "no order of restarts avoids that, so an operator does not wait for them";
+            let message =
+                format!("every rolling update also interrupts writes with acks=all to {names}");
+            let help = "no restart order can avoid this, so a Kubernetes operator ignores these \
+                 topics when it restarts brokers";
             importer.report(Warning, "K15", &location, "", message, help);
         }
     }
@@ -86,19 +90,28 @@ fn check_replication(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&
         single.partition(|topic| topic.name == CONSUMER_OFFSETS);
     if let Some((name, location)) = describe(importer, &offsets) {
         let message = format!(
-            "{name} has one replica, whatever the setting says now: when a broker is down, the \
-             groups whose offsets it keeps can neither join nor commit"
+            "{name} has replication factor 1, regardless of the current setting. While a broker \
+             is down, the groups it coordinates cannot join or commit offsets"
         );
-        importer.report(Warning, "K24", &location, "", message, "reassign its partitions");
+        importer.report(
+            Warning,
+            "K24",
+            &location,
+            "",
+            message,
+            "add replicas with a partition reassignment",
+        );
     }
     if let Some((names, location)) = describe(importer, &others) {
-        let message =
-            format!("{names}: one replica: when its broker is down, a partition has no leader");
-        importer.report(Warning, "K23", &location, "", message, "add replicas");
+        let message = format!(
+            "the replication factor of {names} is 1, so a partition is offline while its broker \
+             is down"
+        );
+        importer.report(Warning, "K23", &location, "", message, "increase the replication factor");
     }
 }
 
-/// K34
+/// K34: reports partitions that one zone failure would take below `min.insync.replicas`.
 fn check_zones(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&Topic]) {
     let zones = cluster.nodes_by_zone();
     let mut zone_of: SortedMap<i32, &str> = SortedMap::new();
@@ -117,24 +130,33 @@ fn check_zones(importer: &mut Importer<'_>, cluster: &Cluster, topics: &[&Topic]
     let crowded: Vec<&Topic> = topics.iter().copied().filter(is_crowded).collect();
     if let (Some((names, location)), 2..) = (describe(importer, &crowded), zones.len()) {
         let message = format!(
-            "{names}: replicas share a zone, without which fewer than min.insync.replicas are left"
+            "replicas of {names} share a zone, and losing that zone leaves fewer replicas than \
+             min.insync.replicas"
         );
-        let help = "`rehearsal what-if` proposes a reassignment";
+        let help = "run `rehearsal what-if` for a proposed reassignment";
         importer.report(Warning, "K34", &location, "", message, help);
     }
 }
 
-/// K35
+/// K35: reports nodes that are down and under-replicated partitions.
 fn check_state(
     importer: &mut Importer<'_>,
     cluster: &Cluster,
     topics: &[&Topic],
     start: &Location,
 ) {
-    let help = "`rehearsal what-if` starts from this state; other commands from a healthy cluster";
+    let help =
+        "`rehearsal what-if` starts from this state; other commands start from a healthy cluster";
     let down: Vec<&String> = cluster.state.down.iter().collect();
     if !down.is_empty() {
-        importer.report(Warning, "K35", start, "", format!("down: {}", join_names(&down)), help);
+        importer.report(
+            Warning,
+            "K35",
+            start,
+            "",
+            format!("nodes that are down: {}", join_names(&down)),
+            help,
+        );
     }
     let mut affected = Vec::new();
     let mut behind: SortedSet<i32> = SortedSet::new();
@@ -157,28 +179,33 @@ fn check_state(
     if let Some((names, location)) = describe(importer, &affected) {
         let ids = join_names(&behind.iter().map(ToString::to_string).collect::<Vec<_>>());
         let all: i32 = affected.iter().map(|topic| topic.partitions).sum();
+        let noun = if all == 1 { "partition" } else { "partitions" };
+        let verb = if partitions == 1 { "is" } else { "are" };
+        let brokers = if behind.len() == 1 { "broker" } else { "brokers" };
         let message = format!(
-            "{names}: {partitions} of {all} partitions have replicas that are not in sync (on \
-             broker {ids}), and {at_limit} are at or below min.insync.replicas"
+            "{names}: {partitions} of {all} {noun} {verb} under-replicated (out of sync on \
+             {brokers} {ids}), with {at_limit} at or below min.insync.replicas"
         );
         importer.report(Warning, "K35", &location, "", message, help);
     }
 }
 
-/// K36
+/// K36: reports that unclean leader election is enabled.
 fn check_unclean_election(
     importer: &mut Importer<'_>,
     cluster: &Cluster,
     topics: &[&Topic],
     start: &Location,
 ) {
-    let effect =
-        "a replica that is behind may become the leader, and acknowledged records are lost";
-    let help = format!("set `{UNCLEAN_ELECTION}` to false, unless availability matters more");
+    let effect = "an out-of-sync replica can become leader, which loses acknowledged records";
+    let help = format!(
+        "set `{UNCLEAN_ELECTION}` to false, unless availability matters more than durability"
+    );
     let default =
         cluster.deciding_node(UNCLEAN_ELECTION).and_then(|node| node.property(UNCLEAN_ELECTION));
     if let Some(line) = default.filter(|line| line.value.trim().eq_ignore_ascii_case("true")) {
-        let message = format!("`{UNCLEAN_ELECTION}` is true ({}): {effect}", line.origin.short());
+        let message =
+            format!("`{UNCLEAN_ELECTION}` is true ({}), so {effect}", line.origin.short());
         return importer.report(
             Warning,
             "K36",

@@ -9,10 +9,10 @@ use std::rc::Rc;
 use granit_parser::{Event, Marker, Parser, ScalarStyle, Span, StructureStyle, Tag, options};
 use machine::{SortedMap, SortedSet};
 
-/// The maximum file size. The listing of 100,000 partitions has about a tenth of this.
+/// The maximum file size. A listing of 100,000 partitions is about a tenth of this.
 pub(super) const BYTES_MAX: usize = 128 << 20;
-/// How many nodes there may be after resolving aliases and merge keys, unless the text is so long
-/// that it can have more without them.
+/// The maximum number of nodes after resolving aliases and merge keys. The limit is raised for
+/// files large enough to exceed it without aliases.
 const NODES_MAX: usize = 50_000;
 /// The maximum nesting depth after resolving aliases.
 const DEPTH_MAX: usize = 64;
@@ -21,7 +21,7 @@ const DEPTH_MAX: usize = 64;
 pub(super) struct YamlNode {
     pub value: YamlValue,
     pub span: Range<usize>,
-    /// Written in flow style, with brackets or braces.
+    /// Whether the node is written in flow style, with brackets or braces.
     pub is_flow: bool,
     /// `reset` or `override`: how Compose merges the value.
     pub tag: Option<String>,
@@ -31,13 +31,14 @@ pub(super) struct YamlNode {
 
 #[derive(Debug)]
 pub(super) enum YamlValue {
-    /// `plain` if unquoted, so that it may also be a number, a boolean or null.
+    /// `plain` is true if the scalar is unquoted, in which case it may also be a number, a boolean
+    /// or null.
     Scalar {
         text: String,
         plain: bool,
     },
     List(Vec<Rc<YamlNode>>),
-    /// In file order, followed by merged entries.
+    /// The entries in file order, followed by merged entries.
     Map(Vec<Entry>),
 }
 
@@ -53,7 +54,7 @@ pub(super) struct YamlKey {
 pub(super) struct YamlError {
     pub offset: usize,
     pub message: String,
-    /// The location of the first duplicate key.
+    /// For a duplicate key, the location of its first occurrence.
     pub duplicate_of: Option<Range<usize>>,
 }
 
@@ -127,7 +128,7 @@ impl YamlNode {
         self.get(key)?.text()
     }
 
-    /// The value below several keys, which are joined with dots. `None` if it is null.
+    /// The value at a dot-separated key path. Returns `None` if it is missing or null.
     pub fn at(&self, path: &str) -> Option<&Self> {
         let mut node = self;
         for key in path.split('.') {
@@ -140,7 +141,7 @@ impl YamlNode {
         self.at(path)?.text()
     }
 
-    /// `None` unless it is `true` or `false`.
+    /// The boolean at a key path. Returns `None` unless the value is `true` or `false`.
     pub fn flag_at(&self, path: &str) -> Option<bool> {
         self.text_at(path)?.to_lowercase().parse().ok()
     }
@@ -160,7 +161,7 @@ impl YamlNode {
     }
 }
 
-/// Parses all documents of `text` that are not empty. Locations start at `base`.
+/// Parses all non-empty documents in `text`. Locations are offset by `base`.
 pub(super) fn parse(text: &str, base: usize) -> Result<Vec<Rc<YamlNode>>, YamlError> {
     let mut documents = Vec::new();
     let mut tree = TreeBuilder { text, base, ..TreeBuilder::default() };
@@ -189,7 +190,7 @@ pub(super) fn parse(text: &str, base: usize) -> Result<Vec<Rc<YamlNode>>, YamlEr
             Event::Alias(id) => tree.alias(id, span)?,
             Event::DocumentEnd => {
                 documents.extend(tree.root.take().filter(|root| !root.is_null()));
-                // Anchors end with their document.
+                // Anchors are scoped to their document.
                 tree.anchors.clear();
             }
             _ => {}
@@ -207,7 +208,7 @@ struct NodeProperties {
 
 impl NodeProperties {
     fn new(is_flow: bool, anchor: usize, tag: Option<&Tag>) -> Self {
-        // Only the tags of Compose are relevant (`!reset`).
+        // Only Compose's tags matter, such as `!reset`.
         let tag = tag.filter(|tag| tag.handle() == "!").map(|tag| tag.suffix().to_owned());
         Self { anchor, is_flow, tag }
     }
@@ -251,7 +252,7 @@ impl TreeBuilder<'_> {
 
     fn alias(&mut self, id: usize, span: Range<usize>) -> Result<(), YamlError> {
         let Some(target) = self.anchors.get(&id).cloned() else {
-            return Err(yaml_error(span.start, "an alias inside the value that it stands for"));
+            return Err(yaml_error(span.start, "an alias refers to a value that contains it"));
         };
         self.count_nodes(target.node_count, span.start)?;
         self.attach(target, span)
@@ -309,7 +310,7 @@ impl TreeBuilder<'_> {
         Ok(())
     }
 
-    /// Adds the entries of the mappings behind `<<` that the mapping itself does not have.
+    /// Adds the entries from `<<` mappings, except for keys that the mapping already defines.
     fn resolve_merge_keys(&mut self, entries: Vec<Entry>) -> Result<Vec<Entry>, YamlError> {
         let (merges, mut own): (Vec<Entry>, Vec<Entry>) =
             entries.into_iter().partition(|(key, _)| &*key.text == "<<");

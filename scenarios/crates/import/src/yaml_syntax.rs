@@ -32,8 +32,8 @@ pub(super) fn parse_file(importer: &mut Importer<'_>, base: usize) -> Option<Vec
     Some(documents)
 }
 
-/// The parser of Compose skips tabs at the start of the continued lines of a quoted text, although
-/// YAML does not allow them there (go-yaml, `yaml_parser_scan_flow_scalar`).
+/// Retries parsing with leading tabs removed from the continuation lines of quoted strings. YAML
+/// forbids these tabs, but Compose's parser skips them (go-yaml, `yaml_parser_scan_flow_scalar`).
 fn parse_with_tabs_in_quotes(text: &str, base: usize) -> Option<Vec<Rc<YamlNode>>> {
     let mut is_in_quotes = false;
     let mut with_spaces = String::new();
@@ -41,7 +41,7 @@ fn parse_with_tabs_in_quotes(text: &str, base: usize) -> Option<Vec<Rc<YamlNode>
         let content = line.trim_start_matches([' ', '\t']);
         let indentation = &line[..line.len() - content.len()];
         if is_in_quotes && indentation.contains('\t') {
-            // The lines are joined, so that all offsets stay and no indentation is too short.
+            // Join the lines, which preserves all offsets and avoids insufficient indentation.
             let end = with_spaces.trim_end().trim_end_matches('\\').len();
             let removed = with_spaces.len() - end;
             with_spaces.truncate(end);
@@ -64,8 +64,8 @@ fn report_malformed(importer: &mut Importer<'_>, base: usize, text: &str, error:
     let word = text[offset..].find(char::is_whitespace).unwrap_or(text.len() - offset);
     let word = base + offset..base + offset + word;
     if let Some(first) = &error.duplicate_of {
-        let help = format!("the first one is at {}: keep one of them", importer.location(first));
-        return importer.refuse("Y04", &word, error.message.clone(), "again", help);
+        let help = format!("first defined at {}: remove the duplicate", importer.location(first));
+        return importer.refuse("Y04", &word, error.message.clone(), "duplicate", help);
     }
     if let Some(tab) = first_tab(&text[..line_end]) {
         return report_tab(importer, base, tab);
@@ -74,27 +74,27 @@ fn report_malformed(importer: &mut Importer<'_>, base: usize, text: &str, error:
         return report_placeholder(importer, &(base + span.start..base + span.end));
     }
     let message = format!("not valid YAML: {}", error.message);
-    let help = "check the indentation and the quotes of this line and the one above";
+    let help = "check the indentation and quotes on this line and the previous one";
     importer.refuse("Y00", &word, message, "here", help);
 }
 
-/// Y02
+/// Y02: reports a placeholder that was not replaced with a path.
 pub(super) fn report_placeholder(importer: &mut Importer<'_>, span: &Range<usize>) {
-    let message = "a placeholder instead of a path";
-    let help =
-        "write a path (`./data`) or the name of a volume (`data`, declared under `volumes:`)";
+    let message = "expected a path, found a placeholder";
+    let help = "use a path (`./data`) or a volume name (`data`, declared under `volumes:`)";
     importer.refuse("Y02", span, message, "not filled in", help);
 }
 
-/// Y01. The tab is not replaced, because its intended width is unknown.
+/// Y01: reports a tab in the indentation. The tab is not replaced, because its intended width is
+/// unknown.
 fn report_tab(importer: &mut Importer<'_>, base: usize, tab: usize) {
     let name = importer.location(&(base..base)).path;
     let help = format!(
-        "YAML does not allow tabs there, and Compose refuses this file too. `expand -t 2 {name}` \
-         prints it with spaces: check the result and save it under another name"
+        "YAML does not allow tabs here, so Compose also rejects this file. Convert them with \
+         `expand -t 2 {name}`, check the output and save it under a different name"
     );
     let span = base + tab..base + tab + 1;
-    importer.refuse("Y01", &span, "a tab in the indentation", "this tab", help);
+    importer.refuse("Y01", &span, "tab character in indentation", "this tab", help);
 }
 
 /// The first tab in the indentation of a line that is neither blank nor a comment.
@@ -119,7 +119,8 @@ fn tab_before(text: &str, start: usize) -> Option<usize> {
     is_indentation.then_some(line + tab)
 }
 
-/// The start of keys and values in block collections. In flow collections tabs are allowed.
+/// Collects the start offsets of keys and values in block collections. Flow collections are
+/// skipped, because they allow tabs.
 fn collect_starts(node: &YamlNode, starts: &mut Vec<usize>, visited: &mut usize) {
     *visited += 1;
     if node.is_flow || *visited > 50_000 {

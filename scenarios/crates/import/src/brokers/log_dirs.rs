@@ -1,5 +1,5 @@
-//! Checks where brokers and ZooKeeper servers keep their data: whether brokers share a folder, and
-//! what is left when containers are replaced, as by `docker compose down` and `up`.
+//! Checks where brokers and ZooKeeper servers store their data: whether brokers share a directory,
+//! and which data survives when containers are recreated, as by `docker compose down` and `up`.
 
 use broker::config::KafkaConfig;
 use machine::SortedMap;
@@ -15,60 +15,63 @@ use crate::importer::{Importer, join_names};
 /// container.
 const HOSTNAME_PLACEHOLDER: &str = "$HOSTNAME";
 
-/// K12. Also determines whether the logs outlive the container.
+/// K12: reports shared log directories. Also determines whether the logs outlive the container.
 pub(super) fn check_log_dirs(
     importer: &mut Importer<'_>,
     brokers: &mut [ImportedBroker],
     configs: &[Option<KafkaConfig>],
 ) {
     let mut owners: SortedMap<(String, String), String> = SortedMap::new();
-    for (one, config) in brokers.iter_mut().zip(configs) {
+    for (broker, config) in brokers.iter_mut().zip(configs) {
         let Some(config) = config else { continue };
-        let mut folders = Vec::new();
-        folders.extend(one.broker.is_broker().then(|| config.log_dir.trim_end_matches('/')));
-        folders.extend(config.roles.map(|_| config.metadata_log_dir.trim_end_matches('/')));
-        folders.dedup();
-        let folder = folders[0];
-        if one.is_container {
-            one.storage = Storage::of(&folders, &one.mounts, one.image_volumes, |mount| {
-                importer.location(&mount.span)
-            });
+        let mut directories = Vec::new();
+        directories.extend(broker.broker.is_broker().then(|| config.log_dir.trim_end_matches('/')));
+        directories.extend(config.roles.map(|_| config.metadata_log_dir.trim_end_matches('/')));
+        directories.dedup();
+        let directory = directories[0];
+        if broker.is_container {
+            broker.storage =
+                Storage::of(&directories, &broker.mounts, broker.image_volumes, |mount| {
+                    importer.location(&mount.span)
+                });
         }
-        if folder.contains(HOSTNAME_PLACEHOLDER) {
-            // Each container has its own folder.
-            one.storage = Storage { lost: vec![folder.to_owned()], ..Storage::default() };
+        if directory.contains(HOSTNAME_PLACEHOLDER) {
+            // Each new container gets a different directory.
+            broker.storage = Storage { lost: vec![directory.to_owned()], ..Storage::default() };
         }
-        let mounts = one.mounts.iter().filter(|mount| mount.contains(folder));
+        let mounts = broker.mounts.iter().filter(|mount| mount.contains(directory));
         let mount = mounts.max_by_key(|mount| mount.target.len());
-        let (disk, path) = match mount.map(|mount| (&mount.source, &folder[mount.target.len()..])) {
-            _ if !one.is_container => (format!("the disk of {}", one.broker.host), folder),
-            _ if !one.storage.is_persistent() => continue,
-            Some((Some(source), path)) => (source.clone(), path),
+        let (disk, path) = match mount
+            .map(|mount| (&mount.source, &directory[mount.target.len()..]))
+        {
+            _ if !broker.is_container => (format!("the disk of {}", broker.broker.host), directory),
+            _ if !broker.storage.is_persistent() => continue,
+            Some((Some(source), path)) => (format!("volume `{source}`"), path),
             _ => continue,
         };
-        let name = one.name().to_owned();
+        let name = broker.name().to_owned();
         let owner = owners.entry((disk.clone(), path.to_owned())).or_insert_with(|| name.clone());
         if *owner != name {
             let message = format!(
-                "{folder} is on `{disk}`, where {owner} has its logs too: the second one to start \
-                 exits, here {name}"
+                "{directory} is on {disk}, which also holds the logs of broker {owner}, so \
+                 whichever broker starts second exits ({name} in this simulation)"
             );
             let location = match mount {
                 Some(mount) => importer.location(&mount.span),
-                None => one.location_of(&["log.dirs"]).clone(),
+                None => broker.location_of(&["log.dirs"]).clone(),
             };
-            let help = "give each broker a volume of its own";
+            let help = "give each broker its own volume";
             importer.report(Error, "K12", &location, &name, message, help);
-            one.broker.startup_failure = Some(format!(
-                "Failed to acquire lock on file .lock in {folder}. A Kafka instance in \
+            broker.broker.startup_failure = Some(format!(
+                "Failed to acquire lock on file .lock in {directory}. A Kafka instance in \
                  another process or thread is using this directory."
             ));
         }
     }
 }
 
-/// Z12, K13, K21: data that is lost when containers are replaced. If ZooKeeper loses it and a
-/// broker does not, the broker never starts again.
+/// Z12, K13, K21: reports data that is lost when containers are recreated. If ZooKeeper loses its
+/// data but a broker does not, the broker can no longer start.
 pub(super) fn check_storage(
     importer: &mut Importer<'_>,
     servers: &[ImportedZooKeeper],
@@ -78,7 +81,7 @@ pub(super) fn check_storage(
 ) {
     let mut is_reported = vec![false; servers.len()];
     let mut lost: Vec<(&str, &ImportedBroker)> = Vec::new();
-    for (one, namespace) in brokers.iter().zip(namespaces) {
+    for (broker, namespace) in brokers.iter().zip(namespaces) {
         let is_used = |server: &&ImportedZooKeeper| {
             let mut used = endpoints.iter().filter(|endpoint| namespace.contains(endpoint));
             used.any(|endpoint| endpoint.server == server.zookeeper.name)
@@ -86,14 +89,15 @@ pub(super) fn check_storage(
         let used: Vec<&ImportedZooKeeper> = servers.iter().filter(is_used).collect();
         let is_forgotten =
             !used.is_empty() && used.iter().all(|server| !server.storage.is_persistent());
-        if !one.storage.is_persistent() {
-            // If nobody keeps data, one finding says it of all.
-            lost.push((if is_forgotten { "Z12" } else { "K13" }, one));
+        if !broker.storage.is_persistent() {
+            // If ZooKeeper also loses its data, use the ZooKeeper rule (Z12) so that the findings
+            // are merged.
+            lost.push((if is_forgotten { "Z12" } else { "K13" }, broker));
         } else if is_forgotten
-            && one.version.is_at_least(2, 4) // KAFKA-7335
-            && one.broker.startup_failure.is_none()
+            && broker.version.is_at_least(2, 4) // KAFKA-7335
+            && broker.broker.startup_failure.is_none()
         {
-            report_forgotten_cluster(importer, one, &used);
+            report_forgotten_cluster(importer, broker, &used);
             for (server, is_reported) in servers.iter().zip(&mut is_reported) {
                 *is_reported |= is_used(&server);
             }
@@ -106,80 +110,86 @@ pub(super) fn check_storage(
             report_lost_data(importer, "Z12", location, name, &server.storage);
         }
     }
-    for (rule, one) in lost {
-        let location = one.location_of(&["log.dirs"]);
+    for (rule, broker) in lost {
+        let location = broker.location_of(&["log.dirs"]);
         let is_for_data =
             |mount: &&Mount| mount.source.is_some() && mount.target.ends_with("/data");
-        let unused = one.mounts.iter().find(is_for_data);
-        if one.storage.is_in_container
+        let unused = broker.mounts.iter().find(is_for_data);
+        if broker.storage.is_in_container
             && let Some(Mount { target, span, .. }) = unused
         {
-            let folders = one.storage.lost.join(" and ");
+            let directories = broker.storage.lost.join(" and ");
             let message = format!(
-                "{folders} is not in the volume at {target}: its data is lost with the container"
+                "{directories} is not in the volume at {target}, so its data is lost when the \
+                 container is removed"
             );
-            let help = format!("keep the data in {target}: set `log.dirs`");
-            importer.report(Warning, rule, span, one.name(), message, help);
+            let help = format!("set `log.dirs` to store the data in {target}");
+            importer.report(Warning, rule, span, broker.name(), message, help);
         } else {
-            report_lost_data(importer, rule, location, one.name(), &one.storage);
+            report_lost_data(importer, rule, location, broker.name(), &broker.storage);
         }
     }
     check_controller_storage(importer, brokers, namespaces);
 }
 
-/// K21: brokers that keep their data, while no controller does.
+/// K21: reports brokers that have persistent storage when no controller does.
 fn check_controller_storage(
     importer: &mut Importer<'_>,
     nodes: &[ImportedBroker],
     namespaces: &[Namespace],
 ) {
-    let all =
-        || nodes.iter().zip(namespaces).filter(|(one, _)| one.broker.startup_failure.is_none());
-    for (one, namespace) in all().filter(|(one, _)| one.storage.is_persistent()) {
+    let all = || {
+        nodes.iter().zip(namespaces).filter(|(broker, _)| broker.broker.startup_failure.is_none())
+    };
+    for (broker, namespace) in all().filter(|(broker, _)| broker.storage.is_persistent()) {
         let controllers =
             || all().filter(|(other, of)| *of == namespace && other.broker.is_controller());
         let Some((first, _)) = controllers().next() else { continue };
         if controllers().all(|(other, _)| !other.storage.is_persistent()) {
-            let message = "it keeps its data and the controllers do not: after `docker compose \
-                           down` and `up` they know none of its topics";
+            let message = "the broker has persistent storage but the controllers do not. After \
+                 `docker compose down` and `up`, the controllers have no metadata for the \
+                 broker's topics";
             let help =
-                format!("mount named volumes at {} of the controllers", first.storage.lost[0]);
-            importer.report_unsimulated("K21", &first.location, one.name(), message, help);
+                format!("mount named volumes at {} on the controllers", first.storage.lost[0]);
+            importer.report_unsimulated("K21", &first.location, broker.name(), message, help);
         }
     }
 }
 
-/// K21
+/// K21: reports a broker that has persistent storage when its ZooKeeper servers do not.
 fn report_forgotten_cluster(
     importer: &mut Importer<'_>,
-    one: &ImportedBroker,
+    broker: &ImportedBroker,
     used: &[&ImportedZooKeeper],
 ) {
     let names: Vec<&str> = used.iter().map(|server| &*server.zookeeper.name).collect();
     let verb = if names.len() > 1 { "do" } else { "does" };
     let names = join_names(&names);
     let storage = &used[0].storage;
-    // Old snapshots may contain the cluster id, if only the transaction log is lost.
+    // If only the transaction log is lost, old snapshots may still contain the cluster id.
     let usually = if storage.is_partly_lost { "usually " } else { "" };
     let message = format!(
-        "it keeps its data and {names} {verb} not: after `docker compose down` and `up` it \
-         {usually}exits at every start (InconsistentClusterIdException)"
+        "the broker has persistent storage but {names} {verb} not. After `docker compose down` \
+         and `up`, the broker {usually}fails to start (InconsistentClusterIdException)"
     );
-    let folders = storage.lost.join(" and ");
+    let directories = storage.lost.join(" and ");
     let (location, help) = match &storage.misplaced {
         Some((location, target)) => {
             let help = format!(
-                "mount {folders} of {names}: the volume at {target} does not contain them, because \
-                 the image has volumes of its own there"
+                "mount {directories} directly on {names}: the volume at {target} does not cover \
+                 them, because the image declares its own volumes there"
             );
             (location, help)
         }
         None => (
             &used[0].location,
-            format!("mount named volumes at {folders} of {names}, or keep neither"),
+            format!(
+                "mount named volumes at {directories} on {names}, or persist neither ZooKeeper \
+                 nor broker data"
+            ),
         ),
     };
-    importer.report_unsimulated("K21", location, one.name(), message, help);
+    importer.report_unsimulated("K21", location, broker.name(), message, help);
 }
 
 fn report_lost_data(
@@ -189,22 +199,29 @@ fn report_lost_data(
     node: &str,
     storage: &Storage,
 ) {
-    let folders = storage.lost.join(" and ");
+    let directories = storage.lost.join(" and ");
     if let Some((location, target)) = &storage.misplaced {
         let message = format!(
-            "{folders} is not in the volume at {target}, because the image has a volume of its own \
-             there: it is lost with `docker compose down`"
+            "{directories} is not in the volume at {target}, because the image declares its own \
+             volume there. The data is lost on `docker compose down`"
         );
-        return importer.report(Warning, rule, location, node, message, "mount the folder itself");
+        return importer.report(
+            Warning,
+            rule,
+            location,
+            node,
+            message,
+            "mount the directory itself",
+        );
     }
-    if folders.contains(HOSTNAME_PLACEHOLDER) {
-        let message = "each new container has an empty log folder";
+    if directories.contains(HOSTNAME_PLACEHOLDER) {
+        let message = "each new container starts with an empty log directory";
         return importer.remark(Warning, "K13", location, node, message);
     }
     let message = if storage.is_in_container {
-        "all data is lost with the container"
+        "all data is lost when the container is removed"
     } else {
-        "all data is lost with `docker compose down`"
+        "all data is lost on `docker compose down`"
     };
     importer.remark(Warning, rule, location, node, message);
 }

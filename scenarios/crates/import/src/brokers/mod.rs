@@ -1,5 +1,5 @@
-//! Checks all brokers together: which of them form a cluster, whether they can reach each other and
-//! are reachable for clients, and which resources they share.
+//! Validates the brokers against each other: which clusters they form, whether other brokers and
+//! clients can reach them, and which resources they share.
 
 mod addresses;
 mod formatting;
@@ -24,7 +24,7 @@ use namespaces::Namespace;
 
 pub(crate) use settings::check_min_insync_replicas;
 
-/// The hosts that a broker advertises or connects to, each with its setting.
+/// The hosts that a broker advertises or connects to, each with the setting that names it.
 pub(crate) fn referenced_hosts(broker: &ImportedBroker) -> Vec<(&str, &'static str)> {
     let line = |key| broker.setting(key).unwrap_or_default();
     let advertised = line("advertised.listeners").split(',').map(|item| {
@@ -40,9 +40,9 @@ pub(crate) fn referenced_hosts(broker: &ImportedBroker) -> Vec<(&str, &'static s
 
 /// The ports that brokers publish or open on the host itself, where clients can use them.
 pub(crate) fn ports_on_docker_host(brokers: &[ImportedBroker]) -> Vec<PublishedPort> {
-    let ports = |one: &ImportedBroker| {
-        let host = one.broker.host.clone();
-        let config = one.broker.config(one.broker.mechanisms()).ok();
+    let ports = |imported: &ImportedBroker| {
+        let host = imported.broker.host.clone();
+        let config = imported.broker.config(imported.broker.mechanisms()).ok();
         let listeners = config.into_iter().flat_map(|(config, _)| config.listeners);
         listeners.map(move |listener| PublishedPort {
             published_by: DOCKER_HOST.to_owned(),
@@ -55,18 +55,18 @@ pub(crate) fn ports_on_docker_host(brokers: &[ImportedBroker]) -> Vec<PublishedP
     brokers.iter().filter(|broker| broker.uses_host_network).flat_map(ports).collect()
 }
 
-/// What is known about brokers when all of them are checked.
+/// The result of [`check_brokers`].
 pub(crate) struct CheckedBrokers {
     /// The connect string of the first broker that has one.
     pub connect: Option<String>,
     /// The topics created by start scripts.
     pub topics: Vec<Topic>,
-    /// The nodes of each cluster, if there are several on purpose.
+    /// The nodes of each cluster, if the files intentionally describe several.
     pub clusters: Vec<Vec<String>>,
 }
 
-/// Checks all brokers, and the data of the ZooKeeper servers that they use. A broker with an
-/// invalid configuration does not start.
+/// Checks all brokers and the storage of their ZooKeeper servers. A broker with an invalid
+/// configuration does not start.
 pub(crate) fn check_brokers(
     importer: &mut Importer<'_>,
     brokers: &mut [ImportedBroker],
@@ -88,7 +88,7 @@ pub(crate) fn check_brokers(
     let starting = starting.filter_map(|((broker, config), namespace)| {
         Some(StartingBroker { broker, config: config?, namespace })
     });
-    let (starting, controllers) = starting.partition(|one| one.broker.broker.is_broker());
+    let (starting, controllers) = starting.partition(|node| node.broker.broker.is_broker());
     let all = BrokerSet { brokers: starting, controllers, names };
     let formats = quorums::check_quorums(importer, brokers, &all);
     settings::check_settings(importer, brokers, &all);
@@ -110,7 +110,7 @@ pub(crate) fn check_brokers(
     CheckedBrokers { connect: used.into_iter().next(), topics, clusters }
 }
 
-/// A broker or controller that starts.
+/// A broker or controller whose configuration is valid, so it starts.
 struct StartingBroker<'a> {
     broker: &'a ImportedBroker,
     config: KafkaConfig,
@@ -130,7 +130,7 @@ impl StartingBroker<'_> {
         self.config.roles.is_some()
     }
 
-    /// The listeners of both roles.
+    /// All bound listeners, both broker and controller.
     fn bound(&self) -> impl Iterator<Item = &Endpoint> {
         self.config.listeners.iter().chain(&self.config.controller_listeners)
     }
@@ -141,7 +141,7 @@ impl StartingBroker<'_> {
 
     fn advertises(&self, endpoint: &Endpoint) -> bool {
         let mut own = self.config.advertised_listeners.iter();
-        own.any(|one| one.port == endpoint.port && one.host == endpoint.host)
+        own.any(|address| address.port == endpoint.port && address.host == endpoint.host)
     }
 }
 
@@ -158,19 +158,22 @@ impl<'a> BrokerSet<'a> {
         self.controllers.iter().chain(&self.brokers)
     }
 
-    /// All brokers that may belong to the same cluster as this one, including itself.
-    fn cluster_of(&self, one: &StartingBroker<'_>) -> impl Iterator<Item = &StartingBroker<'a>> {
-        self.brokers.iter().filter(|other| other.namespace.may_share_cluster(one.namespace))
+    /// All brokers that may be in the same cluster as `node`, including `node` itself.
+    fn cluster_of(&self, node: &StartingBroker<'_>) -> impl Iterator<Item = &StartingBroker<'a>> {
+        self.brokers.iter().filter(|other| other.namespace.may_share_cluster(node.namespace))
     }
 
-    /// The other brokers of the same cluster.
-    fn peers(&self, one: &StartingBroker<'_>) -> impl Iterator<Item = &StartingBroker<'a>> {
-        self.cluster_of(one).filter(|other| other.name() != one.name())
+    /// The other brokers in the same cluster.
+    fn peers(&self, node: &StartingBroker<'_>) -> impl Iterator<Item = &StartingBroker<'a>> {
+        self.cluster_of(node).filter(|other| other.name() != node.name())
     }
 
-    /// The brokers of the same cluster that come earlier in the files.
-    fn earlier_peers(&self, one: &StartingBroker<'_>) -> impl Iterator<Item = &StartingBroker<'a>> {
-        self.cluster_of(one).take_while(|other| other.name() != one.name())
+    /// The brokers in the same cluster that appear earlier in the files.
+    fn earlier_peers(
+        &self,
+        node: &StartingBroker<'_>,
+    ) -> impl Iterator<Item = &StartingBroker<'a>> {
+        self.cluster_of(node).take_while(|other| other.name() != node.name())
     }
 }
 
@@ -189,7 +192,7 @@ fn read_config(importer: &mut Importer<'_>, broker: &mut ImportedBroker) -> Opti
         Ok((config, _)) => Some(config),
         Err(error) => {
             report_config_error(importer, broker, &error);
-            broker.broker.startup_failure = Some(format!("exits at start: {error}"));
+            broker.broker.startup_failure = Some(format!("exits on startup: {error}"));
             None
         }
     }
@@ -198,45 +201,47 @@ fn read_config(importer: &mut Importer<'_>, broker: &mut ImportedBroker) -> Opti
 /// K02, K09, K10, K25: configurations that the broker itself rejects.
 fn report_config_error(importer: &mut Importer<'_>, broker: &ImportedBroker, error: &ConfigError) {
     let (rule, help) = match error.key.as_str() {
-        "zookeeper.connect" => ("K02", "name the ZooKeeper servers: `zookeeper-1:2181`"),
-        "broker.id" => ("K10", "give each broker its own id"),
-        "process.roles" => ("K02", "write `broker`, `controller` or `broker,controller`"),
-        "node.id" => ("K10", "give each node its own `node.id`, and no other `broker.id`"),
+        "zookeeper.connect" => ("K02", "list the ZooKeeper servers: `zookeeper-1:2181`"),
+        "broker.id" => ("K10", "give each broker a unique id"),
+        "process.roles" => ("K02", "use `broker`, `controller` or `broker,controller`"),
+        "node.id" => {
+            ("K10", "give each node a unique `node.id`; if `broker.id` is set, it must match")
+        }
         "controller.quorum.voters" => {
-            ("K25", "list each controller, and no other node, as NODE-ID@HOST:PORT")
+            ("K25", "list all controllers, and only controllers, as NODE-ID@HOST:PORT")
         }
         "controller.listener.names" => (
             "K09",
-            "every KRaft node names the controller listener and has it in \
-             `listener.security.protocol.map`; only controllers have it in `listeners`",
+            "every KRaft node must name the controller listener and include it in \
+             `listener.security.protocol.map`; only controllers may include it in `listeners`",
         ),
-        "inter.broker.listener.name" => ("K09", "advertise the listener that brokers use"),
+        "inter.broker.listener.name" => ("K09", "advertise the inter-broker listener"),
         security::MECHANISM_KEY => ("K09", "set it to one of `sasl.enabled.mechanisms`"),
         key if key.contains("listener") || key.contains("host") => (
             "K09",
-            "each advertised listener must be one of `listeners`, with a host that others can \
-             resolve, a port of its own, and a protocol in `listener.security.protocol.map`",
+            "each advertised listener must appear in `listeners` and have a resolvable host, a \
+             unique port, and a protocol in `listener.security.protocol.map`",
         ),
-        _ => ("K09", "correct it: the broker refuses to start"),
+        _ => ("K09", "fix the setting so that the broker can start"),
     };
     let location = broker.location_of(&[&error.key]);
     let role = if broker.broker.is_broker() { "broker" } else { "controller" };
-    let message = format!("the {role} exits at start: {error}");
+    let message = format!("the {role} exits on startup: {error}");
     importer.report(Error, rule, location, broker.name(), message, help);
 }
 
 /// The distinct connect strings of all brokers.
 fn connect_strings(brokers: &[ImportedBroker]) -> Vec<ImportedConnectString> {
     let mut all: Vec<ImportedConnectString> = Vec::new();
-    for one in brokers.iter().filter(|one| one.uses_zookeeper()) {
-        let Some(line) = one.broker.property("zookeeper.connect") else { continue };
-        if one.broker.startup_failure.is_some() && line.origin.location().is_none() {
-            continue; // the default of an image that is never used
+    for imported in brokers.iter().filter(|imported| imported.uses_zookeeper()) {
+        let Some(line) = imported.broker.property("zookeeper.connect") else { continue };
+        if imported.broker.startup_failure.is_some() && line.origin.location().is_none() {
+            continue; // an image default that is never used
         }
         let text = line.value.trim();
-        let host = one.broker.host.clone();
-        let loopback_host = one.uses_host_network.then(|| host.clone());
-        let broker = (one.broker.name.clone(), host);
+        let host = imported.broker.host.clone();
+        let loopback_host = imported.uses_host_network.then(|| host.clone());
+        let broker = (imported.broker.name.clone(), host);
         let is_same = |other: &&mut ImportedConnectString| {
             other.text == text && other.loopback_host == loopback_host
         };
@@ -244,7 +249,7 @@ fn connect_strings(brokers: &[ImportedBroker]) -> Vec<ImportedConnectString> {
             Some(connect) => connect.brokers.push(broker),
             None => all.push(ImportedConnectString {
                 text: text.to_owned(),
-                location: one.location_of(&["zookeeper.connect"]).clone(),
+                location: imported.location_of(&["zookeeper.connect"]).clone(),
                 brokers: vec![broker],
                 loopback_host,
             }),

@@ -1,5 +1,5 @@
-//! The ZooKeeper namespaces of brokers. Brokers with the same ensemble and chroot form a cluster,
-//! which generates ids for brokers that have none. KRaft nodes form one with the controllers that
+//! Groups brokers into clusters. Brokers with the same ensemble and chroot form a cluster, which
+//! generates ids for brokers that have none. KRaft nodes form a cluster with the controllers that
 //! they list.
 
 use cluster::Property;
@@ -22,12 +22,12 @@ pub(super) struct Namespace {
     /// The ensembles in the broker's connect string. If there are several, it connects to a random
     /// one.
     ensembles: SortedSet<usize>,
-    /// The same number for all nodes of a KRaft cluster.
+    /// The quorum number, shared by all nodes in a KRaft cluster.
     quorum: Option<usize>,
 }
 
 impl Namespace {
-    /// Whether the broker may have its session there.
+    /// Whether the broker may open its session on this server.
     pub fn contains(&self, endpoint: &ZooKeeperEndpoint) -> bool {
         self.ensembles.contains(&endpoint.ensemble)
     }
@@ -40,8 +40,8 @@ impl Namespace {
     }
 }
 
-/// K16, K17, K21. Returns the namespace of each broker, and the clusters if there are several on
-/// purpose.
+/// Returns each broker's namespace, and the clusters if the files intentionally describe several.
+/// Reports K16, K17 and K21.
 pub(super) fn find_namespaces(
     importer: &mut Importer<'_>,
     brokers: &[ImportedBroker],
@@ -51,9 +51,10 @@ pub(super) fn find_namespaces(
     let mut namespaces = Vec::new();
     let quorums = find_quorums(brokers, names);
     for (broker, &quorum) in brokers.iter().zip(&quorums) {
-        // The quorum of a migration belongs to the cluster in its ZooKeeper.
-        let migrating = brokers.iter().zip(&quorums).find(|(one, number)| {
-            **number == quorum && one.broker.is_controller() && one.broker.has_migration_flag()
+        // During a migration, the KRaft quorum belongs to the cluster in the ZooKeeper ensemble
+        // that the controller connects to.
+        let migrating = brokers.iter().zip(&quorums).find(|(node, number)| {
+            **number == quorum && node.broker.is_controller() && node.broker.has_migration_flag()
         });
         if quorum.is_some() && migrating.is_none() {
             namespaces.push(Namespace { quorum, ..Namespace::default() });
@@ -65,7 +66,8 @@ pub(super) fn find_namespaces(
             let place = names.destination_from(&broker.broker.host, name, port.parse().ok()?);
             endpoint_at(endpoints, place).filter(|endpoint| endpoint.has_quorum)
         };
-        let ensembles = server_addresses(list).filter_map(endpoint).map(|one| one.ensemble);
+        let ensembles =
+            server_addresses(list).filter_map(endpoint).map(|endpoint| endpoint.ensemble);
         let chroot = chroot.trim_end_matches('/').to_owned();
         namespaces.push(Namespace { chroot, ensembles: ensembles.collect(), quorum: None });
     }
@@ -79,17 +81,17 @@ pub(super) fn find_namespaces(
 
 /// Numbers the KRaft clusters. Nodes that reach no controller count as part of the first one.
 fn find_quorums(nodes: &[ImportedBroker], names: &NameResolver<'_>) -> Vec<Option<usize>> {
-    let controllers = || nodes.iter().enumerate().filter(|(_, one)| one.broker.is_controller());
-    let any = || nodes.iter().position(|one| one.broker.is_kraft());
+    let controllers = || nodes.iter().enumerate().filter(|(_, node)| node.broker.is_controller());
+    let any = || nodes.iter().position(|node| node.broker.is_kraft());
     let Some(first) = controllers().next().map(|(index, _)| index).or_else(any) else {
         return vec![None; nodes.len()];
     };
     let mut numbers: Vec<usize> = (0..nodes.len()).collect();
-    for (index, one) in nodes.iter().enumerate().filter(|(_, one)| !one.uses_zookeeper()) {
-        let listed = one.listed_controllers();
+    for (index, node) in nodes.iter().enumerate().filter(|(_, node)| !node.uses_zookeeper()) {
+        let listed = node.listed_controllers();
         let places = listed
             .iter()
-            .filter_map(|at| names.destination_from(&one.broker.host, at.host, at.port));
+            .filter_map(|at| names.destination_from(&node.broker.host, at.host, at.port));
         let places: Vec<_> = places.collect();
         let is_listed = |other: &ImportedBroker| {
             let binds =
@@ -114,7 +116,7 @@ fn find_quorums(nodes: &[ImportedBroker], names: &NameResolver<'_>) -> Vec<Optio
     nodes
         .iter()
         .zip(numbers)
-        .map(|(one, number)| (!one.uses_zookeeper()).then_some(number))
+        .map(|(node, number)| (!node.uses_zookeeper()).then_some(number))
         .collect()
 }
 
@@ -129,19 +131,21 @@ fn check_ensemble_changes(
         return;
     }
     let effect = if broker.version.is_at_least(2, 4) {
-        "with another one than before it exits (InconsistentClusterIdException)"
+        "if it picks a different ensemble than before, the broker exits \
+         (InconsistentClusterIdException)"
     } else {
-        "with another one than before it joins another cluster with its old logs; in the \
-                  simulation it stays with the first"
+        "if it picks a different ensemble than before, the broker joins a different cluster with \
+         its old logs; in the simulation it stays with the first ensemble"
     };
-    let message =
-        format!("at every start it connects to one of {count} ensembles at random: {effect}");
+    let message = format!(
+        "on each start, the broker connects to one of {count} ensembles at random; {effect}"
+    );
     let location = broker.location_of(CONNECT);
-    let help = "give all ZooKeepers the same server list";
+    let help = "give all ZooKeeper servers the same server list";
     importer.report(Error, "K21", location, broker.name(), message, help);
 }
 
-/// K17
+/// K17: reports a connect string that lists only one server of a larger ensemble.
 fn check_single_server(
     importer: &mut Importer<'_>,
     broker: &ImportedBroker,
@@ -150,23 +154,26 @@ fn check_single_server(
 ) {
     let (list, _) = split_chroot(broker.setting("zookeeper.connect").unwrap_or_default());
     let servers: Vec<_> = server_addresses(list).collect();
-    let count = endpoints.iter().filter(|one| namespace.ensembles.contains(&one.ensemble)).count();
+    let count = endpoints
+        .iter()
+        .filter(|endpoint| namespace.ensembles.contains(&endpoint.ensemble))
+        .count();
     if let [(name, _)] = servers.as_slice()
         && count > 1
     {
         let message = format!(
-            "it knows only {name} of {count} ZooKeeper servers: without that one it loses its \
-             session, even if the ensemble works"
+            "the connect string lists only one of the {count} ZooKeeper servers ({name}). If that \
+             server fails, the broker loses its session even though the ensemble is healthy"
         );
         let location = broker.location_of(CONNECT);
-        let help = "name all servers of the ensemble";
+        let help = "list all servers in the ensemble";
         importer.report(Warning, "K17", location, broker.name(), message, help);
     }
 }
 
-/// K16: brokers that form more than one cluster. That is a mistake, unless each cluster has its own
-/// ZooKeeper: mirroring and user interfaces are tried out like this. Returns the nodes of these
-/// clusters.
+/// K16: reports brokers that form more than one cluster. This is an error unless each cluster has
+/// its own ZooKeeper, a common setup for trying out mirroring and UIs. In that case, returns the
+/// nodes of each cluster.
 fn check_one_cluster(
     importer: &mut Importer<'_>,
     brokers: &[ImportedBroker],
@@ -188,8 +195,9 @@ fn check_one_cluster(
     if are_separate_on_purpose(&clusters) {
         let groups: Vec<String> =
             clusters.iter().map(|(_, members)| join_names(&names(members))).collect();
-        let message = format!("{} Kafka clusters: {}", clusters.len(), groups.join("; "));
-        let help = format!("`--only {}` chooses one of them", clusters[0].1[0].name());
+        let message =
+            format!("the files describe {} Kafka clusters: {}", clusters.len(), groups.join("; "));
+        let help = format!("select one with `--only {}`", clusters[0].1[0].name());
         importer.report(Information, "K16", location, "", message, help);
         let nodes = |(namespace, members): &(&Namespace, Vec<&ImportedBroker>)| {
             let servers = endpoints.iter().filter(|endpoint| namespace.contains(endpoint));
@@ -203,22 +211,22 @@ fn check_one_cluster(
         match namespace.chroot.as_str() {
             _ if namespace.quorum.is_some() => names,
             "" => format!("{names} without a chroot"),
-            chroot => format!("{names} below {chroot}"),
+            chroot => format!("{names} under {chroot}"),
         }
     });
     let groups = groups.collect::<Vec<_>>().join("; ");
     let message = format!("the brokers form {} separate clusters: {groups}", clusters.len());
     let help = if second[0].broker.is_kraft() {
-        "list all controllers in `controller.quorum.voters` of every node"
+        "list all controllers in `controller.quorum.voters` on every node"
     } else {
-        "give all brokers of a cluster the same `zookeeper.connect`, chroot included"
+        "give all brokers in a cluster the same `zookeeper.connect`, including the chroot"
     };
     importer.report(Error, "K16", location, "", message, help);
     Vec::new()
 }
 
-/// Whether each cluster has its own ensemble under its own name, and none is a single broker with
-/// an id that continues those of another cluster.
+/// Whether the split looks intentional: each cluster has its own ensemble and connect string, and
+/// no cluster is a lone broker whose id is missing from a larger cluster.
 fn are_separate_on_purpose(clusters: &[(&Namespace, Vec<&ImportedBroker>)]) -> bool {
     let mut connects: SortedSet<&str> = SortedSet::new();
     let mut ensembles: SortedSet<usize> = SortedSet::new();
@@ -228,7 +236,7 @@ fn are_separate_on_purpose(clusters: &[(&Namespace, Vec<&ImportedBroker>)]) -> b
     clusters.iter().all(|(namespace, members)| {
         if namespace.quorum.is_some() {
             let mut others =
-                clusters.iter().filter(|(one, _)| one.quorum.is_some() && one != namespace);
+                clusters.iter().filter(|(other, _)| other.quorum.is_some() && other != namespace);
             return others.all(|(_, others)| are_separate_quorums(members, others));
         }
         let own: SortedSet<&str> =
@@ -244,42 +252,43 @@ fn are_separate_on_purpose(clusters: &[(&Namespace, Vec<&ImportedBroker>)]) -> b
     })
 }
 
-/// Whether two KRaft clusters have different cluster ids, or count their nodes separately.
-fn are_separate_quorums(one: &[&ImportedBroker], other: &[&ImportedBroker]) -> bool {
-    let ids = [one, other].map(|nodes| &nodes[0].format.cluster_id);
+/// Whether two KRaft clusters have different cluster ids or overlapping node ids.
+fn are_separate_quorums(first: &[&ImportedBroker], second: &[&ImportedBroker]) -> bool {
+    let ids = [first, second].map(|nodes| &nodes[0].format.cluster_id);
     ids[0] != ids[1]
         || *ids[0] == ClusterIdArgument::Random
-        || one.iter().any(|one| other.iter().any(|other| one.broker.id() == other.broker.id()))
+        || first.iter().any(|node| second.iter().any(|other| node.broker.id() == other.broker.id()))
 }
 
-/// K11. Ids are generated in file order. A real cluster assigns them in the order in which the
-/// brokers first start.
+/// K11: generates missing broker ids in file order. A real cluster assigns them in the order in
+/// which the brokers first start.
 pub(super) fn assign_broker_ids(
     importer: &mut Importer<'_>,
     brokers: &mut [ImportedBroker],
     namespaces: &[Namespace],
 ) {
     let mut next: SortedMap<&Namespace, i32> = SortedMap::new();
-    for (one, namespace) in brokers.iter_mut().zip(namespaces) {
-        let is_generated = one.setting("broker.id").is_none_or(|id| id.parse::<i32>() == Ok(-1));
-        let is_enabled = one.setting("broker.id.generation.enable").unwrap_or("true") == "true";
-        let has_node_id = one.version.is_at_least(3, 0) && one.setting("node.id").is_some();
+    for (node, namespace) in brokers.iter_mut().zip(namespaces) {
+        let is_generated = node.setting("broker.id").is_none_or(|id| id.parse::<i32>() == Ok(-1));
+        let is_enabled = node.setting("broker.id.generation.enable").unwrap_or("true") == "true";
+        let has_node_id = node.version.is_at_least(3, 0) && node.setting("node.id").is_some();
         if has_node_id
-            || one.broker.is_kraft()
+            || node.broker.is_kraft()
             || !is_generated
             || !is_enabled
-            || one.broker.startup_failure.is_some()
+            || node.broker.startup_failure.is_some()
         {
             continue;
         }
-        let reserved = one.setting("reserved.broker.max.id").and_then(|id| id.parse().ok());
+        let reserved = node.setting("reserved.broker.max.id").and_then(|id| id.parse().ok());
         let id = next.entry(namespace).or_insert_with(|| reserved.unwrap_or(1000));
         *id += 1;
-        let message = format!("no broker.id: the cluster generates one, here {id}");
-        importer.remark(Information, "K11", one.location_of(&["broker.id"]), one.name(), message);
+        let message =
+            format!("broker.id is not set, so the cluster generates one ({id} in this simulation)");
+        importer.remark(Information, "K11", node.location_of(&["broker.id"]), node.name(), message);
         let origin = Origin::Derived("generated by the cluster".to_owned());
-        one.broker.properties.retain(|property| property.key != "broker.id");
-        one.broker.properties.push(Property::new("broker.id", &id.to_string(), origin));
-        one.broker.has_generated_id = true;
+        node.broker.properties.retain(|property| property.key != "broker.id");
+        node.broker.properties.push(Property::new("broker.id", &id.to_string(), origin));
+        node.broker.has_generated_id = true;
     }
 }

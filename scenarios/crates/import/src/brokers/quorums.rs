@@ -1,5 +1,5 @@
-//! Checks the controller quorums of KRaft: whether all nodes agree on the cluster id and on the
-//! voters, whether they reach them, and how many of them may fail.
+//! Checks KRaft controller quorums: whether all nodes agree on the cluster id and the voters,
+//! whether the voters are reachable, and how many voter failures the quorum tolerates.
 
 use broker::config::broker_key_default;
 use kafka_wire::id::{BrokerId, Uuid};
@@ -17,47 +17,49 @@ use crate::storage_tool::{ClusterIdArgument, VotersArgument};
 /// Voters with their addresses.
 type ListedVoters = Vec<(BrokerId, String)>;
 
-/// The nodes of one KRaft cluster that start. There is at least one.
+/// The nodes of one KRaft cluster that start successfully. Never empty.
 struct KRaftCluster<'s> {
     nodes: Vec<&'s StartingBroker<'s>>,
-    /// The nodes of all clusters that start.
+    /// All nodes that start, across all clusters.
     all: &'s BrokerSet<'s>,
-    /// Also those that do not.
+    /// All imported nodes, including those that fail to start.
     imported: &'s [ImportedBroker],
 }
 
-/// K25 to K31. Returns how the storage of each KRaft node is formatted.
+/// Checks K25 to K31. Returns the storage format of each KRaft node.
 pub(super) fn check_quorums(
     importer: &mut Importer<'_>,
     imported: &[ImportedBroker],
     all: &BrokerSet<'_>,
 ) -> Vec<(String, StorageFormat)> {
     let mut formats: Vec<(String, StorageFormat)> = Vec::new();
-    for first in all.nodes().filter(|one| one.is_kraft()) {
+    for first in all.nodes().filter(|node| node.is_kraft()) {
         if formats.iter().any(|(name, _)| name == first.name()) {
             continue;
         }
-        let nodes =
-            all.nodes().filter(|one| one.is_kraft() && one.namespace == first.namespace).collect();
+        let nodes = all
+            .nodes()
+            .filter(|node| node.is_kraft() && node.namespace == first.namespace)
+            .collect();
         let cluster = KRaftCluster { nodes, all, imported };
         cluster.check_cluster_ids(importer);
         cluster.check_voters(importer);
         cluster.check_controller_settings(importer);
-        for one in &cluster.nodes {
+        for node in &cluster.nodes {
             let format = StorageFormat {
-                cluster_id: cluster.cluster_id(one),
-                initial_controllers: cluster.initial_controllers(one),
+                cluster_id: cluster.cluster_id(node),
+                initial_controllers: cluster.initial_controllers(node),
                 ..StorageFormat::default()
             };
-            formats.push((one.name().to_owned(), format));
+            formats.push((node.name().to_owned(), format));
         }
     }
     formats
 }
 
-/// A controller as a voter, at the address that it advertises.
-fn as_voter(one: &StartingBroker<'_>) -> (BrokerId, String) {
-    (one.config.id, one.broker.broker.controller_address().unwrap_or_default())
+/// A controller's voter entry: its id and advertised address.
+fn as_voter(node: &StartingBroker<'_>) -> (BrokerId, String) {
+    (node.config.id, node.broker.broker.controller_address().unwrap_or_default())
 }
 
 fn describe_ids(voters: &ListedVoters) -> String {
@@ -68,31 +70,32 @@ fn describe_ids(voters: &ListedVoters) -> String {
 
 impl<'s> KRaftCluster<'s> {
     fn controllers(&self) -> impl Iterator<Item = &'s StartingBroker<'s>> {
-        self.nodes.iter().copied().filter(|one| one.broker.broker.is_controller())
+        self.nodes.iter().copied().filter(|node| node.broker.broker.is_controller())
     }
 
-    /// A node whose cluster id is not known gets that of the others.
-    fn cluster_id(&self, one: &StartingBroker<'_>) -> String {
-        let known = |one: &StartingBroker<'_>| match &one.broker.format.cluster_id {
+    /// The node's cluster id. If it is unknown, uses the first known id in the cluster.
+    fn cluster_id(&self, node: &StartingBroker<'_>) -> String {
+        let known = |node: &StartingBroker<'_>| match &node.broker.format.cluster_id {
             ClusterIdArgument::Given(id) => Some(id.clone()),
-            ClusterIdArgument::Random => Some(format!("generated-by-{}", one.name())),
+            ClusterIdArgument::Random => Some(format!("generated-by-{}", node.name())),
             ClusterIdArgument::Unknown => None,
         };
-        let id = known(one).or_else(|| self.nodes.iter().find_map(|other| known(other)));
+        let id = known(node).or_else(|| self.nodes.iter().find_map(|other| known(other)));
         id.unwrap_or_else(|| format!("cluster-of-{}", self.nodes[0].name()))
     }
 
-    /// If the files tell nothing about a dynamic quorum, all controllers are its voters.
+    /// Whether the files specify no initial voters for a dynamic quorum, in which case all
+    /// controllers are assumed to be voters.
     fn are_voters_assumed(&self) -> bool {
-        self.controllers().all(|one| {
-            one.config.quorum.voters.is_empty()
-                && one.broker.format.voters == VotersArgument::Unknown
+        self.controllers().all(|node| {
+            node.config.quorum.voters.is_empty()
+                && node.broker.format.voters == VotersArgument::Unknown
         })
     }
 
-    fn initial_controllers(&self, one: &StartingBroker<'_>) -> InitialControllers {
-        match &one.broker.format.voters {
-            _ if !one.broker.broker.is_controller() => InitialControllers::None,
+    fn initial_controllers(&self, node: &StartingBroker<'_>) -> InitialControllers {
+        match &node.broker.format.voters {
+            _ if !node.broker.broker.is_controller() => InitialControllers::None,
             VotersArgument::Given(voters) => voters.clone(),
             _ if self.are_voters_assumed() => {
                 // The lowest directory ids are reserved.
@@ -103,79 +106,98 @@ impl<'s> KRaftCluster<'s> {
         }
     }
 
-    /// The voters that a node knows at its first start. Those in its log precede its settings.
-    fn voters_of(&self, one: &StartingBroker<'_>) -> ListedVoters {
-        match self.initial_controllers(one) {
-            InitialControllers::None => one.config.quorum.voters.clone(),
-            InitialControllers::Standalone => vec![as_voter(one)],
+    /// The voters that a node knows when it first starts. Voters in its metadata log take
+    /// precedence over its settings.
+    fn voters_of(&self, node: &StartingBroker<'_>) -> ListedVoters {
+        match self.initial_controllers(node) {
+            InitialControllers::None => node.config.quorum.voters.clone(),
+            InitialControllers::Standalone => vec![as_voter(node)],
             InitialControllers::List(all) => all.into_iter().map(|(id, at, _)| (id, at)).collect(),
         }
     }
 
-    /// K27
+    /// K27: reports mismatched cluster ids.
     fn check_cluster_ids(&self, importer: &mut Importer<'_>) {
-        let ids: Vec<String> = self.controllers().map(|one| self.cluster_id(one)).collect();
+        let ids: Vec<String> = self.controllers().map(|node| self.cluster_id(node)).collect();
         let votes = |id: &String| ids.iter().filter(|other| *other == id).count();
         let most = ids.iter().map(votes).max();
         let usual = self.controllers().zip(&ids).find(|(_, id)| Some(votes(id)) == most);
         let Some((usual, usual_id)) = usual else { return };
-        if self.nodes.iter().all(|one| self.cluster_id(one) == *usual_id) {
+        if self.nodes.iter().all(|node| self.cluster_id(node) == *usual_id) {
             return;
         }
-        for one in &self.nodes {
-            let difference = match &one.broker.format.cluster_id {
-                ClusterIdArgument::Random => "it generates a cluster id of its own".to_owned(),
+        for node in &self.nodes {
+            let difference = match &node.broker.format.cluster_id {
+                ClusterIdArgument::Random => {
+                    "no cluster id is set, so the node generates its own".to_owned()
+                }
                 ClusterIdArgument::Given(id) if id != usual_id => {
-                    format!("its cluster id `{id}` is not that of {}", usual.name())
+                    format!("cluster id `{id}` differs from the id on {}", usual.name())
                 }
                 _ => continue,
             };
             let message = format!(
-                "{difference}: nodes with different ids refuse each other (INCONSISTENT_CLUSTER_ID)"
+                "{difference}. Nodes with different cluster ids reject each other's requests \
+                 (INCONSISTENT_CLUSTER_ID)"
             );
-            let help = "give all nodes the same one (CLUSTER_ID; for Bitnami \
-                        KAFKA_KRAFT_CLUSTER_ID), and empty the disks that have another";
-            importer.report(Error, "K27", one.broker.format_location(), one.name(), message, help);
+            let help = "give all nodes the same cluster id (CLUSTER_ID, or \
+                 KAFKA_KRAFT_CLUSTER_ID for Bitnami), and wipe any disk formatted with a \
+                 different id";
+            importer.report(
+                Error,
+                "K27",
+                node.broker.format_location(),
+                node.name(),
+                message,
+                help,
+            );
         }
     }
 
-    /// K25, K26, K30
+    /// K25, K26, K30: checks that all nodes list the same voters and can reach them.
     fn check_voters(&self, importer: &mut Importer<'_>) {
         let mut lists = self.controllers().chain(self.nodes.iter().copied());
-        let first = lists.find(|one| !self.voters_of(one).is_empty());
-        let voters = first.map(|one| self.voters_of(one)).unwrap_or_default();
-        for one in &self.nodes {
-            let own = self.voters_of(one);
-            let location = one.broker.location_of(&QUORUM_KEYS);
+        let first = lists.find(|node| !self.voters_of(node).is_empty());
+        let voters = first.map(|node| self.voters_of(node)).unwrap_or_default();
+        for node in &self.nodes {
+            let own = self.voters_of(node);
+            let location = node.broker.location_of(&QUORUM_KEYS);
             if own.is_empty() {
-                self.check_bootstrap_servers(importer, one);
+                self.check_bootstrap_servers(importer, node);
             } else if describe_ids(&own) != describe_ids(&voters) {
-                let (severity, effect) = if one.broker.broker.is_controller() {
-                    (Error, "they do not agree on what a majority is")
+                let (severity, effect) = if node.broker.broker.is_controller() {
+                    (Error, "the two nodes disagree on what counts as a majority")
                 } else {
-                    (Warning, "it only asks its own for the leader")
+                    (
+                        Warning,
+                        "the broker looks for the quorum leader only among the voters in its own \
+                         list",
+                    )
                 };
                 let own = describe_ids(&own);
                 let other = describe_ids(&voters);
                 let name = first.map_or("", |first| first.name());
-                let message = format!("it has the voters {own}, and {name} has {other}: {effect}");
-                let help = "give all nodes the same voters; only one may use --standalone";
-                importer.report(severity, "K25", location, one.name(), message, help);
+                let message =
+                    format!("this node lists voters {own}, but {name} lists {other}, so {effect}");
+                let help = "give all nodes the same voters; only one node may use --standalone";
+                importer.report(severity, "K25", location, node.name(), message, help);
             }
             for (id, address) in if own.is_empty() { &voters } else { &own } {
-                self.check_voter_address(importer, one, *id, address);
+                self.check_voter_address(importer, node, *id, address);
             }
         }
         if let Some(first) = first {
             self.check_majority(importer, first, &voters);
-        } else if let Some(one) = self.controllers().next() {
-            let message = "no controller that starts is formatted as a voter: none is ever elected";
-            let help = "format one with --standalone, or all with --initial-controllers";
-            importer.report(Error, "K30", one.broker.format_location(), "", message, help);
+        } else if let Some(node) = self.controllers().next() {
+            let message = "no running controller is formatted as a voter, so no active \
+                 controller can be elected";
+            let help = "format one controller with --standalone, or all of them with \
+                 --initial-controllers";
+            importer.report(Error, "K30", node.broker.format_location(), "", message, help);
         }
     }
 
-    /// The controller that answers at an address, or why none does.
+    /// Returns the controller listening at an address, or the reason why there is none.
     fn controller_at(
         &self,
         from: &StartingBroker<'_>,
@@ -185,78 +207,89 @@ impl<'s> KRaftCluster<'s> {
         let (host, port) = split_address(address);
         let Some(place) = names.destination_from(from.host(), host, port) else {
             return Err(match names.resolve_anywhere(host) {
-                Some(_) => format!("it shares no network with `{host}`"),
-                None => format!("no host is called `{host}`"),
+                Some(_) => format!("no shared network with `{host}`"),
+                None => format!("unknown host `{host}`"),
             });
         };
-        let there = self.all.nodes().filter(|one| one.host() == place.host);
+        let there = self.all.nodes().filter(|node| node.host() == place.host);
         let mut bound: Vec<String> = Vec::new();
-        for one in there {
-            if one.config.controller_listeners.iter().any(|bound| accepts(bound, place)) {
-                return Ok(one);
+        for node in there {
+            if node.config.controller_listeners.iter().any(|bound| accepts(bound, place)) {
+                return Ok(node);
             }
-            bound.extend(one.config.controller_listeners.iter().map(ToString::to_string));
+            bound.extend(node.config.controller_listeners.iter().map(ToString::to_string));
         }
-        Err(match self.imported.iter().find(|one| one.broker.host == place.host) {
+        Err(match self.imported.iter().find(|node| node.broker.host == place.host) {
             None => format!("{} does not publish port {port} for a controller", place.host),
             Some(_)
-                if is_loopback(host) && self.nodes.iter().any(|one| one.host() != place.host) =>
+                if is_loopback(host) && self.nodes.iter().any(|node| node.host() != place.host) =>
             {
-                format!("{host} is its own host")
+                format!("{host} refers to the node's own host")
             }
-            Some(_) if !bound.is_empty() => format!("the listener there is {}", join_names(&bound)),
-            Some(one) if one.broker.is_controller() => format!("{} does not start", one.name()),
-            Some(one) => format!("{} is not a controller", one.name()),
+            Some(_) if !bound.is_empty() => {
+                format!("the controller listener on that host is {}", join_names(&bound))
+            }
+            Some(node) if node.broker.is_controller() => format!("{} does not start", node.name()),
+            Some(node) => format!("{} is not a controller", node.name()),
         })
     }
 
-    /// K25, K26
+    /// K25, K26: checks that a voter's address reaches the controller with that id.
     fn check_voter_address(
         &self,
         importer: &mut Importer<'_>,
-        one: &StartingBroker<'_>,
+        node: &StartingBroker<'_>,
         id: BrokerId,
         address: &str,
     ) {
-        let mut failed = self.imported.iter().filter(|one| one.broker.startup_failure.is_some());
-        if failed.any(|one| one.broker.id() == Some(id.0)) {
-            return; // reported with its reason
+        let mut failed = self.imported.iter().filter(|node| node.broker.startup_failure.is_some());
+        if failed.any(|node| node.broker.id() == Some(id.0)) {
+            return; // its startup failure is already reported
         }
-        let (rule, reason) = match self.controller_at(one, address) {
+        let (rule, reason) = match self.controller_at(node, address) {
             Ok(found) if found.config.id == id => return,
-            Ok(found) => ("K25", format!("that is {}, with id {}", found.name(), found.config.id)),
+            Ok(found) => (
+                "K25",
+                format!(
+                    "that address belongs to {}, which has id {}",
+                    found.name(),
+                    found.config.id
+                ),
+            ),
             Err(reason) => ("K26", reason),
         };
-        let help = match self.controllers().find(|one| one.config.id == id) {
+        let help = match self.controllers().find(|node| node.config.id == id) {
             Some(voter) => {
                 let name = voter.name();
                 let port = voter.config.controller_listeners[0].port;
                 format!(
-                    "voter {id} is {name}: all nodes must reach its port {port} at this address"
+                    "voter {id} is {name}; list an address at which all nodes can reach its port \
+                     {port}"
                 )
             }
             None => format!("add a controller with node.id={id}, or remove it from the voters"),
         };
-        let message = format!("it does not reach voter {id} at {address}: {reason}");
-        let location = one.broker.location_of(&QUORUM_KEYS);
-        importer.report(Error, rule, location, one.name(), message, help);
+        let message = format!("cannot reach voter {id} at {address} ({reason})");
+        let location = node.broker.location_of(&QUORUM_KEYS);
+        importer.report(Error, rule, location, node.name(), message, help);
     }
 
-    /// K26: a node that knows no voters needs one bootstrap server that answers.
-    fn check_bootstrap_servers(&self, importer: &mut Importer<'_>, one: &StartingBroker<'_>) {
-        let servers = &one.config.quorum.bootstrap_servers;
-        let is_lost = servers.iter().all(|address| self.controller_at(one, address).is_err());
+    /// K26: a node without a voter list needs at least one reachable bootstrap server.
+    fn check_bootstrap_servers(&self, importer: &mut Importer<'_>, node: &StartingBroker<'_>) {
+        let servers = &node.config.quorum.bootstrap_servers;
+        let is_lost = servers.iter().all(|address| self.controller_at(node, address).is_err());
         for address in servers {
-            let Err(reason) = self.controller_at(one, address) else { continue };
-            let message = format!("it reaches no controller at {address}: {reason}");
-            let help = "list the controllers with the ports of their controller listeners";
-            let location = one.broker.location_of(&QUORUM_KEYS);
+            let Err(reason) = self.controller_at(node, address) else { continue };
+            let message = format!("cannot reach a controller at {address} ({reason})");
+            let help = "list each controller with the port of its controller listener";
+            let location = node.broker.location_of(&QUORUM_KEYS);
             let severity = if is_lost { Error } else { Warning };
-            importer.report(severity, "K26", location, one.name(), message, help);
+            importer.report(severity, "K26", location, node.name(), message, help);
         }
     }
 
-    /// F05, K26, K28, K29, K30. `first` is the node that lists these voters.
+    /// Checks the size of the quorum (F05, K26, K28, K29, K30). `first` is the node that lists
+    /// these voters.
     fn check_majority(
         &self,
         importer: &mut Importer<'_>,
@@ -264,62 +297,66 @@ impl<'s> KRaftCluster<'s> {
         voters: &ListedVoters,
     ) {
         let location = first.broker.location_of(&QUORUM_KEYS);
-        let starts = |id: BrokerId| self.controllers().any(|one| one.config.id == id);
+        let starts = |id: BrokerId| self.controllers().any(|node| node.config.id == id);
         let starting = voters.iter().filter(|(id, _)| starts(*id)).count();
         let count = voters.len();
         let majority = majority_of(voters.len());
         let brokers = self.all.cluster_of(first).count();
         if starting < majority {
             let message = format!(
-                "voters that start: {starting} of {count}, and a quorum needs {majority}. No \
-                 controller is elected, and brokers exit when they give up registering"
+                "only {starting} of {count} voters can start, but a quorum needs {majority}. No \
+                 controller is elected, and brokers exit when their registration times out"
             );
             let help = "start all voters, or list only the controllers that exist";
             return importer.report(Error, "K26", location, "", message, help);
         }
         if count.is_multiple_of(2) {
             let message = format!(
-                "{count} voters need {majority} for a quorum: {} of them may fail, as with {}",
-                count - majority,
+                "with {count} voters, a quorum needs {majority} of them, so the cluster \
+                 tolerates no more failures than it would with {}",
                 count - 1
             );
             importer.report(Warning, "K28", location, "", message, "use 3 or 5 voters");
         } else if count == 1 && brokers > 1 {
-            let message = "there is one voter: while it is down, no partition gets a new leader";
+            let message = "there is only one voter, so no partition leader can be elected while \
+                 that voter is down";
             importer.report(Warning, "K28", location, "", message, "use 3 voters");
         }
         if count > 1 && self.are_voters_assumed() {
-            let message = "a dynamic quorum: all controllers are assumed to be voters";
+            let message = "the quorum is dynamic, and all controllers are assumed to be voters";
             importer.remark(Information, "F05", location, "", message);
         }
-        for one in self.controllers() {
-            let location = one.broker.location_of(&["process.roles"]);
-            let is_voter = voters.iter().any(|(id, _)| *id == one.config.id);
-            if !is_voter && self.voters_of(one).is_empty() {
-                let message = "it starts as an observer, and stays one in the simulation";
-                let help = "`kafka-metadata-quorum add-controller` makes it a voter";
-                importer.report(Warning, "K30", location, one.name(), message, help);
-            } else if one.broker.broker.is_broker() && brokers > 1 {
-                let message = "combined mode: one failure takes a voter and a broker at once";
-                let help = "for production, run controllers of their own: process.roles=controller";
-                importer.report(Warning, "K29", location, one.name(), message, help);
+        for node in self.controllers() {
+            let location = node.broker.location_of(&["process.roles"]);
+            let is_voter = voters.iter().any(|(id, _)| *id == node.config.id);
+            if !is_voter && self.voters_of(node).is_empty() {
+                let message =
+                    "the controller starts as an observer and remains one in the simulation";
+                let help = "make it a voter with `kafka-metadata-quorum add-controller`";
+                importer.report(Warning, "K30", location, node.name(), message, help);
+            } else if node.broker.broker.is_broker() && brokers > 1 {
+                let message =
+                    "in combined mode, a single failure takes down both a voter and a broker";
+                let help = "in production, run dedicated controllers: process.roles=controller";
+                importer.report(Warning, "K29", location, node.name(), message, help);
             }
         }
     }
 
-    /// K31: settings of brokers that the active controller takes from its own file.
+    /// K31: reports settings that differ between a broker and the controllers, where the active
+    /// controller uses its own value.
     fn check_controller_settings(&self, importer: &mut Importer<'_>) {
         let for_new_topics = "`kafka-topics --create` uses";
         for (key, effect) in [
-            ("auto.leader.rebalance.enable", "leaders are elected by"),
-            ("broker.session.timeout.ms", "brokers are fenced by"),
+            ("auto.leader.rebalance.enable", "leader election uses"),
+            ("broker.session.timeout.ms", "broker fencing uses"),
             ("default.replication.factor", for_new_topics),
-            ("min.insync.replicas", "since Kafka 4.1 (KIP-966) a new cluster uses"),
+            ("min.insync.replicas", "since Kafka 4.1 (KIP-966), a new cluster uses"),
             ("num.partitions", for_new_topics),
-            ("unclean.leader.election.enable", "leaders are elected by"),
+            ("unclean.leader.election.enable", "leader election uses"),
         ] {
-            for one in self.nodes.iter().filter(|one| !one.broker.broker.is_controller()) {
-                let Some(own) = one.broker.setting(key) else { continue };
+            for node in self.nodes.iter().filter(|node| !node.broker.broker.is_controller()) {
+                let Some(own) = node.broker.setting(key) else { continue };
                 let other = self.controllers().find_map(|controller| {
                     let release = controller.config.release;
                     let value =
@@ -331,12 +368,12 @@ impl<'s> KRaftCluster<'s> {
                 });
                 let Some((controller, value)) = other else { continue };
                 let message = format!(
-                    "`{key}` is {own} here and {value} on {controller}: {effect} the value of the \
-                     active controller"
+                    "`{key}` is {own} here but {value} on {controller}; {effect} the active \
+                     controller's value"
                 );
-                let location = one.broker.location_of(&[key]);
+                let location = node.broker.location_of(&[key]);
                 let help = "set it on all controllers";
-                importer.report(Warning, "K31", location, one.name(), message, help);
+                importer.report(Warning, "K31", location, node.name(), message, help);
             }
         }
     }

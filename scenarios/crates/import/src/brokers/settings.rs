@@ -1,5 +1,5 @@
-//! Checks settings that Kafka does not know, that must differ between brokers, or that require more
-//! brokers than there are. Also reads the topics that start scripts create.
+//! Checks for unknown settings, settings that must be unique per broker, and settings that require
+//! more brokers than the cluster has. Also collects the topics that start scripts create.
 
 use broker::config::{KafkaConfig, is_broker_key};
 use cluster::keys::KAFKA_KEYS;
@@ -13,79 +13,81 @@ use super::{BrokerSet, StartingBroker};
 use crate::imported::{AutoCreateTopic, ImportedBroker};
 use crate::importer::Importer;
 
-/// K05, K10, K14, K15, K18, K23, K24, Y04
+/// Checks the settings of all nodes (K05, K10, K14, K15, K18, K23, K24, Y04).
 pub(super) fn check_settings(
     importer: &mut Importer<'_>,
     brokers: &[ImportedBroker],
     all: &BrokerSet<'_>,
 ) {
     brokers.iter().for_each(|broker| check_keys(importer, broker));
-    for one in all.nodes() {
-        check_unique_id(importer, all, one);
-        if !one.broker.broker.is_broker() {
+    for node in all.nodes() {
+        check_unique_id(importer, all, node);
+        if !node.broker.broker.is_broker() {
             continue;
         }
-        check_advertised_addresses(importer, all, one);
-        check_replication_factors(importer, one, all.cluster_of(one).count());
+        check_advertised_addresses(importer, all, node);
+        check_replication_factors(importer, node, all.cluster_of(node).count());
     }
 }
 
-/// K10
-fn check_unique_id(importer: &mut Importer<'_>, all: &BrokerSet<'_>, one: &StartingBroker<'_>) {
-    let earlier = all.nodes().take_while(|other| other.name() != one.name());
-    let mut peers = earlier.filter(|other| other.namespace.may_share_cluster(one.namespace));
-    let Some(other) = peers.find(|other| other.config.id == one.config.id) else { return };
+/// K10: reports duplicate node ids.
+fn check_unique_id(importer: &mut Importer<'_>, all: &BrokerSet<'_>, node: &StartingBroker<'_>) {
+    let earlier = all.nodes().take_while(|other| other.name() != node.name());
+    let mut peers = earlier.filter(|other| other.namespace.may_share_cluster(node.namespace));
+    let Some(other) = peers.find(|other| other.config.id == node.config.id) else { return };
     let effect = if other.broker.broker.is_broker() {
-        "The second to register exits"
+        "the broker that registers second exits"
     } else {
-        "Controllers and brokers all need different ids"
+        "ids must be unique across controllers and brokers"
     };
-    let (noun, key) = if one.is_kraft() { ("node", "node.id") } else { ("broker", "broker.id") };
-    let message = format!("it has the same id as {}: {}. {effect}", other.name(), one.config.id);
-    let help = format!("give each {noun} its own `{key}`");
-    importer.report(Error, "K10", one.broker.location_of(&[key]), one.name(), message, help);
+    let (noun, key) = if node.is_kraft() { ("node", "node.id") } else { ("broker", "broker.id") };
+    let message = format!("{} also has id {}; {effect}", other.name(), node.config.id);
+    let help = format!("give each {noun} a unique `{key}`");
+    importer.report(Error, "K10", node.broker.location_of(&[key]), node.name(), message, help);
 }
 
-/// K18, Y04
-fn check_keys(importer: &mut Importer<'_>, one: &ImportedBroker) {
+/// K18, Y04: reports misspelt and duplicate keys.
+fn check_keys(importer: &mut Importer<'_>, node: &ImportedBroker) {
     let mut seen: SortedMap<&str, ()> = SortedMap::new();
-    for property in &one.broker.properties {
+    for property in &node.broker.properties {
         let Some(location) = property.origin.location() else { continue };
         let key = property.key.trim();
         if seen.insert(key, ()).is_some() {
-            let message = format!("duplicate key `{key}`: the last one counts");
-            importer.report(Warning, "Y04", location, one.name(), message, "keep one of them");
+            let message = format!("duplicate key `{key}`: the last value is used");
+            importer.report(Warning, "Y04", location, node.name(), message, "remove the duplicate");
         }
         if key == "zookeeper.connect"
-            && one.broker.is_kraft()
-            && !one.broker.has_migration_flag()
+            && node.broker.is_kraft()
+            && !node.broker.has_migration_flag()
             && !property.value.is_empty()
         {
-            let message = "with `process.roles`, its metadata is not in ZooKeeper";
-            importer.remark(Information, "F04", location, one.name(), message);
+            let message =
+                "`process.roles` is set, so the node does not store its metadata in ZooKeeper";
+            importer.remark(Information, "F04", location, node.name(), message);
         }
-        // Authorizers and other plug-ins have settings of their own in the same file.
+        // An unknown key is not an error: authorizers and other plug-ins read their own settings
+        // from the same file.
         if is_broker_key(key) {
             continue;
         }
         let is_cluster_id = key.ends_with("cluster.id")
-            && one.format.location.is_none()
-            && one.is_container
-            && one.broker.is_kraft();
+            && node.format.location.is_none()
+            && node.is_container
+            && node.broker.is_kraft();
         if is_cluster_id {
-            let message = format!("Kafka does not know `{key}`: it does not set the cluster id");
-            let help = "images take it from CLUSTER_ID, and Bitnami's from KAFKA_KRAFT_CLUSTER_ID";
-            importer.report(Warning, "K18", location, one.name(), message, help);
+            let message = format!("unknown Kafka setting `{key}` does not set the cluster id");
+            let help = "set CLUSTER_ID instead, or KAFKA_KRAFT_CLUSTER_ID for Bitnami images";
+            importer.report(Warning, "K18", location, node.name(), message, help);
         } else if let Some(meant) = meant_key(key) {
-            let message = format!("Kafka does not know `{key}`: it has no effect");
+            let message = format!("unknown Kafka setting `{key}` is ignored");
             let help = format!("did you mean `{meant}`?");
-            importer.report(Warning, "K18", location, one.name(), message, help);
+            importer.report(Warning, "K18", location, node.name(), message, help);
         }
     }
 }
 
-/// The setting that was meant by an unknown one. `None` if it may be right: a broker says nothing
-/// about keys that it does not know.
+/// The setting that an unknown key was probably meant to be. Returns `None` if the key may be
+/// intentional, because brokers silently accept unknown keys.
 fn meant_key(key: &str) -> Option<&'static str> {
     Some(match key {
         "in.sync.replicas" | "min.in.sync.replicas" => "min.insync.replicas",
@@ -99,102 +101,117 @@ fn meant_key(key: &str) -> Option<&'static str> {
     })
 }
 
-/// K05: two brokers of one cluster with the same address.
+/// K05: reports two brokers in one cluster that advertise the same address.
 fn check_advertised_addresses(
     importer: &mut Importer<'_>,
     all: &BrokerSet<'_>,
-    one: &StartingBroker<'_>,
+    node: &StartingBroker<'_>,
 ) {
-    for endpoint in &one.config.advertised_listeners {
-        let Some(other) = all.earlier_peers(one).find(|other| other.advertises(endpoint)) else {
+    for endpoint in &node.config.advertised_listeners {
+        let Some(other) = all.earlier_peers(node).find(|other| other.advertises(endpoint)) else {
             continue;
         };
         let host = &endpoint.host;
         let port = endpoint.port;
-        let version = one.broker.version;
+        let version = node.broker.version;
         let effect = if !version.is_at_least(2, 0) {
             format!(
-                "Kafka {version} registers both, and clients of one reach the other; the simulated \
-                 version is later and refuses the second"
+                "in Kafka {version} both register, and clients may reach the wrong broker; the \
+                 simulated version is newer and rejects the second"
             )
-        } else if one.is_kraft() {
-            "both register, and clients of one reach the other".to_owned()
+        } else if node.is_kraft() {
+            "both register, and clients may reach the wrong broker".to_owned()
         } else {
-            "the second to register exits".to_owned()
+            "the broker that registers second exits".to_owned()
         };
-        let message = format!("it advertises {host}:{port}, as {} does: {effect}", other.name());
-        let location = one.broker.location_of(&ADVERTISED_KEYS);
-        let help = "give each broker an address of its own";
-        importer.report(Error, "K05", location, one.name(), message, help);
+        let message = format!("{} also advertises {host}:{port}; {effect}", other.name());
+        let location = node.broker.location_of(&ADVERTISED_KEYS);
+        let help = "give each broker a unique address";
+        importer.report(Error, "K05", location, node.name(), message, help);
     }
 }
 
-/// K14, K15, K23, K24: topics that need more brokers than exist, or that depend on a single one.
+/// K14, K15, K23, K24: reports topics that need more brokers than the cluster has or that depend on
+/// a single broker.
 fn check_replication_factors(
     importer: &mut Importer<'_>,
-    one: &StartingBroker<'_>,
+    node: &StartingBroker<'_>,
     brokers: usize,
 ) {
     let factor_of = |key: &str| {
-        let setting = one.broker.setting(key);
+        let setting = node.broker.setting(key);
         setting.and_then(|factor| factor.parse().ok()).unwrap_or(3_usize)
     };
     let [offsets, transactions] =
         ["offsets.topic.replication.factor", "transaction.state.log.replication.factor"];
     let users = match (factor_of(offsets) > brokers, factor_of(transactions) > brokers) {
-        (true, true) => Some((offsets, "consumer groups and transactions never work")),
-        (true, false) => Some((offsets, "consumer groups never work")),
-        (false, true) => Some((transactions, "transactions never work")),
+        (true, true) => Some((offsets, "consumer groups and transactions cannot work")),
+        (true, false) => Some((offsets, "consumer groups cannot work")),
+        (false, true) => Some((transactions, "transactions cannot work")),
         (false, false) => None,
     };
     if !importer.is_incomplete
         && let Some((key, effect)) = users
     {
-        let default = if one.broker.setting(key).is_some() { "" } else { " by default" };
-        let there = if brokers == 1 { "is 1 broker" } else { &format!("are {brokers} brokers") };
+        let default = if node.broker.setting(key).is_some() { "" } else { " by default" };
+        let there =
+            if brokers == 1 { "is only 1 broker" } else { &format!("are only {brokers} brokers") };
         let factor = factor_of(key);
-        let message = format!("`{key}` is {factor}{default}, but there {there}: {effect}");
+        let message = format!("`{key}` is {factor}{default}, but there {there}, so {effect}");
         let both =
             if effect.contains(" and ") { format!(" and `{transactions}`") } else { String::new() };
         let help = format!("set `{key}`{both} to {brokers}, or add brokers");
-        importer.report(Warning, "K14", one.broker.location_of(&[key]), one.name(), message, help);
+        importer.report(
+            Warning,
+            "K14",
+            node.broker.location_of(&[key]),
+            node.name(),
+            message,
+            help,
+        );
     }
     if brokers > 1 && factor_of(offsets) == 1 {
-        let message = format!(
-            "`{offsets}` is 1: when one broker is down, all consumer groups whose offsets it keeps \
-             stop"
-        );
-        let help = format!("set it to {} before the first start", brokers.min(3));
-        let location = one.broker.location_of(&[offsets]);
-        importer.report(Warning, "K24", location, one.name(), message, help);
+        let message =
+            format!("`{offsets}` is 1, so consumer groups stall while their coordinator is down");
+        let help = format!("set it to {} before the cluster first starts", brokers.min(3));
+        let location = node.broker.location_of(&[offsets]);
+        importer.report(Warning, "K24", location, node.name(), message, help);
     }
-    if brokers > 1 && one.config.replication_factor == 1 {
+    if brokers > 1 && node.config.replication_factor == 1 {
         let key = "default.replication.factor";
-        let message = "new topics have one replica: when its broker is down, a partition has no \
-                       leader";
+        let message = "new topics have replication factor 1, so a partition is offline while its \
+             broker is down";
         let help =
             format!("set `{key}` to {}, or create topics with more replicas", brokers.min(3));
-        importer.report(Warning, "K23", one.broker.location_of(&[key]), one.name(), message, help);
+        importer.report(
+            Warning,
+            "K23",
+            node.broker.location_of(&[key]),
+            node.name(),
+            message,
+            help,
+        );
     }
-    if one.broker.setting("min.insync.replicas").is_some() {
-        let location = one.broker.location_of(&["min.insync.replicas"]);
-        let factor = u32::try_from(one.config.replication_factor).unwrap_or_default();
-        let least = one.config.topic_defaults.min_insync_replicas;
-        let topics = "topics without settings of their own";
-        let is_capped = one.broker.broker.caps_min_isr();
-        let node = one.name();
-        check_min_insync_replicas(importer, location, node, topics, least, factor, is_capped);
-        // The setting also holds for `__consumer_offsets`, to which commits are written with
+    if node.broker.setting("min.insync.replicas").is_some() {
+        let location = node.broker.location_of(&["min.insync.replicas"]);
+        let factor = u32::try_from(node.config.replication_factor).unwrap_or_default();
+        let least = node.config.topic_defaults.min_insync_replicas;
+        let topics = "topics with default settings";
+        let is_capped = node.broker.broker.caps_min_isr();
+        let name = node.name();
+        check_min_insync_replicas(importer, location, name, topics, least, factor, is_capped);
+        // The setting also applies to `__consumer_offsets`, where offset commits are written with
         // acks=all (`GroupCoordinator.offsetsTopicConfigs` does not override it).
         if factor_of(offsets) <= brokers {
             let factor = u32::try_from(factor_of(offsets)).unwrap_or(u32::MAX);
-            let topics = "the offsets of consumer groups";
-            check_min_insync_replicas(importer, location, node, topics, least, factor, is_capped);
+            let topics = "topic __consumer_offsets";
+            check_min_insync_replicas(importer, location, name, topics, least, factor, is_capped);
         }
     }
 }
 
-/// K15. `is_capped`: see [`cluster::Broker::caps_min_isr`].
+/// K15: reports a `min.insync.replicas` that is too high for the replication factor. For
+/// `is_capped`, see [`cluster::Broker::caps_min_isr`].
 pub(crate) fn check_min_insync_replicas(
     importer: &mut Importer<'_>,
     location: &Location,
@@ -207,33 +224,35 @@ pub(crate) fn check_min_insync_replicas(
     let (effect, help) = if least > factor && is_capped {
         (
             if factor == 1 {
-                "since Kafka 3.7, writes with acks=all are acknowledged with a single copy"
+                "since Kafka 3.7, writes with acks=all are acknowledged by a single replica"
             } else {
-                "since Kafka 3.7, writes with acks=all are acknowledged with fewer copies than \
-                 that, and refused with one broker down"
+                "since Kafka 3.7, writes with acks=all are acknowledged by fewer replicas than \
+                 min.insync.replicas, and are rejected while one broker is down"
             },
-            "have at least one replica more than min.insync.replicas",
+            "use a replication factor higher than min.insync.replicas",
         )
     } else if least > factor {
         (
-            "every write with acks=all is refused (NotEnoughReplicas)",
-            "have at least one replica more than min.insync.replicas",
+            "every write with acks=all is rejected (NotEnoughReplicas)",
+            "use a replication factor higher than min.insync.replicas",
         )
     } else if least == factor && factor > 1 {
         (
-            "with one broker down, writes with acks=all are refused",
+            "writes with acks=all are rejected while one broker is down",
             "add a replica, or lower min.insync.replicas",
         )
     } else {
         return;
     };
     let replicas = if factor == 1 { "replica" } else { "replicas" };
-    let message =
-        format!("{topics}: {factor} {replicas}, and min.insync.replicas is {least}: {effect}");
+    let message = format!(
+        "min.insync.replicas is {least} with {factor} {replicas} per partition for {topics}; \
+         {effect}"
+    );
     importer.report(Warning, "K15", location, node, message, help);
 }
 
-/// K20: the topics that the start scripts of containers create.
+/// K20: returns the topics that container start scripts create, and reports those that fail.
 pub(super) fn created_topics(
     importer: &mut Importer<'_>,
     brokers: &[ImportedBroker],
@@ -241,11 +260,11 @@ pub(super) fn created_topics(
 ) -> Vec<Topic> {
     let mut topics: Vec<Topic> = Vec::new();
     for broker in brokers {
-        let starting = all.brokers.iter().find(|one| one.name() == broker.name());
-        let count = starting.map_or(0, |one| all.cluster_of(one).count());
+        let starting = all.brokers.iter().find(|node| node.name() == broker.name());
+        let count = starting.map_or(0, |node| all.cluster_of(node).count());
         for wanted in &broker.auto_create_topics {
             let name = &wanted.topic.name;
-            let config = starting.map(|one| &one.config);
+            let config = starting.map(|node| &node.config);
             if let Some((reason, help)) = creation_failure(broker, config, wanted, count) {
                 let message = format!("topic `{name}` is not created: {reason}");
                 importer.report(Warning, "K20", &wanted.span, "", message, help);
@@ -257,7 +276,8 @@ pub(super) fn created_topics(
     topics
 }
 
-/// The reason why the start script fails to create the topic. It only tries once.
+/// The reason why the start script fails to create the topic, with a hint. The script tries only
+/// once.
 fn creation_failure(
     broker: &ImportedBroker,
     config: Option<&KafkaConfig>,
@@ -268,18 +288,21 @@ fn creation_failure(
     let port = &wanted.required_port;
     let replicas = usize::try_from(wanted.topic.replication_factor).unwrap_or_default();
     let Some(config) = config else {
-        return Some((format!("{name} never starts"), "see why it does not start"));
+        return Some((format!("{name} never starts"), "fix the broker's startup error"));
     };
     if config.listeners.iter().all(|listener| listener.port.to_string() != *port) {
-        let reason = format!("{name} waits for a listener on port {port} and has none");
-        Some((reason, "bind that port, or set KAFKA_PORT to one that is bound"))
+        let reason = format!(
+            "the start script of {name} waits for port {port}, but no listener uses that port"
+        );
+        Some((reason, "add a listener on that port, or set KAFKA_PORT to a listener's port"))
     } else if wanted.needs_zookeeper && broker.version.is_at_least(3, 0) {
-        let reason = format!("kafka-topics.sh of Kafka {} has no --zookeeper", broker.version);
+        let reason =
+            format!("kafka-topics.sh in Kafka {} does not support --zookeeper", broker.version);
         Some((reason, "create it with kafka-topics.sh --bootstrap-server"))
     } else if replicas > brokers {
         let reason =
-            format!("it needs {replicas} replicas, and the number of brokers is {brokers}");
-        Some((reason, "use fewer replicas, or add brokers"))
+            format!("the replication factor is {replicas}, but the broker count is only {brokers}");
+        Some((reason, "lower the replication factor, or add brokers"))
     } else {
         None
     }

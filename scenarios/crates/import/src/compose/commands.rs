@@ -1,6 +1,6 @@
-//! The commands of containers. Some use a server image to run another program, such as a tool that
-//! creates topics, which are also created in the simulation. Others start a server with the scripts
-//! of Kafka's distribution. Scripts are only split into words, not executed.
+//! Analyses container commands. Some services use a server image to run another program, such as a
+//! tool that creates topics; these topics are created in the simulation too. Other services start a
+//! server with the scripts from the Kafka distribution. Scripts are only tokenised, never executed.
 use std::ops::Range;
 
 use cluster::Topic;
@@ -15,12 +15,12 @@ use crate::interpolate::{interpolate, text_of};
 use crate::storage_tool::{ClusterIdArgument, FormatArguments, VotersArgument};
 use crate::yaml::YamlNode;
 
-/// Parts of commands that start a server.
+/// Substrings that identify a command that starts a server.
 const SERVER_COMMANDS: &str = "docker/run entrypoint.sh kafka-server-start kafka/run.sh \
                                start-kafka start-zk zkServer.sh zookeeper/run.sh \
                                zookeeper-server-start docker/launch";
 
-/// Other programs in these images.
+/// Programs in the server images that do not start a server.
 const OTHER_PROGRAMS: &str = "connect-distributed connect-standalone cub kafka-acls kafka-configs \
                               kafka-console-consumer kafka-console-producer kafka-consumer-groups \
                               kafka-mirror-maker kafka-producer-perf-test \
@@ -29,7 +29,8 @@ const OTHER_PROGRAMS: &str = "connect-distributed connect-standalone cub kafka-a
                               kafka-verifiable-producer kafka-verifiable-consumer sleep tail zkCli \
                               zookeeper-shell";
 
-/// The program that the service runs instead of the server; `None` if it may still run the server.
+/// Describes the program that the service runs instead of the server. Returns `None` if the service
+/// may still run the server.
 pub(super) fn other_program(importer: &mut Importer<'_>, node: &YamlNode) -> Option<String> {
     let [entrypoint, command] =
         ["entrypoint", "command"].map(|field| field_text(importer, node, field));
@@ -38,9 +39,10 @@ pub(super) fn other_program(importer: &mut Importer<'_>, node: &YamlNode) -> Opt
         return None;
     }
     let commands = split_commands(&script);
-    let program =
-        OTHER_PROGRAMS.split(' ').find(|name| commands.iter().any(|one| runs(one, name)))?;
-    Some(format!("it runs `{program}`, not the server of its image"))
+    let program = OTHER_PROGRAMS
+        .split(' ')
+        .find(|name| commands.iter().any(|command| runs(command, name)))?;
+    Some(format!("runs `{program}` instead of the image's server"))
 }
 
 /// The text of a field, which may be a string or a list.
@@ -52,7 +54,7 @@ fn field_text(importer: &mut Importer<'_>, node: &YamlNode, field: &str) -> Stri
 /// The `entrypoint` and `command` of a service.
 struct ShellScript {
     text: String,
-    /// The words of each command. Variables of the container are substituted.
+    /// The words of each command, with the container's environment variables substituted.
     commands: Vec<Vec<String>>,
     span: Range<usize>,
 }
@@ -67,11 +69,14 @@ impl ShellScript {
         let text =
             ["entrypoint", "command"].map(|field| field_text(importer, node, field)).join(" ");
         let variable = |name: &str| {
-            environment.iter().find(|one| one.name == name).map(|variable| variable.value.clone())
+            environment
+                .iter()
+                .find(|variable| variable.name == name)
+                .map(|variable| variable.value.clone())
         };
         let substitute =
             |word: String| interpolate(&word, &variable).map_or(word, |(text, _)| text);
-        // `sh -c "…"`: the words of a quoted script.
+        // For `sh -c "…"`, split the quoted script into words.
         let commands = split_words(&text).into_iter().flat_map(|mut words| {
             let is_option = |word: &String| word.starts_with('-') && word.ends_with('c');
             let is_shell = |word: &String| matches!(program_name(word), "sh" | "bash");
@@ -86,7 +91,7 @@ impl ShellScript {
     }
 
     /// The settings that `echo`, `sed` and here-documents write to a file, and whether they replace
-    /// it. `None` if it is changed in another way.
+    /// its content. Returns `None` if the script modifies the file in any other way.
     fn lines_written_to(&self, file: &str) -> Option<(Vec<(String, String)>, bool)> {
         let mut lines = Vec::new();
         let mut is_replaced = false;
@@ -96,7 +101,7 @@ impl ShellScript {
                 |word: &String| word.trim_start_matches('>').trim_start_matches("./") == file;
             let Some(at) = words.iter().rposition(is_file) else { continue };
             let redirection =
-                words[at.saturating_sub(1)..=at].iter().find(|one| one.starts_with('>'));
+                words[at.saturating_sub(1)..=at].iter().find(|word| word.starts_with('>'));
             if redirection.is_some_and(|word| !word.starts_with(">>")) {
                 lines = Vec::new();
                 is_replaced = true;
@@ -129,7 +134,7 @@ impl ShellScript {
     }
 }
 
-/// `kafka-topics` for `bin/kafka-topics.sh`.
+/// Returns `kafka-topics` for `bin/kafka-topics.sh`.
 fn program_name(word: &str) -> &str {
     let name = word.rsplit('/').next().unwrap_or_default();
     name.strip_suffix(".sh").unwrap_or(name)
@@ -140,15 +145,15 @@ fn setting_in(line: &str) -> Option<(String, String)> {
     Some((key.trim().to_owned(), value.trim().to_owned()))
 }
 
-/// The servers that the service starts with `kafka-server-start.sh` and
-/// `zookeeper-server-start.sh`, unless the scripts of its image configure them.
+/// The servers that the service starts with `kafka-server-start.sh` or `zookeeper-server-start.sh`.
+/// Empty if the image's own scripts configure them.
 pub(super) fn script_starts(
     importer: &mut Importer<'_>,
     node: &YamlNode,
     environment: &[Variable],
 ) -> Vec<ScriptStart> {
     let script = ShellScript::read(importer, node, environment);
-    let Some(script) = script.filter(|one| !one.text.contains("docker/configure")) else {
+    let Some(script) = script.filter(|script| !script.text.contains("docker/configure")) else {
         return Vec::new();
     };
     let references =
@@ -199,7 +204,7 @@ pub(super) fn format_command(
         _ => ClusterIdArgument::Unknown,
     };
     let voters = match value(["-I", "--initial-controllers"]) {
-        _ if formats.next().is_some() => VotersArgument::Unknown, // a condition chooses
+        _ if formats.next().is_some() => VotersArgument::Unknown, // depends on a shell condition
         Some(list) => VotersArgument::parse_list(list),
         None if find(["-s", "--standalone"]).is_some() => {
             VotersArgument::Given(InitialControllers::Standalone)
@@ -233,7 +238,7 @@ pub(super) fn split_words(script: &str) -> Vec<Vec<String>> {
     while let Some(letter) = letters.next() {
         let is_separator = quote.is_none() && (letter.is_whitespace() || ";&|".contains(letter));
         if is_separator {
-            commands.last_mut().expect("there is one").extend(word.take());
+            commands.last_mut().expect("the list is never empty").extend(word.take());
             if !letter.is_whitespace() || letter == '\n' {
                 commands.push(Vec::new());
             }
@@ -251,12 +256,12 @@ pub(super) fn split_words(script: &str) -> Vec<Vec<String>> {
             word.get_or_insert_default().push(letter);
         }
     }
-    commands.last_mut().expect("there is one").extend(word);
+    commands.last_mut().expect("the list is never empty").extend(word);
     commands.retain(|words| !words.is_empty());
     commands
 }
 
-/// V02. Also records the topics that the commands create.
+/// Checks tool options (V02) and records the topics that the commands create.
 pub(super) fn check_commands(importer: &mut Importer<'_>, service: &Service) {
     if service.image.server != Server::Kafka || service.inactive.is_some() {
         return;
@@ -293,7 +298,7 @@ fn runs(command: &[String], tool: &str) -> bool {
     command.iter().any(|word| program_name(word) == tool)
 }
 
-/// V02: an option that the tools of this version do not support.
+/// V02: reports an option that the tool does not support in this Kafka version.
 fn check_tool_options(
     importer: &mut Importer<'_>,
     service: &Service,
@@ -305,19 +310,20 @@ fn check_tool_options(
     let has = |option: &str| command.iter().any(|word| word == option);
     let (tool, option, help) =
         if runs("kafka-topics") && has("--bootstrap-server") && !version.is_at_least(2, 2) {
-            ("kafka-topics", "bootstrap-server", "up to Kafka 2.1 it takes --zookeeper")
+            ("kafka-topics", "bootstrap-server", "use --zookeeper with Kafka 2.1 and earlier")
         } else if runs("kafka-topics") && has("--zookeeper") && version.is_at_least(3, 0) {
-            ("kafka-topics", "zookeeper", "since Kafka 3.0 it takes --bootstrap-server")
+            ("kafka-topics", "zookeeper", "use --bootstrap-server with Kafka 3.0 and later")
         } else if runs("kafka-console-producer")
             && has("--bootstrap-server")
             && !version.is_at_least(2, 5)
         {
-            let help = "up to Kafka 2.4 it takes --broker-list";
+            let help = "use --broker-list with Kafka 2.4 and earlier";
             ("kafka-console-producer", "bootstrap-server", help)
         } else {
             return;
         };
-    let message = format!("{tool} of Kafka {version} says `{option} is not a recognized option`");
+    let message =
+        format!("{tool} in Kafka {version} fails with `{option} is not a recognized option`");
     importer.report(Warning, "V02", span, &service.name, message, help);
 }
 
@@ -341,8 +347,8 @@ fn read_created_topic(
     let (Some(name), Some(partitions @ 1..=10_000), Some(replication_factor @ 1..=1_000)) =
         (name, partitions, factor)
     else {
-        let reason = "the topic is not created in the simulation: its name, partitions or replicas \
-                      are not known";
+        let reason = "the topic is not created in the simulation: its name, partition count or \
+             replication factor is unknown";
         let name = name.map_or("", |name| name);
         return importer.ignore(&service.name, "kafka-topics --create", name, span, reason);
     };

@@ -1,4 +1,4 @@
-//! How Docker runs a container: whether it starts it again, and how long it waits for its end.
+//! Reads a container's restart policy and stop grace period.
 
 use cluster::{Container, RestartPolicy};
 use machine::Duration;
@@ -8,7 +8,7 @@ use crate::importer::Importer;
 use crate::interpolate::text_of;
 use crate::yaml::YamlNode;
 
-/// `restart` and `stop_grace_period`. `deploy.restart_policy` overrides `restart`
+/// Reads `restart` and `stop_grace_period`. `deploy.restart_policy` overrides `restart`
 /// (`getRestartPolicy` in Compose).
 pub(super) fn read_container(
     importer: &mut Importer<'_>,
@@ -28,9 +28,10 @@ pub(super) fn read_container(
         let (name, count) = text.split_once(':').unwrap_or((&text, "0"));
         container.restart_policy = restart_policy(name, count.trim().parse().unwrap_or(0))
             .unwrap_or_else(|| {
-                let message =
-                    format!("`restart: {text}` is not a restart policy: Docker refuses it");
-                let help = "write `no`, `always`, `unless-stopped` or `on-failure`";
+                let message = format!(
+                    "`restart: {text}` is not a valid restart policy, so Docker rejects it"
+                );
+                let help = "use `no`, `always`, `unless-stopped` or `on-failure`";
                 importer.report(Warning, "N07", &value.span, service, message, help);
                 RestartPolicy::No
             });
@@ -51,7 +52,7 @@ fn restart_policy(name: &str, max_retries: u64) -> Option<RestartPolicy> {
     })
 }
 
-/// `1m30s`, with the units `us`, `ms`, `s`, `m` and `h`.
+/// Parses a duration such as `1m30s`. The units are `us`, `ms`, `s`, `m` and `h`.
 fn parse_duration(text: &str) -> Option<Duration> {
     let mut rest = text.trim();
     let mut total = Duration::ZERO;
@@ -78,16 +79,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_have_units() {
+    fn durations_require_a_unit() {
         assert_eq!(parse_duration("1m30s"), Some(Duration::from_secs(90)));
         assert_eq!(parse_duration("500ms"), Some(Duration::from_millis(500)));
-        for wrong in ["10", "s", "1.5s", "10 s"] {
-            assert_eq!(parse_duration(wrong), None, "{wrong}");
+        for invalid in ["10", "s", "1.5s", "10 s"] {
+            assert_eq!(parse_duration(invalid), None, "{invalid}");
         }
     }
 
     #[test]
-    fn policies_have_the_names_of_docker_and_of_swarm() {
+    fn accepts_docker_and_swarm_policy_names() {
         let three = RestartPolicy::OnFailure { max_retries: 3 };
         assert_eq!(restart_policy("on-failure", 3), Some(three));
         assert_eq!(restart_policy("any", 0), restart_policy("unless-stopped", 0));

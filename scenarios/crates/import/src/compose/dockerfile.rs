@@ -1,5 +1,5 @@
-//! Services that are built: the image on which their Dockerfile is based, and its variables. Other
-//! instructions are ignored.
+//! Reads the base image and environment variables from the Dockerfile of a service with `build:`.
+//! Other instructions are ignored.
 
 use machine::SortedMap;
 
@@ -9,21 +9,21 @@ use crate::importer::Importer;
 use crate::interpolate::{interpolate, text_of};
 use crate::yaml::YamlNode;
 
-/// What a Dockerfile says about an image.
+/// The image that a Dockerfile builds.
 #[derive(Clone, Debug, Default)]
 pub(super) struct BuiltImage {
     /// The image in `FROM`.
     pub base: String,
-    /// `ENV`
+    /// The variables set with `ENV`.
     pub variables: Vec<Variable>,
 }
 
-/// The prefixes of variables that the start scripts of known images read. Others in a Dockerfile
-/// (`PATH`) are ignored.
+/// Prefixes of the variables that known start scripts read. Other variables in a Dockerfile, such
+/// as `PATH`, are ignored.
 const SERVER_VARIABLES: [&str; 5] = ["ALLOW_", "CONFLUENT_", "KAFKA_", "ZOO", "BROKER_"];
 
-/// Reads the Dockerfile of `build:`. `None` if the service is not built, or the Dockerfile cannot
-/// be read.
+/// Reads the Dockerfile that `build:` refers to. Returns `None` if the service has no `build:` or
+/// the Dockerfile cannot be read.
 pub(super) fn read_build(importer: &mut Importer<'_>, node: &YamlNode) -> Option<BuiltImage> {
     let build = node.get("build").filter(|build| !build.is_null())?;
     let mut read = |field: &str| build.get(field).and_then(|value| text_of(importer, value));
@@ -32,7 +32,7 @@ pub(super) fn read_build(importer: &mut Importer<'_>, node: &YamlNode) -> Option
     let target = read("target");
     let context = context.or_else(|| text_of(importer, build)).unwrap_or_else(|| ".".to_owned());
     let dockerfile = dockerfile.unwrap_or_else(|| "Dockerfile".to_owned());
-    let name = importer.path_beside(&format!("{}/{dockerfile}", context.trim_end_matches('/')));
+    let name = importer.resolve_path(&format!("{}/{dockerfile}", context.trim_end_matches('/')));
     let text = importer.read(&name)?;
     let mut arguments = SortedMap::new();
     let args = build.get("args");
@@ -50,14 +50,14 @@ pub(super) fn read_build(importer: &mut Importer<'_>, node: &YamlNode) -> Option
 
 struct Dockerfile<'t> {
     text: &'t str,
-    /// The offset of the file.
+    /// The file's offset in the importer's concatenated text.
     base: usize,
-    /// Those of `build.args` take precedence over the defaults in the file.
+    /// Build arguments. Values from `build.args` override the Dockerfile's defaults.
     arguments: SortedMap<String, String>,
 }
 
 impl Dockerfile<'_> {
-    /// The last stage, or the one with this name.
+    /// Reads the `target` stage, or the last stage by default.
     fn read(mut self, target: Option<&str>) -> Option<BuiltImage> {
         let mut stages: Vec<(String, BuiltImage)> = Vec::new();
         let mut start = 0;
@@ -105,7 +105,7 @@ impl Dockerfile<'_> {
         }
     }
 
-    /// `[--platform=…] IMAGE [AS NAME]`
+    /// Parses `[--platform=…] IMAGE [AS NAME]`.
     fn read_stage(&self, text: &str, stages: &[(String, BuiltImage)]) -> (String, BuiltImage) {
         let mut words = text.split_whitespace().filter(|word| !word.starts_with("--"));
         let base = self.substitute(words.next().unwrap_or_default());
@@ -118,7 +118,7 @@ impl Dockerfile<'_> {
         (name, image)
     }
 
-    /// `NAME=VALUE …`, or `NAME VALUE`.
+    /// Parses `NAME=VALUE …` or `NAME VALUE`.
     fn assignments(&self, text: &str) -> Vec<(String, String)> {
         let first = text.split_whitespace().next().unwrap_or_default();
         if !first.contains('=') {
@@ -133,8 +133,8 @@ impl Dockerfile<'_> {
         pairs.collect()
     }
 
-    /// The Dockerfile of `wurstmeister/kafka` itself, which many projects copy, installs Kafka and
-    /// its start script on a Java image.
+    /// Recognises the `wurstmeister/kafka` Dockerfile, which many projects copy. It installs Kafka
+    /// and the start script on a Java base image.
     fn recognize_wurstmeister(&self, image: &mut BuiltImage) {
         let version = |name: &str| self.arguments.get(name);
         if Image::parse(&image.base).vendor == Vendor::Unknown
@@ -148,7 +148,7 @@ impl Dockerfile<'_> {
     }
 }
 
-/// The length of the first instruction, with the lines that continue it.
+/// The length of the first instruction, including its continuation lines.
 fn instruction_length(text: &str) -> usize {
     let mut length = 0;
     for line in text.split_inclusive('\n') {

@@ -1,5 +1,6 @@
-//! The environment variables of a service: those of an image that is built, then `env_file`, then
-//! `environment`, as a mapping or a list. A variable without a value comes from the shell.
+//! Reads a service's environment variables, in increasing order of precedence: from its Dockerfile,
+//! `env_file` and `environment` (a mapping or a list). A variable without a value is inherited from
+//! the shell.
 
 use machine::SortedMap;
 use report::inspect::Severity::{Information, Warning};
@@ -9,9 +10,9 @@ use crate::importer::Importer;
 use crate::interpolate::{interpolate, parse_env_lines, text_of};
 use crate::yaml::{YamlNode, YamlValue};
 
-const NOT_IN_SHELL: &str = "no value: Compose takes it from the shell, where it is not set";
+const NOT_IN_SHELL: &str = "has no value and is not set in the shell environment";
 
-/// In file order.
+/// Returns the variables in file order.
 pub(super) fn read_environment(
     importer: &mut Importer<'_>,
     service: &str,
@@ -23,7 +24,7 @@ pub(super) fn read_environment(
     read_env_files(importer, service, node, &mut variables);
     let mut set = |importer: &mut Importer<'_>, variable: Variable| {
         if let Some(old) = variables.insert(variable.name.clone(), variable) {
-            let reason = "`environment` sets it again and wins";
+            let reason = "overridden by `environment`";
             importer.ignore(service, &old.name, &old.value, &old.span, reason);
         }
     };
@@ -39,8 +40,8 @@ pub(super) fn read_environment(
         } else if let Some(value) = text_of(importer, value) {
             set(importer, Variable { name, value, span });
         } else if value.text().is_none() {
-            let message = format!("the value of `{name}` is not text or a number");
-            let help = "write text, with quotes if necessary";
+            let message = format!("the value of `{name}` is not a string or a number");
+            let help = "use a string, quoted if necessary";
             importer.refuse("Y05", &value.span, message, "a list or a mapping", help);
         }
     }
@@ -58,7 +59,7 @@ pub(super) fn read_environment(
         let quoted = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote);
         if let Some(bare) = quoted('"').or(quoted('\'')) {
             let message = format!("the quotes in `{text}` are part of the value");
-            let help = format!("write `{name}={bare}`");
+            let help = format!("use `{name}={bare}`");
             importer.report(Warning, "Y05", &item.span, service, message, help);
         }
         let name = name.trim().to_owned();
@@ -71,24 +72,24 @@ pub(super) fn read_environment(
     variables
 }
 
-/// Y05: unquoted text that YAML parses as another type.
+/// Y05: reports unquoted values that YAML does not parse as strings.
 fn check_yaml_type(importer: &mut Importer<'_>, service: &str, node: &YamlNode) {
     const BOOLEANS: [&str; 8] = ["yes", "no", "on", "off", "true", "false", "y", "n"];
     let YamlValue::Scalar { text, plain: true } = &node.value else { return };
     let is_digits = text.bytes().all(|byte| byte.is_ascii_digit());
     let is_hex = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_hexdigit());
     if BOOLEANS.contains(&text.to_lowercase().as_str()) {
-        let message = format!("`{text}` without quotes is a boolean: Compose 1.x refuses it");
+        let message = format!("unquoted `{text}` is a boolean, which Compose 1.x rejects");
         return importer.remark(Information, "Y05", &node.span, service, message);
     }
     let message = if text.len() > 1 && text.starts_with('0') && is_digits {
-        format!("`{text}` without quotes is a number in YAML and may lose its leading zeros")
+        format!("unquoted `{text}` is a number in YAML and may lose its leading zeros")
     } else if text.strip_prefix("0x").is_some_and(is_hex) {
-        format!("`{text}` without quotes is a hexadecimal number in YAML")
+        format!("unquoted `{text}` is a hexadecimal number in YAML")
     } else {
         return;
     };
-    importer.report(Warning, "Y05", &node.span, service, message, format!("write \"{text}\""));
+    importer.report(Warning, "Y05", &node.span, service, message, format!("quote it: \"{text}\""));
 }
 
 fn read_env_files(
@@ -101,17 +102,17 @@ fn read_env_files(
     for file in listed.map_or(&[][..], |files| files.one_or_many()) {
         let path = file.get("path").unwrap_or(file);
         let Some(name) = text_of(importer, path) else { continue };
-        let full_name = importer.path_beside(&name);
+        let full_name = importer.resolve_path(&name);
         if let Some(text) = importer.read(&full_name) {
             read_env_file(importer, service, &full_name, &text, variables);
         } else if file.get_text("required") == Some("false") {
-            importer.ignore(service, "env_file", &name, &path.span, "missing, and not required");
+            importer.ignore(service, "env_file", &name, &path.span, "optional file not found");
         } else {
             let message = format!(
-                "`env_file: {name}` cannot be read: its variables are missing, and Compose would \
+                "cannot read `env_file: {name}`, so its variables are missing, and Compose would \
                  not start the service"
             );
-            let help = "put the file where the compose file looks for it";
+            let help = "create the file at that path, relative to the compose file";
             importer.report(Warning, "Y06", &path.span, service, message, help);
         }
     }
@@ -145,7 +146,7 @@ fn read_env_file(
         known.insert(line.name.clone(), value.clone());
         let variable = Variable { name: line.name.clone(), value, span };
         if let Some(old) = variables.insert(line.name, variable) {
-            let reason = "a later line of an `env_file` wins";
+            let reason = "overridden by a later `env_file` line";
             importer.ignore(service, &old.name, &old.value, &old.span, reason);
         }
     }

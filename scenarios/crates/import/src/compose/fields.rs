@@ -1,5 +1,5 @@
-//! Checks the fields of a compose file: those without effect on the simulation, and those that
-//! Compose does not know. The known fields are listed in `fields.txt`.
+//! Checks a compose file for fields that do not affect the simulation and fields that Compose does
+//! not recognise. `fields.txt` lists the known fields.
 
 use cluster::did_you_mean;
 use report::inspect::Severity::Information;
@@ -8,7 +8,7 @@ use super::Service;
 use crate::importer::Importer;
 use crate::yaml::YamlNode;
 
-/// The fields of a service, each with `read` or the reason why it has no effect.
+/// The known service fields, each with `read` or the reason why it has no effect.
 fn known_fields() -> impl Iterator<Item = (&'static str, &'static str)> {
     let lines = include_str!("fields.txt").lines().filter(|line| !line.starts_with('#'));
     lines.filter_map(|line| line.split_once(' ')).map(|(name, reason)| (name, reason.trim()))
@@ -17,7 +17,7 @@ fn known_fields() -> impl Iterator<Item = (&'static str, &'static str)> {
 /// The fields that replace the start command of the image.
 const COMMANDS: [&str; 2] = ["command", "entrypoint"];
 
-const EXTENSION: &str = "an extension: Compose does not read it";
+const EXTENSION: &str = "extension field, ignored by Compose";
 
 /// Records the fields of a simulated service that have no effect. Reports unknown fields (Y03).
 pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Service) {
@@ -33,11 +33,11 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
             Some(_) => {}
             None => {
                 let message = format!(
-                    "service `{}` has an unknown field `{name}`: Compose refuses it",
+                    "service `{}` has an unknown field `{name}`, which Compose rejects",
                     service.name
                 );
                 let help = did_you_mean(name, known_fields().map(|(name, _)| name));
-                let help = help.unwrap_or("correct it, or start its name with `x-`".to_owned());
+                let help = help.unwrap_or("fix the name, or prefix it with `x-`".to_owned());
                 importer.refuse("Y03", &key.span, message, "additional property", help);
             }
         }
@@ -53,7 +53,8 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
     if service.script_starts.is_empty() {
         for name in COMMANDS {
             if let Some((key, _)) = service.node.entry(name).filter(|(_, value)| !value.is_null()) {
-                let message = format!("`{name}` is assumed to start the server as the image does");
+                let message =
+                    format!("`{name}` is assumed to start the server the same way as the image");
                 importer.remark(Information, "F06", &key.span, &service.name, message);
             }
         }
@@ -79,23 +80,23 @@ pub(super) fn check_top_level(importer: &mut Importer<'_>, root: &YamlNode) {
         let name = &*key.text;
         let reason = match name {
             "include" | "networks" | "services" | "volumes" => continue,
-            "version" => "obsolete: Compose does not read it",
-            "name" => "the project's name has no effect here",
+            "version" => "obsolete, ignored by Compose",
+            "name" => "the project name does not affect the simulation",
             "configs" | "secrets" | "models" => "not modelled",
             _ if name.starts_with("x-") => {
-                "an extension: Compose reads it only where something refers to it"
+                "extension field, used by Compose only where it is referenced"
             }
             _ => {
                 let is_service = value.get("image").or(value.get("build")).is_some();
                 let (message, help) = match (is_service, root.get("services")) {
-                    (true, Some(_)) => ("a service", "indent it below `services:`"),
+                    (true, Some(_)) => ("a service", "indent it under `services:`"),
                     (true, None) => {
-                        ("a service", "write `services:` above the services and indent them")
+                        ("a service", "add `services:` above the services and indent them")
                     }
-                    (false, _) => ("an unknown key", "start its name with `x-` if it is your own"),
+                    (false, _) => ("an unknown key", "prefix custom keys with `x-`"),
                 };
                 let message =
-                    format!("`{name}` is {message} at the top level: Compose refuses it there");
+                    format!("`{name}` is {message} at the top level, which Compose rejects");
                 importer.refuse("Y03", &key.span, message, "additional property", help);
                 continue;
             }

@@ -1,4 +1,4 @@
-//! Merges compose files like Compose: `-f a -f b`, override files, several documents in a file,
+//! Merges compose files the way Compose does: `-f a -f b`, override files, multi-document files,
 //! `include` and `extends`. Every key and value keeps its location in its original file.
 use std::ops::Range;
 use std::path::Path;
@@ -25,7 +25,7 @@ const REPLACED_KEYS: [&str; 3] = ["command", "entrypoint", "test"];
 const KEYS_MERGED_BY_NAME: [&str; 7] =
     ["annotations", "args", "depends_on", "environment", "labels", "networks", "sysctls"];
 
-/// Reads compose files with all files they refer to. Later files override earlier ones.
+/// Reads compose files and all files they reference. Later files override earlier ones.
 pub(crate) fn load_compose_files(
     importer: &mut Importer<'_>,
     files: &[&Source],
@@ -41,27 +41,27 @@ pub(crate) fn load_compose_files(
         let above = merger.parse(*base)?;
         root = merger.merge("", &root, &above);
     }
-    let main = ComposeFile { name: files[0].name.clone(), folder: String::new(), root };
+    let main = ComposeFile { name: files[0].name.clone(), directory: String::new(), root };
     let root = merger.resolve_includes(&main, DEPTH_MAX)?;
     let root = merger.resolve_extends(&ComposeFile { root, ..main });
     if merger.merged_nodes > MERGED_NODES_MAX {
         let message = format!("the files expand to more than {MERGED_NODES_MAX} values");
-        importer.refuse("Y00", &(0..0), message, "", "use fewer `extends` and `include`");
+        importer.refuse("Y00", &(0..0), message, "", "use fewer `extends` and `include` entries");
         return None;
     }
     Some(root)
 }
 
-/// F06: the override file that Compose reads automatically.
+/// F06: adds the override file that Compose loads automatically.
 fn add_default_override(importer: &mut Importer<'_>, main: &str) -> Option<usize> {
     let (stem, extension) = Path::new(main).file_name()?.to_str()?.rsplit_once('.')?;
     if !matches!(stem, "docker-compose" | "compose") || !matches!(extension, "yml" | "yaml") {
         return None;
     }
-    let name = importer.path_beside(&format!("{stem}.override.{extension}"));
+    let name = importer.resolve_path(&format!("{stem}.override.{extension}"));
     let base = importer.read(&name).map(|text| importer.add_file(&name, &text))?;
-    let message = format!("`{name}` is read too, as Compose does on its own");
-    let help = "move it away if you do not want it";
+    let message = format!("`{name}` is also imported, because Compose loads it automatically");
+    let help = "move or rename the file to exclude it";
     importer.report(Information, "F06", &(base..base), "", message, help);
     Some(base)
 }
@@ -69,8 +69,8 @@ fn add_default_override(importer: &mut Importer<'_>, main: &str) -> Option<usize
 #[derive(Clone)]
 struct ComposeFile {
     name: String,
-    /// The folder to which its paths are relative, as seen from the first file.
-    folder: String,
+    /// The base directory for this file's paths, relative to the first file.
+    directory: String,
     root: Rc<YamlNode>,
 }
 
@@ -86,7 +86,8 @@ impl Merger<'_, '_> {
     fn parse(&mut self, base: usize) -> Option<Rc<YamlNode>> {
         let documents = parse_file(self.importer, base)?;
         if let [_, second, ..] = documents.as_slice() {
-            let message = "`---` begins another document: Compose merges them like several files";
+            let message =
+                "`---` starts another document: Compose merges documents like separate files";
             self.importer.remark(Information, "F06", &second.span, "", message);
         }
         documents.into_iter().reduce(|below, above| self.merge("", &below, &above))
@@ -119,8 +120,10 @@ impl Merger<'_, '_> {
                     return above.clone();
                 }
                 let is_kept = |item: &&Rc<YamlNode>| match key {
-                    "volumes" => new.iter().all(|one| mount_target(one) != mount_target(item)),
-                    _ => new.iter().all(|one| one.text().is_none() || one.text() != item.text()),
+                    "volumes" => new.iter().all(|added| mount_target(added) != mount_target(item)),
+                    _ => new
+                        .iter()
+                        .all(|added| added.text().is_none() || added.text() != item.text()),
                 };
                 let items = old.iter().filter(is_kept).chain(new).cloned().collect();
                 YamlNode::list(items, above.span.clone())
@@ -149,7 +152,7 @@ impl Merger<'_, '_> {
         YamlNode::map(entries, above.span.clone())
     }
 
-    /// Loads a file that `from` names.
+    /// Loads a file that `from` references.
     fn load_file(
         &mut self,
         from: &ComposeFile,
@@ -159,19 +162,20 @@ impl Merger<'_, '_> {
         let place = if path.starts_with('/') {
             path.to_owned()
         } else {
-            normalize_path(&Path::new(&from.folder).join(path).display().to_string())
+            normalize_path(&Path::new(&from.directory).join(path).display().to_string())
         };
         if let Some(known) = self.files.get(&place) {
             return known.clone();
         }
-        let name = self.importer.path_beside(&place);
+        let name = self.importer.resolve_path(&place);
         let file = if let Some(text) = self.importer.read(&name) {
             let base = self.importer.add_file(&name, &text);
-            let folder = Path::new(&place).parent().unwrap_or(Path::new("")).display().to_string();
-            self.parse(base).map(|root| ComposeFile { name, folder, root })
+            let directory =
+                Path::new(&place).parent().unwrap_or(Path::new("")).display().to_string();
+            self.parse(base).map(|root| ComposeFile { name, directory, root })
         } else {
-            let help = "put it there, or give the output of `docker compose config` instead";
-            let message = format!("`{name}` cannot be read");
+            let help = "create the file, or pass the output of `docker compose config` instead";
+            let message = format!("cannot read `{name}`");
             self.importer.refuse("F01", span, message, "this file", help);
             None
         };
@@ -195,7 +199,7 @@ impl Merger<'_, '_> {
                 let included = ComposeFile { root: included, ..other.clone() };
                 let included = self.resolve_extends(&included);
                 let included = map_services(&included, |service| {
-                    rebase_paths(service, &other.folder, &file.folder)
+                    rebase_paths(service, &other.directory, &file.directory)
                 });
                 root = self.merge_included(&root, &included, &path.span, &other.name);
             }
@@ -268,12 +272,12 @@ impl Merger<'_, '_> {
         let Some((_, base)) = services.iter().find(|(key, _)| *key.text == *wanted) else {
             let message = format!("{} has no service `{wanted}` to extend", other.name);
             let known: Vec<&str> = services.iter().map(|(key, _)| &*key.text).collect();
-            let help = format!("it has {}", join_names(&known));
+            let help = format!("its services are {}", join_names(&known));
             self.importer.refuse("N01", &name.span, message, "undefined service", help);
             return service.clone();
         };
         let base = self.resolve_service(&other, base, seen);
-        let base = rebase_paths(&base, &other.folder, &file.folder);
+        let base = rebase_paths(&base, &other.directory, &file.directory);
         let merged = self.merge("service", &base, service);
         let entries = merged.entries().iter().filter(|(key, _)| &*key.text != "extends");
         YamlNode::map(entries.cloned().collect(), service.span.clone())
@@ -327,7 +331,7 @@ fn map_services(
     })
 }
 
-/// Adjusts the relative paths of a service that was defined in another folder.
+/// Adjusts the relative paths of a service that was defined in another directory.
 fn rebase_paths(service: &Rc<YamlNode>, from: &str, to: &str) -> Rc<YamlNode> {
     if from == to {
         return service.clone();

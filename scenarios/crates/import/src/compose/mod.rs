@@ -1,6 +1,6 @@
-//! Reads the services of a compose file: images, variables, networks, ports and mounts. Anything
-//! that Compose rejects ends the import. The effect of variables on an image is determined
-//! elsewhere.
+//! Reads the services in a compose file: images, variables, networks, ports and mounts. Anything
+//! that Compose rejects aborts the import. The `images` module determines how each image uses the
+//! variables.
 
 mod commands;
 mod container;
@@ -28,24 +28,24 @@ pub(super) use merge::load_compose_files;
 #[derive(Clone, Debug)]
 pub(super) struct Service {
     pub name: String,
-    /// The location of its name.
+    /// The location of the name.
     pub span: Range<usize>,
     node: Rc<YamlNode>,
-    /// The image, or the one on which a service with `build:` is based; empty if neither is known.
+    /// The image, or the base image for a service with `build:`. Empty if neither is known.
     pub image: Image,
     /// The servers in the container.
     pub server: Server,
-    /// The servers that its command starts directly, without the scripts of the image.
+    /// The servers that the command starts directly, bypassing the image's start scripts.
     pub script_starts: Vec<ScriptStart>,
     pub format_command: Option<FormatCommand>,
     /// The location of `build:`, if its Dockerfile cannot be read.
     pub unknown_build: Option<Range<usize>>,
-    /// The location of the image, or else of the name.
+    /// The location of the image, falling back to the service name.
     pub image_span: Range<usize>,
     pub environment: Vec<Variable>,
     /// Empty with `network_mode: host`.
     pub networks: Vec<NetworkAttachment>,
-    /// `network_mode: host`
+    /// Whether the service has `network_mode: host`.
     pub uses_host_network: bool,
     pub container_name: Option<Located<String>>,
     pub hostname: Option<Located<String>>,
@@ -60,20 +60,21 @@ pub(super) struct Service {
     pub startup_failure: Option<String>,
 }
 
-/// A server that is started with a script of Kafka's distribution.
+/// A server that is started with a script from the Kafka distribution.
 #[derive(Clone, Debug)]
 pub(super) struct ScriptStart {
     /// ZooKeeper or Kafka.
     pub server: Server,
-    /// The configuration file in the container, as written.
+    /// The config file's path in the container, as the Compose file gives it.
     pub config_file: String,
-    /// `--override KEY=VALUE`
+    /// The `--override KEY=VALUE` arguments.
     pub overrides: Vec<(String, String)>,
-    /// The lines that the command writes to the file first; `None` if they are not known.
+    /// The settings that the command writes to the file before it starts the server. `None` if they
+    /// cannot be determined.
     pub written_lines: Option<Vec<(String, String)>>,
-    /// Whether they replace its content.
+    /// Whether `written_lines` replace the file's content.
     pub replaces_file: bool,
-    /// The variables of the container that the command refers to.
+    /// The environment variables that the command references.
     pub variables: Vec<String>,
     /// The location of the command.
     pub span: Range<usize>,
@@ -84,7 +85,7 @@ pub(super) struct ScriptStart {
 pub(super) struct FormatCommand {
     pub arguments: FormatArguments,
     pub config_file: String,
-    /// Whether the container ends if the disk is formatted already.
+    /// Whether the container exits if the disk is already formatted.
     pub fails_if_formatted: bool,
 }
 
@@ -93,7 +94,7 @@ pub(super) struct FormatCommand {
 pub(super) struct Variable {
     pub name: String,
     pub value: String,
-    /// The location of its name.
+    /// The location of the name.
     pub span: Range<usize>,
 }
 
@@ -105,7 +106,7 @@ pub(super) struct NetworkAttachment {
 
 #[derive(Clone, Debug)]
 pub(super) struct PortMapping {
-    /// `None` if the file leaves it to Docker, until one is chosen.
+    /// `None` if Docker picks the host port and none has been assigned yet.
     pub host_port: Option<u16>,
     pub container_port: u16,
     pub is_chosen_by_docker: bool,
@@ -117,15 +118,15 @@ pub(super) struct PortMapping {
 pub(super) struct Mount {
     /// A volume's name or a path; `None` for an anonymous volume.
     pub source: Option<String>,
-    /// Without a trailing slash.
+    /// The path in the container, without a trailing slash.
     pub target: String,
     pub span: Range<usize>,
 }
 
 impl Mount {
-    /// Whether the volume contains this folder of the container.
-    pub fn contains(&self, folder: &str) -> bool {
-        let rest = folder.strip_prefix(&*self.target);
+    /// Whether the mount covers this container directory.
+    pub fn contains(&self, directory: &str) -> bool {
+        let rest = directory.strip_prefix(&*self.target);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 }
@@ -141,8 +142,7 @@ impl Service {
         names.iter().find_map(|name| self.variable(name))
     }
 
-    /// Whether it may start differently from its image, through a command, a Dockerfile or a
-    /// mounted script.
+    /// Whether a custom command, Dockerfile or mounted script may change how the image starts.
     pub fn has_own_scripts(&self) -> bool {
         let is_set = |field: &&str| self.node.get(field).is_some_and(|value| !value.is_null());
         ["build", "command", "entrypoint"].iter().any(is_set)
@@ -160,7 +160,7 @@ impl Service {
     }
 }
 
-/// Reads all services. Anything that Compose rejects is added to `reading.errors`.
+/// Reads all services. Anything that Compose rejects is added to `importer.errors`.
 pub(super) fn read_services(importer: &mut Importer<'_>, root: &YamlNode) -> Vec<Service> {
     fields::check_top_level(importer, root);
     let nodes = root.entries_of("services");
@@ -232,7 +232,7 @@ fn read_service(
         inactive: relations::missing_profile(importer, node),
         other_program: commands::other_program(importer, node),
         server: match script_starts.as_slice() {
-            // The name of an image is not enough to know what is in it.
+            // The name of an unknown image does not prove that it contains a server.
             [] if image.vendor == Vendor::Unknown => Server::Other,
             [] => image.server,
             [only] => only.server,
@@ -259,10 +259,12 @@ fn check_image(importer: &mut Importer<'_>, service: &Service) {
     let image = &service.image;
     let span = &service.image_span;
     if image.is_malformed() {
-        let message = format!("`{}` is not an image: invalid reference format", image.text);
-        let help = "a variable in it is empty: set it with `export`, with `--env`, or in `.env`";
+        let message =
+            format!("`{}` is not a valid image name: invalid reference format", image.text);
+        let help =
+            "a variable in the name is empty: set it with `export`, with `--env`, or in `.env`";
         let span = empty_variable(importer, span).unwrap_or(span.clone());
-        return importer.refuse("Y06", &span, message, "Docker refuses it", help);
+        return importer.refuse("Y06", &span, message, "rejected by Docker", help);
     }
     if let Some((message, help)) = image.replacement()
         && service.inactive.is_none()

@@ -1,4 +1,4 @@
-//! Published ports, mounts and networks of a service, in all notations that Compose accepts.
+//! Reads a service's published ports, mounts and networks, in every syntax that Compose accepts.
 
 use std::ops::Range;
 
@@ -10,10 +10,10 @@ use crate::interpolate::text_of;
 use crate::yaml::{YamlNode, YamlValue};
 use crate::yaml_syntax::report_placeholder;
 
-/// Only the first ports of a range are read.
+/// Port ranges are truncated to this many ports after the first.
 const RANGE_MAX: u16 = 100;
 
-/// Short form (`8080:80`, `127.0.0.1:8080:80/tcp`, ranges) and long form.
+/// Reads `ports` in short syntax (`8080:80`, `127.0.0.1:8080:80/tcp`, ranges) or long syntax.
 pub(super) fn read_ports(
     importer: &mut Importer<'_>,
     service: &str,
@@ -37,8 +37,8 @@ pub(super) fn read_ports(
         match expand_port_range(host.as_deref(), container, &item.span) {
             Some(range) => ports.extend(range),
             None => {
-                let message = format!("`{text}` is not a port");
-                let help = "write `\"HOST:CONTAINER\"`, both numbers up to 65535";
+                let message = format!("`{text}` is not a valid port mapping");
+                let help = "use `\"HOST:CONTAINER\"`, with port numbers up to 65535";
                 importer.refuse("N05", &item.span, message, "here", help);
             }
         }
@@ -46,7 +46,7 @@ pub(super) fn read_ports(
     ports
 }
 
-/// A port, or a range: `9092-9094:9092-9094`. `None` if it is not a number.
+/// Expands a port or a range (`9092-9094:9092-9094`). Returns `None` if a port is not a number.
 fn expand_port_range(
     host: Option<&str>,
     container: &str,
@@ -83,12 +83,19 @@ fn check_sexagesimal(
     let YamlValue::Scalar { text, plain: true } = &item.value else { return };
     let is_digits = !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_digit());
     if is_digits && container.parse::<u16>().is_ok_and(|port| port < 60) {
-        let message = format!("`{text}` without quotes is a number in base 60 in YAML 1.1");
-        importer.report(Warning, "Y05", &item.span, service, message, format!("write \"{text}\""));
+        let message = format!("unquoted `{text}` is a base-60 number in YAML 1.1");
+        importer.report(
+            Warning,
+            "Y05",
+            &item.span,
+            service,
+            message,
+            format!("quote it: \"{text}\""),
+        );
     }
 }
 
-/// Short form (`data:/data:ro`, `./data:/data`, `/data`) and long form.
+/// Reads `volumes` in short syntax (`data:/data:ro`, `./data:/data`, `/data`) or long syntax.
 pub(super) fn read_mounts(
     importer: &mut Importer<'_>,
     root: &YamlNode,
@@ -122,10 +129,12 @@ pub(super) fn read_mounts(
     mounts
 }
 
-/// Source and target of the short form; a drive letter (`C:\data:/data`) is part of the source.
+/// Splits a short-syntax mount into source and target. A drive letter (`C:\data:/data`) is part of
+/// the source.
 fn split_mount(text: &str) -> (Option<&str>, &str) {
     let is_drive = match text.as_bytes() {
-        // The name of a volume may have one letter; drives are capitals or have a backslash.
+        // A volume name can be a single letter too. A drive letter is upper case or is followed by
+        // a backslash.
         [letter, b':', b'\\', ..] => letter.is_ascii_alphabetic(),
         [letter, b':', b'/', ..] => letter.is_ascii_uppercase(),
         _ => false,
@@ -140,7 +149,8 @@ fn split_mount(text: &str) -> (Option<&str>, &str) {
     }
 }
 
-/// A list of names, or a mapping from names to aliases. The default is the default network.
+/// Reads `networks`: a list of names, or a mapping from names to aliases. Without it, the service
+/// joins the `default` network.
 pub(super) fn read_networks(
     importer: &mut Importer<'_>,
     root: &YamlNode,
@@ -179,7 +189,7 @@ fn check_declared(
         return;
     }
     let kind = section.trim_end_matches('s');
-    let path = if kind == "volume" { format!(", or write `./{name}`") } else { String::new() };
+    let path = if kind == "volume" { format!(", or use `./{name}`") } else { String::new() };
     let help = format!("add `{section}: {{ {name}: }}` at the top level{path}");
     importer.refuse("N01", span, format!("{kind} `{name}` is not declared"), "undefined", help);
 }

@@ -15,7 +15,7 @@ use crate::yaml::YamlNode;
 /// The maximum number of simulated replicas of a service.
 const REPLICAS_MAX: usize = 16;
 
-/// N01, N06. Returns the reason why Compose would not start the service.
+/// Checks `depends_on` (N01, N06). Returns the reason if Compose would not start the service.
 pub(super) fn check_depends_on(
     importer: &mut Importer<'_>,
     service: &Service,
@@ -35,8 +35,8 @@ pub(super) fn check_depends_on(
             only_ordered = only_ordered.or(services[index].has_server().then_some(span));
         } else if !has_healthcheck(&services[index].node) {
             let message = format!(
-                "it waits until {name} is healthy, and {name} has no healthcheck: Compose never \
-                 starts it"
+                "the service waits for {name} to become healthy, but {name} has no healthcheck, \
+                 so Compose never starts it"
             );
             let help = format!("give {name} a `healthcheck:`, or wait for `service_started`");
             importer.report(Error, "N06", span, &service.name, message, help);
@@ -52,7 +52,7 @@ pub(super) fn check_depends_on(
     failure
 }
 
-/// N01: the location of a reference to another service.
+/// Returns the index of a referenced service, or reports N01 if it does not exist.
 fn find_service(
     importer: &mut Importer<'_>,
     from: &Service,
@@ -64,7 +64,7 @@ fn find_service(
     if found.is_none() {
         let message = format!("service `{}` refers to `{name}`, which does not exist", from.name);
         let known: Vec<&str> = services.iter().map(|service| &*service.name).collect();
-        let help = format!("the services are {}", join_names(&known));
+        let help = format!("defined services: {}", join_names(&known));
         importer.refuse("N01", span, message, "undefined service", help);
     }
     found
@@ -76,18 +76,19 @@ fn has_healthcheck(node: &YamlNode) -> bool {
     check.get_text("disable") != Some("true") && !is_none
 }
 
-/// N07
+/// N07: reports a broker without a restart policy.
 pub(super) fn check_restart_policy(importer: &mut Importer<'_>, service: &Service) {
     if service.server != Server::Kafka || !service.is_deployed() {
         return;
     }
     if service.container.restart_policy == RestartPolicy::No {
-        let message = "stays down when it exits: no `restart:`";
+        let message = "no `restart:` policy, so the container stays down if it exits";
         importer.remark(Warning, "N07", &service.span, &service.name, message);
     }
 }
 
-/// `links`: an additional name for the linked service, on the networks of both.
+/// Applies `links`: each adds an alias for the linked service on the networks that both services
+/// share.
 pub(super) fn apply_links(importer: &mut Importer<'_>, services: &mut [Service]) {
     for index in 0..services.len() {
         let service = services[index].clone();
@@ -105,24 +106,24 @@ pub(super) fn apply_links(importer: &mut Importer<'_>, services: &mut [Service])
             }
             if alias != name {
                 let message = format!(
-                    "the link gives {name} the name `{alias}`; in the simulation all other \
-                     services can use it too"
+                    "the link gives {name} the alias `{alias}`; in the simulation, all other \
+                     services can use this alias too"
                 );
-                let help = "use the name of the service instead of a link";
+                let help = "use the service name instead of a link";
                 importer.report(Information, "N03", &item.span, &service.name, message, help);
             }
         }
     }
 }
 
-/// Replaces each service by its replicas. N08 if the replicas would conflict.
+/// Replaces each service with its replicas. Reports N08 if the replicas would conflict.
 pub(super) fn expand_replicas(importer: &mut Importer<'_>, services: Vec<Service>) -> Vec<Service> {
     let names: Vec<String> = services.iter().map(|service| service.name.clone()).collect();
     let mut expanded = Vec::new();
     for mut service in services {
         match replica_count(importer, &service) {
             0 => {
-                service.inactive.get_or_insert("it is scaled to 0".to_owned());
+                service.inactive.get_or_insert("scaled to 0".to_owned());
                 expanded.push(service);
             }
             1 => expanded.push(service),
@@ -140,8 +141,8 @@ fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
         Ok(count) if count < 2 || !service.has_server() => return count.min(1),
         Ok(count) => count,
         Err(_) => {
-            let message = format!("`{text}` is not a number of replicas");
-            importer.refuse("N08", &scale.span, message, "here", "write a number");
+            let message = format!("`{text}` is not a valid replica count");
+            importer.refuse("N08", &scale.span, message, "here", "use a number");
             return 1;
         }
     };
@@ -149,8 +150,8 @@ fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
     let fixed_id = ids.iter().find_map(|name| service.variable(name)).filter(|id| id.value != "-1");
     let is_for_swarm = |port: &Rc<YamlNode>| port.get_text("mode") == Some("host");
     let (problem, help) = if service.node.items_of("ports").iter().any(is_for_swarm) {
-        let help = "give one file for each machine, with the id and addresses of its broker";
-        ("are for the machines of a swarm, which is not simulated".to_owned(), help)
+        let help = "pass one file per machine, with that broker's id and addresses";
+        ("target a Docker swarm, which is not simulated".to_owned(), help)
     } else if service.server != Server::Kafka {
         (
             "would all be the same server".to_owned(),
@@ -163,9 +164,9 @@ fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
         ("would have the same `container_name`".to_owned(), "remove it")
     } else if service.ports.iter().any(|port| port.host_port.is_some()) {
         let help = "publish only the container's port: `\"9092\"`";
-        ("would publish the same port of the Docker host".to_owned(), help)
+        ("would publish the same port on the Docker host".to_owned(), help)
     } else if count > REPLICAS_MAX {
-        (format!("cannot be simulated, at most {REPLICAS_MAX}"), "use fewer")
+        (format!("exceed the simulation limit of {REPLICAS_MAX}"), "reduce the number of replicas")
     } else {
         return count;
     };
@@ -174,14 +175,15 @@ fn replica_count(importer: &mut Importer<'_>, service: &Service) -> usize {
     1
 }
 
-/// A replica with its container name. All replicas also have the service's name on the network.
+/// Creates a replica with a unique name. Every replica also gets the service name as a network
+/// alias.
 fn replica(service: &Service, number: usize, names: &[String]) -> Service {
     let mut name = format!("{}-{number}", service.name);
     while names.contains(&name) {
         name.push_str("-copy");
     }
     let mut copy = Service { name, ..service.clone() };
-    copy.networks.iter_mut().for_each(|one| one.aliases.push(service.name.clone()));
+    copy.networks.iter_mut().for_each(|network| network.aliases.push(service.name.clone()));
     copy
 }
 
@@ -195,7 +197,8 @@ pub(super) fn check_conflicts(importer: &mut Importer<'_>, services: &mut [Servi
             let first = ports.entry(host_port).or_insert_with(|| service.name.clone());
             if *first != service.name {
                 let message = format!("host port {host_port} is already allocated by {first}");
-                let help = format!("publish another one: `\"PORT:{}\"`", port.container_port);
+                let help =
+                    format!("publish a different host port: `\"PORT:{}\"`", port.container_port);
                 importer.report(Error, "N05", &port.span, &service.name, message, help);
                 service.startup_failure = Some(format!("port is already allocated: {host_port}"));
             }
@@ -204,17 +207,16 @@ pub(super) fn check_conflicts(importer: &mut Importer<'_>, services: &mut [Servi
         let first = names.entry(name.value.clone()).or_insert_with(|| service.name.clone());
         if *first != service.name {
             let message = format!("container name `{}` is already in use by {first}", name.value);
-            let help = "give each container its own name, or none";
-            importer.refuse("N08", &name.span, message, "again", help);
+            let help = "give each container a unique name, or remove `container_name`";
+            importer.refuse("N08", &name.span, message, "duplicate", help);
         }
     }
 }
 
-/// The first port of the Docker host that is published without a number in the file
-/// (`net.ipv4.ip_local_port_range`).
+/// The lowest host port that Docker assigns automatically (`net.ipv4.ip_local_port_range`).
 const CHOSEN_PORT_MIN: u16 = 32_768;
 
-/// Ports without a port of the host (`"9092"`) get any free one, as from Docker.
+/// Assigns a free host port to each mapping that has none (`"9092"`), as Docker does.
 pub(super) fn choose_host_ports(services: &mut [Service]) {
     let ports = services.iter().flat_map(|service| &service.ports);
     let taken: SortedSet<u16> = ports.filter_map(|port| port.host_port).collect();
@@ -231,12 +233,12 @@ pub(super) fn choose_host_ports(services: &mut [Service]) {
 pub(super) fn missing_profile(importer: &Importer<'_>, node: &YamlNode) -> Option<String> {
     let active = importer.variable("COMPOSE_PROFILES").unwrap_or_default();
     let is_active =
-        |profile: &str| active.split(',').any(|one| ["*", profile].contains(&one.trim()));
+        |profile: &str| active.split(',').any(|name| ["*", profile].contains(&name.trim()));
     let profiles: Vec<&str> =
         node.items_of("profiles").iter().filter_map(|profile| profile.text()).collect();
     let first = profiles.first()?;
-    if profiles.iter().any(|one| is_active(one)) {
+    if profiles.iter().any(|profile| is_active(profile)) {
         return None;
     }
-    Some(format!("it is only started with `--profile {first}`"))
+    Some(format!("only started with `--profile {first}`"))
 }

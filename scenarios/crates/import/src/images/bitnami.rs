@@ -1,11 +1,11 @@
-//! `bitnami/zookeeper` and `bitnami/kafka`.
+//! Models the start scripts of `bitnami/zookeeper` and `bitnami/kafka`.
 //!
 //! `ZOO_*` variables become `zoo.cfg`; `KAFKA_CFG_*` variables modify the file that Kafka ships. A
 //! mounted file replaces both. The images exit unless unprotected access is explicitly allowed.
 //! They declare no volumes, so without a mount the data is stored in the container itself.
 //!
-//! The Kafka scripts of July 2023 allow plaintext, and choose KRaft by the roles instead of
-//! `KAFKA_ENABLE_KRAFT`. A node without a cluster id generates one.
+//! Since July 2023, the Kafka scripts allow plaintext listeners and select KRaft mode from the
+//! process roles instead of `KAFKA_ENABLE_KRAFT`. A node without a cluster id generates one.
 
 use cluster::Property;
 use kraft::raft::InitialControllers;
@@ -26,10 +26,14 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
         let help = "set ALLOW_ANONYMOUS_LOGIN: 'yes'";
         script.fail("K04", &service.image_span, message, help);
     }
-    let folders = ["/opt/bitnami/zookeeper/conf", "/bitnami/zookeeper/conf"];
-    if !folders.iter().any(|folder| script.read_mounted_config(&format!("{folder}/zoo.cfg"))) {
+    let directories = ["/opt/bitnami/zookeeper/conf", "/bitnami/zookeeper/conf"];
+    if !directories
+        .iter()
+        .any(|directory| script.read_mounted_config(&format!("{directory}/zoo.cfg")))
+    {
         script.set_from_table("bitnami/zookeeper");
-        let listens = script.variable("ZOO_LISTEN_ALLIPS_ENABLED").filter(|one| is_yes(Some(one)));
+        let listens =
+            script.variable("ZOO_LISTEN_ALLIPS_ENABLED").filter(|variable| is_yes(Some(variable)));
         if let Some(variable) = listens {
             script.set_from("quorumListenOnAllIPs", "true", variable);
         }
@@ -58,7 +62,8 @@ fn write_server_list(script: &mut StartScript<'_, '_>, list: &Variable) {
         if parts.len() != 3 || parts.contains(&"") || id.parse::<u32>().is_err() {
             let message =
                 format!("Zookeeper server {entry} should follow the next syntax: host:port:port");
-            let help = "write `zk-1:2888:3888,zk-2:2888:3888`, or `zk-1:2888:3888::1` with its id";
+            let help =
+                "use `zk-1:2888:3888,zk-2:2888:3888`, or `zk-1:2888:3888::1` to include the id";
             script.fail("Z07", &list.span, &message, help);
         } else if entries.len() > 1 {
             let value = if script.version.is_at_least(3, 5) {
@@ -71,20 +76,22 @@ fn write_server_list(script: &mut StartScript<'_, '_>, list: &Variable) {
         }
     }
     if let [only] = entries.as_slice() {
-        let message = format!("`{only}` is the only server in the list: it runs standalone");
+        let message = format!("`{only}` is the only server in the list, so it runs standalone");
         let service = &script.service.name;
         script.importer.remark(Information, "Z03", &list.span, service, message);
     }
 }
 
-/// Z12
+/// Z12: checks the mount for ZooKeeper's data directory.
 fn check_data_mount(script: &mut StartScript<'_, '_>) {
     let service = script.service;
     script.check_storage(&[DATA_DIR], &[]);
     let mount = service.mounts.iter().find(|mount| mount.contains(DATA_DIR));
-    let is_folder = |mount: &&Mount| mount.source.as_ref().is_some_and(|path| path.contains('/'));
-    if let Some(mount) = mount.filter(is_folder) {
-        let message = "the image runs as user 1001: it exits if the mounted folder belongs to root";
+    let is_directory =
+        |mount: &&Mount| mount.source.as_ref().is_some_and(|path| path.contains('/'));
+    if let Some(mount) = mount.filter(is_directory) {
+        let message =
+            "the image runs as user 1001 and exits if the mounted directory is owned by root";
         script.importer.remark(Information, "Z12", &mount.span, &service.name, message);
     }
 }
@@ -94,12 +101,12 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     if !is_new {
         check_plaintext_allowed(script);
     }
-    let folders = ["/bitnami/kafka/config", "/opt/bitnami/kafka/conf"];
-    let file = |folder| format!("{folder}/server.properties");
-    if folders.iter().any(|folder| script.read_mounted_config(&file(folder))) {
+    let directories = ["/bitnami/kafka/config", "/opt/bitnami/kafka/conf"];
+    let file = |directory| format!("{directory}/server.properties");
+    if directories.iter().any(|directory| script.read_mounted_config(&file(directory))) {
         for variable in &script.service.environment {
             if variable.name.starts_with("KAFKA_") && !variable.name.ends_with("CLUSTER_ID") {
-                script.ignore(variable, "a server.properties is mounted and used instead");
+                script.ignore(variable, "the mounted server.properties is used instead");
             }
         }
     } else {
@@ -131,7 +138,8 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     script.report_unused_variables(&["bitnami/kafka", "bitnami/kafka:3.5"]);
 }
 
-/// `KAFKA_ENABLE_KRAFT` of the older scripts. In their last months it was the default.
+/// Reads `KAFKA_ENABLE_KRAFT` as the older scripts do. It defaulted to true in the last months
+/// before the rewrite.
 fn is_kraft_enabled(script: &mut StartScript<'_, '_>) -> bool {
     let connects = ["KAFKA_CFG_ZOOKEEPER_CONNECT", "KAFKA_ZOOKEEPER_CONNECT"];
     match script.variable("KAFKA_ENABLE_KRAFT") {
@@ -142,15 +150,16 @@ fn is_kraft_enabled(script: &mut StartScript<'_, '_>) -> bool {
     }
 }
 
-/// Removes the defaults that only fit ZooKeeper (`kafka_server_unify_conf`).
+/// Removes the defaults that apply only to ZooKeeper mode (`kafka_server_unify_conf`).
 fn remove_mode_defaults(script: &mut StartScript<'_, '_>) {
     let prefixes = ["advertised.listeners", "broker.", "group.initial.", "listeners", "zookeeper."];
     script.properties.retain(|line| {
-        line.origin.location().is_some() || !prefixes.iter().any(|one| line.key.starts_with(one))
+        line.origin.location().is_some()
+            || !prefixes.iter().any(|prefix| line.key.starts_with(prefix))
     });
 }
 
-/// K02, K04 (`kafka_validate`)
+/// K02, K04: validates the choice between KRaft and ZooKeeper mode (`kafka_validate`).
 fn check_mode(script: &mut StartScript<'_, '_>) {
     let (rule, message, help) = match (script.has("process.roles"), script.has("zookeeper.connect"))
     {
@@ -166,9 +175,11 @@ fn check_mode(script: &mut StartScript<'_, '_>) {
         {
             ("K04", "both KRaft and ZooKeeper are configured", "remove KAFKA_CFG_ZOOKEEPER_CONNECT")
         }
-        (true, _) if !script.has("node.id") && !script.service.has_own_scripts() => {
-            ("K02", "KAFKA_CFG_NODE_ID is required", "set it: a broker id is not enough")
-        }
+        (true, _) if !script.has("node.id") && !script.service.has_own_scripts() => (
+            "K02",
+            "KAFKA_CFG_NODE_ID is required",
+            "set KAFKA_CFG_NODE_ID; a broker id is not enough",
+        ),
         _ => return,
     };
     script.fail(rule, &script.service.image_span, message, help);
@@ -190,16 +201,17 @@ fn format_storage(script: &mut StartScript<'_, '_>) {
     };
 }
 
-/// Whether a node without voters is a quorum of its own (`kafka-env.sh`, `libkafka.sh` of 4.3).
+/// Whether a node without voters forms a single-node quorum (`kafka-env.sh` and `libkafka.sh` in
+/// 4.3).
 fn has_default_quorum(script: &StartScript<'_, '_>) -> bool {
     script.version.is_at_least(4, 1)
 }
 
-/// K04
+/// K04: the older scripts exit unless plaintext is explicitly allowed or a listener is secured.
 fn check_plaintext_allowed(script: &mut StartScript<'_, '_>) {
     let names = ["LISTENERS", "LISTENER_SECURITY_PROTOCOL_MAP"];
-    let variables = script.service.environment.iter().filter(|one| {
-        let name = one.name.strip_prefix("KAFKA_").unwrap_or_default();
+    let variables = script.service.environment.iter().filter(|variable| {
+        let name = variable.name.strip_prefix("KAFKA_").unwrap_or_default();
         names.contains(&name.strip_prefix("CFG_").unwrap_or(name))
     });
     let is_secured = variables
@@ -221,10 +233,13 @@ fn read_prefixed_variables(script: &mut StartScript<'_, '_>) {
             let key = dotted_key(name);
             match script.line(&key) {
                 Some(line) if line.origin.location().is_some() => {
-                    script.ignore(variable, "the variable without CFG wins");
+                    script.ignore(
+                        variable,
+                        "overridden by the equivalent variable without CFG in its name",
+                    );
                 }
                 Some(_) if variable.value.is_empty() => {
-                    script.ignore(variable, "it is empty: the default of the image is used");
+                    script.ignore(variable, "empty, so the image default is used");
                 }
                 _ => script.set_from(&key, &variable.value, variable),
             }
@@ -232,12 +247,11 @@ fn read_prefixed_variables(script: &mut StartScript<'_, '_>) {
             && !script.knows("bitnami/kafka", &variable.name)
             && !script.knows("bitnami/kafka:3.5", &variable.name)
         {
-            let message =
-                format!("bitnami/kafka does not read `{}`: it has no effect", variable.name);
-            let help = format!("write KAFKA_CFG_{name}");
+            let message = format!("bitnami/kafka ignores `{}`", variable.name);
+            let help = format!("use KAFKA_CFG_{name}");
             let service = &script.service.name;
             script.importer.report(Warning, "K04", &variable.span, service, message, help);
-            script.ignore(variable, "bitnami/kafka reads it only with CFG");
+            script.ignore(variable, "bitnami/kafka requires the KAFKA_CFG_ prefix");
         }
     }
 }

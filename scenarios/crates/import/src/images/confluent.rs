@@ -1,5 +1,5 @@
-//! `confluentinc/cp-zookeeper`, `cp-kafka` and `cp-server`: at every start the scripts write a
-//! configuration file that contains only the settings from variables.
+//! Models the start scripts of `confluentinc/cp-zookeeper`, `cp-kafka` and `cp-server`. On every
+//! start, they generate a configuration file from environment variables alone.
 //!
 //! For ZooKeeper only a fixed list of variables is used; all others are silently ignored. For Kafka
 //! `_` becomes `.`, `__` becomes `_` and `___` becomes `-`. Without `KAFKA_LISTENERS` the broker
@@ -58,22 +58,24 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     }
     script.set_myid("ZOOKEEPER_SERVER_ID", None);
     if script.line("tickTime").is_none() {
-        let message = "tickTime is 3000 by default: sessions of 6 s to 60 s";
+        let message = "tickTime defaults to 3000, so session timeouts range from 6 s to 60 s";
         script.importer.remark(Information, "Z10", &service.image_span, &service.name, message);
     }
     let logs = service.variable("LOG_DIR");
-    let is_mounted = |logs: &&Variable| service.mounts.iter().any(|one| one.target == logs.value);
+    let is_mounted =
+        |logs: &&Variable| service.mounts.iter().any(|mount| mount.target == logs.value);
     if let Some(logs) = logs.filter(is_mounted) {
         let message = "LOG_DIR is for log4j and GC logs, not for ZooKeeper's data";
         let help = "mount volumes at /var/lib/zookeeper/data and /var/lib/zookeeper/log";
         script.importer.report(Warning, "Z12", &logs.span, &service.name, message, help);
     }
     script.report_unused_variables(&["confluentinc/cp-zookeeper"]);
-    let folders = &["/var/lib/zookeeper/data", "/var/lib/zookeeper/log"];
-    script.check_storage(folders, folders);
+    let directories = &["/var/lib/zookeeper/data", "/var/lib/zookeeper/log"];
+    script.check_storage(directories, directories);
 }
 
-/// The n-th part between semicolons becomes `server.n`, unless it has the form `id|server`.
+/// Converts the n-th semicolon-separated entry to `server.n`, unless the entry has the form
+/// `id|server`.
 fn add_numbered_lines(script: &mut StartScript<'_, '_>, variable: &Variable, key: &str) {
     for (index, part) in variable.value.split(';').enumerate() {
         let (id, value) = match part.split_once('|') {
@@ -85,7 +87,8 @@ fn add_numbered_lines(script: &mut StartScript<'_, '_>, variable: &Variable, key
     }
 }
 
-/// K03: the scripts of Apache's and Confluent's images let no dedicated controller advertise.
+/// K03: the Apache and Confluent start scripts reject advertised listeners on a dedicated
+/// controller.
 pub(super) fn check_dedicated_controller(script: &mut StartScript<'_, '_>) {
     if script.value_or("KAFKA_PROCESS_ROLES", "") == "controller"
         && !script.service.has_own_scripts()
@@ -96,20 +99,25 @@ pub(super) fn check_dedicated_controller(script: &mut StartScript<'_, '_>) {
     }
 }
 
-/// K02. The scripts know KRaft since 7.4, and nothing else since 8.0.
+/// K02: checks for required variables. The scripts support KRaft since 7.4, and only KRaft since
+/// 8.0.
 fn check_required_variables(script: &mut StartScript<'_, '_>) {
     let service = script.service;
     let version = script.version;
     let roles = script.value_or("KAFKA_PROCESS_ROLES", "");
     let advertised = ("KAFKA_ADVERTISED_LISTENERS", "");
-    let cluster_id = ("CLUSTER_ID", " on all nodes to one result of `kafka-storage random-uuid`");
+    let cluster_id = (
+        "CLUSTER_ID",
+        " to the same value on all nodes; generate it with `kafka-storage random-uuid`",
+    );
     let required: &[_] = match &*roles {
         "" if version.is_at_least(4, 0) => &[("KAFKA_PROCESS_ROLES", ": `broker,controller`")],
         "" => &[("KAFKA_ZOOKEEPER_CONNECT", ""), advertised],
         _ if service.has_own_scripts() => &[],
-        _ if !version.is_at_least(3, 4) => {
-            &[("KAFKA_ZOOKEEPER_CONNECT", ", or use 7.4 or later, whose scripts know KRaft")]
-        }
+        _ if !version.is_at_least(3, 4) => &[(
+            "KAFKA_ZOOKEEPER_CONNECT",
+            ", or use 7.4 or later, whose start scripts support KRaft",
+        )],
         "controller" => &[cluster_id],
         _ => &[advertised, cluster_id],
     };
@@ -124,7 +132,7 @@ fn check_required_variables(script: &mut StartScript<'_, '_>) {
         && version.is_at_least(2, 8)
         && !service.has_own_scripts()
     {
-        let message = "nothing formats its disk, which has no meta.properties";
+        let message = "the storage is never formatted, so meta.properties is missing";
         script.fail("K30", &service.image_span, message, "use 7.4 or later for KRaft");
     }
 }

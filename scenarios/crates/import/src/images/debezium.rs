@@ -1,10 +1,11 @@
-//! `debezium/zookeeper` and `debezium/kafka`.
+//! Models the start scripts of `debezium/zookeeper` and `debezium/kafka`.
 //!
-//! ZooKeeper only reads `SERVER_ID` and `SERVER_COUNT`, and expects the other servers at
-//! `zookeeper-1`, `zookeeper-2` and so on. The Kafka script modifies the file that Kafka ships. Its
-//! own variables override the broker id, the log directory and the connect string. By default the
-//! broker binds and advertises the container's address, which is represented here by the service
-//! name. `CLUSTER_ID` makes it a KRaft node, with the shipped file that `NODE_ROLE` chooses.
+//! The ZooKeeper script reads only `SERVER_ID` and `SERVER_COUNT`, and expects the other servers at
+//! `zookeeper-1`, `zookeeper-2` and so on. The Kafka script modifies the file that ships with
+//! Kafka. Its own variables override the broker id, the log directory and the connect string. By
+//! default the broker binds and advertises the container's address, which is represented here by
+//! the service name. Setting `CLUSTER_ID` enables KRaft mode, and `NODE_ROLE` selects which shipped
+//! file is used.
 
 use cluster::Property;
 use kraft::raft::InitialControllers;
@@ -27,18 +28,18 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     }
     script.read_mounted_myid("/zookeeper/data/myid");
     script.report_unused_variables(&["debezium/zookeeper"]);
-    let folders = &["/zookeeper/data", "/zookeeper/txns"];
-    script.check_storage(folders, folders);
+    let directories = &["/zookeeper/data", "/zookeeper/txns"];
+    script.check_storage(directories, directories);
 }
 
-/// Z07, N03
+/// Generates the server list from `SERVER_COUNT`. Reports Z07 and N03.
 fn add_server_list(script: &mut StartScript<'_, '_>, id: &str, count: &str) {
     let service = script.service;
     let variable = script.first_variable(&["SERVER_COUNT", "SERVER_ID"]);
     let span = variable.map_or(&service.image_span, |variable| &variable.span);
     let Some(count) = count.parse().ok().filter(|count| *count <= SERVERS_MAX) else {
-        let message = format!("SERVER_COUNT is `{count}`, which is not a number of servers");
-        let help = "write how many servers the ensemble has";
+        let message = format!("SERVER_COUNT is `{count}`, which is not a valid server count");
+        let help = "set it to the number of servers in the ensemble";
         return script.importer.report(Error, "Z07", span, &service.name, message, help);
     };
     for number in 1..=count {
@@ -56,9 +57,10 @@ fn add_server_list(script: &mut StartScript<'_, '_>, id: &str, count: &str) {
     let container = service.container_name.as_ref().map(|name| &name.value);
     let mut names = aliases.chain(container).chain([&service.name]);
     if count > 1 && !names.any(|known| *known == name) {
-        let message =
-            format!("the other servers look for it at `{name}`, which the image prescribes");
-        let help = format!("call the service `{name}`, or give it that alias");
+        let message = format!(
+            "the other servers expect this server at `{name}`, a name that the image hard-codes"
+        );
+        let help = format!("rename the service to `{name}`, or add that alias");
         let span = &service.image_span;
         script.importer.report(Error, "N03", span, &service.name, message, help);
     }
@@ -80,10 +82,10 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         let name = variable.name.strip_prefix("KAFKA_").unwrap_or_default();
         if overwritten.contains(&name) {
             let message =
-                format!("debezium/kafka overwrites `{}`: it has no effect", variable.name);
+                format!("debezium/kafka overwrites `{}`, so it has no effect", variable.name);
             let help = match name {
-                "LOG_DIRS" => "its logs are in /kafka/data/ID".to_owned(),
-                name => format!("write {name}"),
+                "LOG_DIRS" => "the image always stores logs in /kafka/data/ID".to_owned(),
+                name => format!("use {name}"),
             };
             let service = &script.service.name;
             script.importer.report(Warning, "K18", &variable.span, service, message, help);
@@ -100,7 +102,9 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     script.set_default("log.dirs", &format!("/kafka/data/{id}"));
     let connect = script.variable("ZOOKEEPER_CONNECT");
     if is_kraft {
-        connect.into_iter().for_each(|one| script.ignore(one, "it is a KRaft node"));
+        connect
+            .into_iter()
+            .for_each(|variable| script.ignore(variable, "not used by a KRaft node"));
         if let (Some(role), Some(line)) =
             (script.variable("NODE_ROLE"), script.line("process.roles").cloned())
             && line.origin.location().is_none()

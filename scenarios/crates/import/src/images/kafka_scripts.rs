@@ -1,8 +1,9 @@
-//! Servers that a command starts with the scripts of Kafka's distribution: `kafka-server-start.sh`
-//! and `zookeeper-server-start.sh`. Any image that contains Kafka can be used like this.
+//! Models servers that a command starts with `kafka-server-start.sh` or `zookeeper-server-start.sh`
+//! from the Kafka distribution. This works with any image that contains Kafka.
 //!
-//! Their configuration is the file in the command with its `--override` options. Variables of the
-//! container only become settings through the command, whatever the image usually makes of them.
+//! The configuration consists of the file named in the command and any `--override` options.
+//! Environment variables take effect only if the command references them, regardless of how the
+//! image normally uses them.
 
 use report::inspect::Severity::{Error, Warning};
 
@@ -15,7 +16,7 @@ use crate::importer::Importer;
 use crate::storage_tool::VotersArgument;
 
 /// # Errors
-/// The reason why the service is not simulated.
+/// Returns the reason if the service cannot be simulated.
 pub(super) fn start(
     importer: &mut Importer<'_>,
     service: &Service,
@@ -28,12 +29,12 @@ pub(super) fn start(
             let version = kafka.bundled_zookeeper();
             let mut script = StartScript::new(importer, service, version);
             read_configuration(&mut script, start, "zookeeper.properties");
-            let folders: Vec<String> = ["dataDir", "dataLogDir"]
+            let directories: Vec<String> = ["dataDir", "dataLogDir"]
                 .iter()
                 .filter_map(|key| script.line(key).map(|line| line.value.clone()))
                 .collect();
-            let folders: Vec<&str> = folders.iter().map(|folder| &**folder).collect();
-            script.check_storage(&folders, &[]);
+            let directories: Vec<&str> = directories.iter().map(|directory| &**directory).collect();
+            script.check_storage(&directories, &[]);
             let mut server = script.into_zookeeper();
             if is_with_other {
                 server.zookeeper.name.push_str("-zookeeper");
@@ -53,7 +54,7 @@ pub(super) fn start(
     Ok(servers)
 }
 
-/// K30, K32. Returns the reason if the node is not simulated.
+/// Starts a KRaft node and reports K30 and K32. Returns the reason if the node cannot be simulated.
 fn start_kraft_node(
     importer: &mut Importer<'_>,
     service: &Service,
@@ -61,33 +62,33 @@ fn start_kraft_node(
 ) -> Result<ImportedBroker, String> {
     let file = start.config_file.as_str();
     let span = &start.span;
-    let (folder, name) = file.rsplit_once('/').unwrap_or_default();
-    let is_in_kraft_folder = folder.ends_with("/kraft");
+    let (directory, name) = file.rsplit_once('/').unwrap_or_default();
+    let is_in_kraft_directory = directory.ends_with("/kraft");
     let version = match service.image.kafka_version() {
         version if !version.is_assumed() => version,
-        _ if is_in_kraft_folder => Version::assumed(3, 9, 1),
+        _ if is_in_kraft_directory => Version::assumed(3, 9, 1),
         _ => Version::LATEST_KAFKA,
     };
     let mut script = StartScript::new(importer, service, version);
     if start.written_lines.is_none() {
-        return Err(format!("what its command writes to `{file}` is not known"));
+        return Err(format!("cannot determine what its command writes to `{file}`"));
     }
     if !start.replaces_file && !script.read_mounted_config(file) {
         let names = ["server", "reconfig-server", "broker", "controller"];
-        let has_own_folder = !version.is_at_least(4, 0);
+        let has_own_directory = !version.is_at_least(4, 0);
         let is_shipped = names.contains(&name.trim_end_matches(".properties"))
-            && (is_in_kraft_folder || (!has_own_folder && folder.ends_with("config")));
+            && (is_in_kraft_directory || (!has_own_directory && directory.ends_with("config")));
         if !is_shipped {
-            return Err(format!("the settings in `{file}` are not known"));
+            return Err(format!("the settings in `{file}` are unknown"));
         }
-        if is_in_kraft_folder && !has_own_folder {
+        if is_in_kraft_directory && !has_own_directory {
             let message = format!("Kafka {version} has no `{file}`");
-            script.fail("K30", span, &message, format!("since 4.0 it is config/{name}"));
+            script.fail("K30", span, &message, format!("since 4.0 the file is config/{name}"));
         }
         script.copy_shipped_kraft_file(name);
     }
     write_lines(&mut script, start);
-    // `kafka-storage format` only sees the file.
+    // `kafka-storage format` sees only the file, not the `--override` options.
     let is_changed = |(key, value): &&(String, String)| {
         matches!(&**key, "node.id" | "log.dirs" | "metadata.log.dir")
             && script.line(key).is_some_and(|line| line.value != *value)
@@ -97,7 +98,7 @@ fn start_kraft_node(
     apply_overrides(&mut script, start);
     if let Some(command) = &service.format_command {
         script.format.clone_from(&command.arguments);
-        let help = "write the setting into the file: `kafka-storage format` has no --override";
+        let help = "put the setting in the file: `kafka-storage format` has no --override option";
         let lacks_voters = !has_voters
             && script.has("controller.quorum.voters")
             && script.format.voters == VotersArgument::Missing
@@ -107,18 +108,24 @@ fn start_kraft_node(
         if let Some(key) = key
             && command.config_file == file
         {
-            let message = format!("`{key}` is overridden for the server, and not for formatting");
+            let message =
+                format!("`{key}` is overridden for the server but not for `kafka-storage format`");
             script.fail("K30", span, &message, help);
         }
         if command.fails_if_formatted {
-            let message = "the container only starts once: `kafka-storage format` fails on a \
-                           formatted disk. In the simulation it starts again";
-            let help = "add --ignore-formatted, with a cluster id that does not change";
+            let message = "the container cannot restart, because `kafka-storage format` fails on a \
+                 formatted disk; the simulation restarts it anyway";
+            let help = "add --ignore-formatted and use a fixed cluster id";
             script.importer.report(Warning, "K32", span, &service.name, message, help);
         }
     } else if service.mounts.is_empty() && !service.image.text.is_empty() {
         let help = "run `kafka-storage.sh format` before `kafka-server-start.sh`";
-        script.fail("K30", span, "nothing formats its disk, which has no meta.properties", help);
+        script.fail(
+            "K30",
+            span,
+            "the storage is never formatted, so meta.properties is missing",
+            help,
+        );
     }
     Ok(script.into_broker(&[]))
 }
@@ -132,8 +139,8 @@ fn read_configuration(
     let file = start.config_file.as_str();
     if !start.replaces_file && !script.read_mounted_config(file) {
         if !file.ends_with(shipped) {
-            let message = format!("`{file}` is in the image: its settings are not known");
-            let help = "mount the file, to simulate it";
+            let message = format!("`{file}` is inside the image, so its settings are unknown");
+            let help = "mount the file so that it can be imported";
             script.importer.report(Error, "F07", &start.span, &service.name, message, help);
         }
         script.copy_shipped_file(shipped);
@@ -152,18 +159,22 @@ fn apply_overrides(script: &mut StartScript<'_, '_>, start: &ScriptStart) {
     let service = script.service;
     for (key, value) in &start.overrides {
         let mut used = start.variables.iter().filter_map(|name| service.variable(name));
-        let span = match (used.find(|one| one.value == *value), used.any(|one| one.value == *value))
-        {
+        let span = match (
+            used.find(|variable| variable.value == *value),
+            used.any(|variable| variable.value == *value),
+        ) {
             (Some(only), false) => &only.span,
             _ => &start.span,
         };
         script.set_at(key, value, span);
     }
-    for variable in service.environment.iter().filter(|one| !start.variables.contains(&one.name)) {
+    for variable in
+        service.environment.iter().filter(|variable| !start.variables.contains(&variable.name))
+    {
         let reason = if is_about_java(&variable.name) {
             "Java options, time zone and logging are not modelled"
         } else {
-            "the scripts of Kafka make no setting of it"
+            "Kafka's scripts do not convert it to a setting"
         };
         script.ignore(variable, reason);
     }

@@ -73,7 +73,7 @@ fn run_broker(script: &mut StartScript<'_, '_>, zookeeper_port: &str, port: &str
     for variable in &script.service.environment {
         let name = &variable.name;
         if is_other(name.strip_prefix("KAFKA_").unwrap_or(name)) {
-            script.ignore(variable, "for a part of the image that is not simulated");
+            script.ignore(variable, "configures a component of the image that is not simulated");
         }
     }
     script.set_prefixed("KAFKA_", is_other, dotted_key);

@@ -1,5 +1,5 @@
-//! Simulates the start scripts of images: how the variables of a container become the configuration
-//! of its servers, or why the container exits. There is one module per vendor.
+//! Models image start scripts: how a container's environment variables become server configuration,
+//! or why the container exits. There is one module per vendor.
 //!
 //! Some Kafka images modify the `server.properties` that Kafka ships and keep its other values.
 //! Others only write the settings from variables, so the broker's defaults apply.
@@ -27,7 +27,7 @@ pub(super) use start_script::{dotted_key, shipped_replication_settings};
 const CONNECT_VARIABLES: [&str; 2] = ["KAFKA_ZOOKEEPER_CONNECT", "KAFKA_CFG_ZOOKEEPER_CONNECT"];
 const ROLE_VARIABLES: [&str; 2] = ["KAFKA_PROCESS_ROLES", "KAFKA_CFG_PROCESS_ROLES"];
 
-/// The servers in the container of a service.
+/// The servers in a service's container.
 #[derive(Default)]
 pub(super) struct ContainerServers {
     pub zookeeper: Option<ImportedZooKeeper>,
@@ -35,7 +35,7 @@ pub(super) struct ContainerServers {
 }
 
 /// # Errors
-/// The reason why the service is not simulated.
+/// Returns the reason if the service cannot be simulated.
 pub(super) fn start_container(
     importer: &mut Importer<'_>,
     service: &Service,
@@ -56,14 +56,14 @@ pub(super) fn start_container(
     if image.text.is_empty() {
         let reason = match service.unknown_build {
             Some(_) => "its Dockerfile cannot be read",
-            None => "it names no image",
+            None => "no image is specified",
         };
         report_unknown_broker(importer, service, reason);
         return Err(reason.to_owned());
     }
     match (image.server, &service.other_program) {
         (Server::Other, _) => {
-            report_unknown_broker(importer, service, "its image is not known");
+            report_unknown_broker(importer, service, "its image is not recognised");
             Err(format!("{} is not part of the cluster", image.text))
         }
         (Server::Both, _) => Ok(lenses::start(importer, service)),
@@ -79,14 +79,15 @@ pub(super) fn start_container(
     }
 }
 
-/// F08: whatever the image is, a container into which the file of a Kafka node is mounted runs it.
+/// F08: assumes that a container with a mounted Kafka configuration file runs Kafka with that file,
+/// regardless of its image.
 fn start_with_mounted_file(
     importer: &mut Importer<'_>,
     service: &Service,
 ) -> Option<ImportedBroker> {
     let is_file_of_node = |mount: &&Mount| {
         let source = mount.source.as_deref().filter(|_| mount.target.ends_with(".properties"));
-        let text = source.and_then(|source| importer.read(&importer.path_beside(source)));
+        let text = source.and_then(|source| importer.read(&importer.resolve_path(source)));
         let entries = properties::parse(&text.unwrap_or_default());
         let has = |keys: &[&str]| entries.iter().any(|entry| keys.contains(&entry.key.trim()));
         has(&["process.roles"]) || (has(&["zookeeper.connect"]) && has(&["broker.id", "log.dirs"]))
@@ -97,10 +98,10 @@ fn start_with_mounted_file(
     }
     importer.assume(
         &mount.span,
-        format!("{} is assumed to run Kafka with the file that is mounted", service.image.text),
+        format!("{} is assumed to run Kafka with the mounted file", service.image.text),
     );
     let tagged = Version::parse(&service.image.tag)
-        .filter(|one| one.is_at_least(2, 0) && !one.is_at_least(5, 0));
+        .filter(|version| version.is_at_least(2, 0) && !version.is_at_least(5, 0));
     let mut script =
         StartScript::new(importer, service, tagged.unwrap_or(Version::assumed(3, 9, 1)));
     script.read_mounted_config(&mount.target);
@@ -108,9 +109,9 @@ fn start_with_mounted_file(
 }
 
 pub(super) const UNKNOWN_BROKER_HELP: &str =
-    "give its Dockerfile, its `server.properties`, or the image that it is based on";
+    "provide its Dockerfile, its `server.properties`, or its base image";
 
-/// F07: a service that is a broker according to its variables, but cannot be simulated.
+/// F07: reports a service that looks like a broker from its variables but cannot be simulated.
 fn report_unknown_broker(importer: &mut Importer<'_>, service: &Service, reason: &str) {
     let settings = [
         "KAFKA_ADVERTISED_HOST_NAME",
@@ -127,7 +128,7 @@ fn report_unknown_broker(importer: &mut Importer<'_>, service: &Service, reason:
     let is_called_kafka = service.image.repository.rsplit('/').next() == Some("kafka");
     if (is_broker || is_called_kafka) && service.other_program.is_none() {
         let span = connect.map_or(&service.image_span, |connect| &connect.span);
-        let message = format!("it is a broker, and cannot be simulated: {reason}");
+        let message = format!("cannot simulate this broker: {reason}");
         importer.report(Error, "F07", span, &service.name, message, UNKNOWN_BROKER_HELP);
         let unknown = || (service.name.clone(), reason.to_owned(), span.clone());
         importer.unknown_broker.get_or_insert_with(unknown);
@@ -146,7 +147,7 @@ fn start_zookeeper(
         Vendor::Debezium => debezium::run_zookeeper,
         Vendor::Wurstmeister => wurstmeister::run_zookeeper,
         Vendor::Lenses | Vendor::Unknown => {
-            return Err(format!("the variables of {} are not known", service.image.text));
+            return Err(format!("the environment variables of {} are unknown", service.image.text));
         }
     };
     let mut script = StartScript::new(importer, service, version);
@@ -170,8 +171,8 @@ fn start_broker(importer: &mut Importer<'_>, service: &Service) -> Result<Import
         }
         Vendor::Wurstmeister => (wurstmeister::run_broker, &["/kafka"]),
         Vendor::Lenses | Vendor::Unknown => {
-            report_unknown_broker(importer, service, "its image is not known");
-            return Err(format!("the variables of {} are not known", service.image.text));
+            report_unknown_broker(importer, service, "its image is not recognised");
+            return Err(format!("the environment variables of {} are unknown", service.image.text));
         }
     };
     let commands = ["KAFKA_NODE_ID_COMMAND", "KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND"];
@@ -182,7 +183,7 @@ fn start_broker(importer: &mut Importer<'_>, service: &Service) -> Result<Import
     }
     let has_roles = service.first_variable(&ROLE_VARIABLES).is_some();
     if !has_roles && service.image.vendor != Vendor::Debezium && runs_unknown_script(service) {
-        return Err("it has no settings of a broker, and a command of its own".to_owned());
+        return Err("it has a custom command and no broker settings".to_owned());
     }
     let mut script = StartScript::new(importer, service, version);
     // Debezium's image ignores the connect string, and starts a KRaft node.
@@ -191,17 +192,20 @@ fn start_broker(importer: &mut Importer<'_>, service: &Service) -> Result<Import
         && service.image.vendor != Vendor::Debezium
         && service.first_variable(&CONNECT_VARIABLES).is_some()
     {
-        let message = format!("Kafka {version} does not work with ZooKeeper");
-        let help = format!("the last image that does: `{}`", service.image.last_with_zookeeper());
+        let message = format!("Kafka {version} does not support ZooKeeper mode");
+        let help = format!(
+            "the last image with ZooKeeper support is `{}`",
+            service.image.last_with_zookeeper()
+        );
         script.fail("V04", &service.image_span, &message, help);
     }
     run(&mut script);
     Ok(script.into_broker(volumes))
 }
 
-/// Whether the image is only used for its tools, by a script that is mounted into it.
+/// Whether the service only uses the image's tools, through a mounted script.
 fn runs_unknown_script(service: &Service) -> bool {
-    // Tools need the connect string too.
+    // A connect string alone does not always indicate a broker, because tools need it too.
     let is_setting = |name: &str| {
         ["LISTENERS", "_ID", "HOST_NAME", "_COMMAND"].iter().any(|end| name.ends_with(end))
             || (name.ends_with("_CONNECT") && service.image.vendor != Vendor::Wurstmeister)
@@ -209,5 +213,5 @@ fn runs_unknown_script(service: &Service) -> bool {
     service.has_own_scripts()
         && service.ports.is_empty()
         && service.mounts.iter().all(|mount| !mount.target.contains("config"))
-        && service.environment.iter().all(|one| !is_setting(&one.name))
+        && service.environment.iter().all(|variable| !is_setting(&variable.name))
 }

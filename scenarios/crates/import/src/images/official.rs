@@ -1,4 +1,4 @@
-//! The official images: `zookeeper`, `apache/kafka` and `apache/kafka-native`.
+//! Models the official images: `zookeeper`, `apache/kafka` and `apache/kafka-native`.
 //!
 //! `ZOO_*` variables become `zoo.cfg`, unless one is mounted. Since 3.5 there is no `clientPort`
 //! line: the port follows a semicolon in each `ZOO_SERVERS` entry. The default of `ZOO_MY_ID` is 1.
@@ -45,7 +45,7 @@ fn add_words_as_lines(script: &mut StartScript<'_, '_>, name: &str) {
     }
 }
 
-/// The cluster id of all containers without `CLUSTER_ID`.
+/// The cluster id that the image uses if `CLUSTER_ID` is not set.
 const DEFAULT_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 
 pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
@@ -58,10 +58,10 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         script.set_default("controller.quorum.voters", "1@localhost:9093");
     } else if !script.has("process.roles") {
         let message = if is_mounted || script.has("zookeeper.connect") {
-            "the image only starts KRaft nodes, and process.roles is not set"
+            "the image supports only KRaft mode, but process.roles is not set"
         } else {
-            "with any KAFKA_ variable the image's own configuration is not used, so \
-                 process.roles is not set"
+            "setting any KAFKA_ variable disables the image's default configuration, so \
+             process.roles is not set"
         };
         let help = "set KAFKA_PROCESS_ROLES, KAFKA_NODE_ID, KAFKA_CONTROLLER_QUORUM_VOTERS, \
                     KAFKA_CONTROLLER_LISTENER_NAMES and the listeners";

@@ -21,7 +21,7 @@ pub(super) struct StartScript<'r, 'a> {
     pub version: Version,
     pub properties: Vec<Property>,
     pub myid: Option<Property>,
-    /// How long the script waits for ZooKeeper.
+    /// How long the script waits for ZooKeeper, in milliseconds.
     pub zookeeper_wait_ms: Option<u64>,
     /// Whether the broker advertises the IP address of the container.
     pub advertises_container_address: bool,
@@ -33,7 +33,7 @@ pub(super) struct StartScript<'r, 'a> {
     exit: Option<String>,
 }
 
-/// A line of `variables.txt`, which explains the format.
+/// A line of `variables.txt`. See that file for the format.
 struct TableRow {
     key: &'static str,
     default: Option<String>,
@@ -56,7 +56,8 @@ fn table(section: &str) -> impl Iterator<Item = TableRow> {
     })
 }
 
-/// The lines of the shipped `server.properties` that give the internal topics one replica.
+/// The settings in Kafka's shipped `server.properties` that give the internal topics a replication
+/// factor of 1.
 pub(crate) fn shipped_replication_settings(origin: &Origin) -> Vec<Property> {
     let is_about_them = |key: &str| key.starts_with("offsets.") || key.starts_with("transaction.");
     let rows = table("server.properties").filter(|row| is_about_them(row.key));
@@ -70,7 +71,7 @@ pub(crate) fn dotted_key(name: &str) -> String {
 }
 
 pub(super) fn is_yes(variable: Option<&Variable>) -> bool {
-    variable.is_some_and(|one| matches!(&*one.value.to_lowercase(), "yes" | "true" | "1"))
+    variable.is_some_and(|variable| matches!(&*variable.value.to_lowercase(), "yes" | "true" | "1"))
 }
 
 impl<'r, 'a> StartScript<'r, 'a> {
@@ -204,9 +205,9 @@ impl<'r, 'a> StartScript<'r, 'a> {
         }
     }
 
-    /// Removes the lines whose keys begin like one of these.
+    /// Removes the lines whose keys start with one of these prefixes.
     pub fn remove_keys(&mut self, prefixes: &[&str]) {
-        self.properties.retain(|line| !prefixes.iter().any(|one| line.key.starts_with(one)));
+        self.properties.retain(|line| !prefixes.iter().any(|prefix| line.key.starts_with(prefix)));
     }
 
     /// Whether a line with this key has a value.
@@ -214,8 +215,9 @@ impl<'r, 'a> StartScript<'r, 'a> {
         self.line(key).is_some_and(|line| !line.value.trim().is_empty())
     }
 
-    /// Formats the storage for a static quorum, with the cluster id in one of these variables or
-    /// else the default. The service's own scripts may do it differently.
+    /// Formats the storage for a static quorum. The cluster id comes from the first of these
+    /// variables that is set, or from `default`. A service with custom scripts may format its
+    /// storage differently.
     pub fn format_storage(&mut self, names: &[&str], default: ClusterIdArgument) {
         let variable = self.first_variable(names);
         if let Some(command) = &self.service.format_command {
@@ -231,8 +233,8 @@ impl<'r, 'a> StartScript<'r, 'a> {
         }
     }
 
-    /// Writes a line for each variable with this prefix, except for those that only concern the
-    /// script or the Java virtual machine.
+    /// Writes a line for each variable with this prefix, except for variables that configure only
+    /// the script or the JVM.
     pub fn set_prefixed(
         &mut self,
         prefix: &str,
@@ -272,8 +274,8 @@ impl<'r, 'a> StartScript<'r, 'a> {
     pub fn read_mounted_config(&mut self, path: &str) -> bool {
         let Some((name, text, span)) = self.mounted_file(path) else { return false };
         let Some(text) = text else {
-            let message = format!("`{name}` is mounted over {path} and cannot be read");
-            let help = "put the file where it is mounted from";
+            let message = format!("cannot read `{name}`, which is mounted at {path}");
+            let help = "create the file at the mount's source path";
             self.importer.refuse("F01", &span, message, "this mount", help);
             return true;
         };
@@ -285,11 +287,11 @@ impl<'r, 'a> StartScript<'r, 'a> {
         true
     }
 
-    /// The file mounted at a path of the container, directly or as part of a folder. Returns its
-    /// name, its content and the location of the mount.
+    /// Finds the file mounted at a container path, either directly or as part of a directory.
+    /// Returns its name, its content and the location of the mount.
     fn mounted_file(&self, path: &str) -> Option<(String, Option<String>, Range<usize>)> {
-        let (folder, file) = path.rsplit_once('/')?;
-        // A relative path is below the folder in which the command runs.
+        let (directory, file) = path.rsplit_once('/')?;
+        // A relative path is relative to the command's working directory, so match it as a suffix.
         let is_at = |target: &str, path: &str| {
             let is_below = !path.starts_with('/') && target.ends_with(&format!("/{path}"));
             target == path || is_below
@@ -298,19 +300,19 @@ impl<'r, 'a> StartScript<'r, 'a> {
             let source = mount.source.as_deref().filter(|source| source.contains('/'))?;
             let source = match &*mount.target {
                 target if is_at(target, path) => source.to_owned(),
-                target if is_at(target, folder) => {
+                target if is_at(target, directory) => {
                     format!("{}/{file}", source.trim_end_matches('/'))
                 }
                 _ => return None,
             };
-            Some((self.importer.path_beside(&source), mount.span.clone()))
+            Some((self.importer.resolve_path(&source), mount.span.clone()))
         };
         let (name, span) = self.service.mounts.iter().find_map(source)?;
         let text = self.importer.read(&name);
         Some((name, text, span))
     }
 
-    /// Ends the script with exit code 1 and this message. Later calls have no effect.
+    /// Exits the script with code 1 and this message. Later calls have no effect.
     pub fn fail(
         &mut self,
         rule: &'static str,
@@ -334,8 +336,10 @@ impl<'r, 'a> StartScript<'r, 'a> {
             let partitions = parts.next().and_then(|count| count.parse().ok());
             let replicas = parts.next().and_then(|count| count.parse().ok());
             let (Some(partitions), Some(replication_factor)) = (partitions, replicas) else {
-                let message = format!("`{item}` is not a topic: kafka-topics.sh refuses it");
-                let help = "write name:partitions:replicas, as `orders:3:2`";
+                let message = format!(
+                    "`{item}` is not a valid topic specification, so kafka-topics.sh rejects it"
+                );
+                let help = "use name:partitions:replicas, for example `orders:3:2`";
                 let service = &self.service.name;
                 self.importer.report(Warning, "K20", &variable.span, service, message, help);
                 continue;
@@ -377,10 +381,10 @@ impl<'r, 'a> StartScript<'r, 'a> {
                 continue;
             }
             if known.contains(&name) {
-                self.ignore(variable, "read by the scripts of the image, not modelled");
+                self.ignore(variable, "used by the image's scripts, but not modelled");
                 continue;
             }
-            self.ignore(variable, &format!("{repository} does not read it"));
+            self.ignore(variable, &format!("ignored by {repository}"));
             let is_for_zookeeper = name.starts_with("ZOO")
                 || name.starts_with("ZK_")
                 || matches!(name, "SERVER_ID" | "MYID");
@@ -395,16 +399,16 @@ impl<'r, 'a> StartScript<'r, 'a> {
                 }
                 _ => continue,
             };
-            let message = format!("{repository} does not read `{name}`: it has no effect");
+            let message = format!("{repository} ignores `{name}`");
             self.importer.report(Warning, rule, &variable.span, &self.service.name, message, help);
         }
     }
 
-    /// Determines whether these folders of a ZooKeeper server outlive the container.
-    /// `image_volumes` are the folders that the image declares as volumes.
-    pub fn check_storage(&mut self, folders: &[&str], image_volumes: &[&str]) {
+    /// Determines whether these ZooKeeper directories outlive the container. `image_volumes` are
+    /// the directories that the image declares as volumes.
+    pub fn check_storage(&mut self, directories: &[&str], image_volumes: &[&str]) {
         let importer = &*self.importer;
-        self.storage = Storage::of(folders, &self.service.mounts, image_volumes, |mount| {
+        self.storage = Storage::of(directories, &self.service.mounts, image_volumes, |mount| {
             importer.location(&mount.span)
         });
     }
@@ -466,7 +470,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
         }
     }
 
-    /// K19: keys that were removed in Kafka 3.0 or later.
+    /// K19: drops and reports settings that no longer exist in Kafka 3.0 and later.
     fn remove_outdated_keys(&mut self) {
         if !self.version.is_at_least(3, 0) {
             return;
@@ -478,16 +482,17 @@ impl<'r, 'a> StartScript<'r, 'a> {
             if self.line(key).is_some()
                 && let Some(variable) = self.variable(&variable)
             {
-                self.ignore(variable, &format!("Kafka {version} does not have it any more"));
-                // The listeners took precedence before, too.
+                self.ignore(variable, &format!("no longer supported in Kafka {version}"));
+                // The listener settings took precedence in older versions too, so dropping the
+                // outdated key changes nothing.
                 let is_advertised = key.starts_with("advertised");
                 let replacement = if is_advertised { "advertised.listeners" } else { "listeners" };
                 if self.line(replacement).is_some() {
                     continue;
                 }
                 let message = format!(
-                    "Kafka {version} does not have `{key}` any more: the broker advertises the \
-                     name of its container"
+                    "Kafka {version} no longer supports `{key}`, so the broker advertises its \
+                     container's host name"
                 );
                 let help = "use KAFKA_LISTENERS and KAFKA_ADVERTISED_LISTENERS";
                 let service = &self.service.name;
@@ -498,7 +503,7 @@ impl<'r, 'a> StartScript<'r, 'a> {
     }
 }
 
-/// Variables for the Java virtual machine, its logs and the process environment.
+/// Whether a variable configures the JVM, logging or the process environment.
 pub(super) fn is_about_java(name: &str) -> bool {
     let parts = ["OPTS", "JMX", "JVM", "LOG4J", "HEAP", "DEBUG", "JAVA", "LOG_LEVEL", "LOGLEVEL"];
     parts.iter().any(|part| name.contains(part))

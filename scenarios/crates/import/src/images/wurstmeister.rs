@@ -1,4 +1,4 @@
-//! `wurstmeister/zookeeper` and `wurstmeister/kafka`.
+//! Models the start scripts of `wurstmeister/zookeeper` and `wurstmeister/kafka`.
 //!
 //! The ZooKeeper image reads no variables. Its `zoo.cfg` is ZooKeeper's sample file with autopurge,
 //! without `server.N` and `myid`, so it is always standalone. An ensemble requires a mounted
@@ -19,8 +19,8 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     for mount in &service.mounts {
         if mount.target.starts_with("/opt/zookeeper-") && !mount.target.starts_with(&home) {
             let message =
-                format!("the image does not read {}: the mount has no effect", mount.target);
-            let help = format!("mount below {home}: the version is part of the path");
+                format!("the image does not read {}, so the mount has no effect", mount.target);
+            let help = format!("mount it under {home}: the path includes the version");
             script.importer.report(Error, "Z01", &mount.span, &service.name, message, help);
         }
     }
@@ -30,26 +30,27 @@ pub(super) fn run_zookeeper(script: &mut StartScript<'_, '_>) {
     }
     let data = script.line("dataDir").map_or(format!("{home}/data"), |line| line.value.clone());
     script.read_mounted_myid(&format!("{data}/myid"));
-    if let Some(first) = service.environment.iter().find(|one| is_for_ensemble(one)) {
-        let message = "wurstmeister/zookeeper reads no variables: it is a standalone server, \
-                       whatever they say";
+    if let Some(first) = service.environment.iter().find(|variable| is_for_ensemble(variable)) {
+        let message = "wurstmeister/zookeeper ignores all environment variables, so the server \
+             runs standalone";
         let help =
-            "use the image `zookeeper` with ZOO_MY_ID and ZOO_SERVERS, or mount zoo.cfg and myid";
+            "use the `zookeeper` image with ZOO_MY_ID and ZOO_SERVERS, or mount zoo.cfg and myid";
         script.importer.report(Error, "Z01", &first.span, &service.name, message, help);
     }
-    let is_port = |one: &&Variable| one.name.ends_with("CLIENT_PORT") && one.value != "2181";
+    let is_port =
+        |variable: &&Variable| variable.name.ends_with("CLIENT_PORT") && variable.value != "2181";
     if let Some(port) = service.environment.iter().find(is_port) {
         let message = format!("`{}` has no effect: the client port stays 2181", port.name);
         script.importer.remark(Warning, "Z08", &port.span, &service.name, message);
     }
     for variable in &service.environment {
-        script.ignore(variable, "wurstmeister/zookeeper reads no variables");
+        script.ignore(variable, "wurstmeister/zookeeper ignores all variables");
     }
     script.check_storage(&[&data], &[&format!("{home}/data")]);
 }
 
-/// Whether a variable is about an ensemble of several servers. Those that describe a standalone
-/// server do no harm.
+/// Whether a variable tries to configure a multi-server ensemble. Variables that describe a
+/// standalone server are harmless.
 fn is_for_ensemble(variable: &Variable) -> bool {
     let Variable { name, value, .. } = variable;
     let is_id = ["ZOO_MY_ID", "ZOOKEEPER_ID", "ZOOKEEPER_SERVER_ID", "SERVER_ID", "MYID"];
@@ -67,7 +68,8 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     }
     let port = script.value_or("KAFKA_PORT", "9092");
     script.set_default("port", &port);
-    let separator = script.variable("KAFKA_CREATE_TOPICS_SEPARATOR").map_or(",", |one| &one.value);
+    let separator =
+        script.variable("KAFKA_CREATE_TOPICS_SEPARATOR").map_or(",", |variable| &variable.value);
     if let Some(topics) = script.variable("KAFKA_CREATE_TOPICS") {
         script.read_create_topics(topics, separator, &port);
     }
@@ -75,7 +77,8 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     let command = script.variable("BROKER_ID_COMMAND");
     if script.variable("KAFKA_BROKER_ID").is_none() {
         if let Some(command) = command {
-            let message = "BROKER_ID_COMMAND is not executed: the cluster generates the id";
+            let message = "BROKER_ID_COMMAND is not executed in the simulation, so the cluster \
+                 generates the id";
             let help = "set KAFKA_BROKER_ID to simulate with the real id";
             script.importer.report(Warning, "K11", &command.span, &service.name, message, help);
         }
@@ -97,8 +100,8 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     script.report_unused_variables(&[]);
 }
 
-/// K08: without a variable for listeners, and with Docker's socket mounted, the published port is
-/// advertised.
+/// K08: if no listener variable is set and the Docker socket is mounted, the script advertises the
+/// published port.
 fn set_advertised_port(script: &mut StartScript<'_, '_>, port: &str) {
     let service = script.service;
     let names = ["KAFKA_ADVERTISED_PORT", "KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS"];
@@ -111,11 +114,16 @@ fn set_advertised_port(script: &mut StartScript<'_, '_>, port: &str) {
     let mapping = ports.find(|mapping| mapping.container_port.to_string() == port);
     if let Some(mapping) = mapping.filter(|mapping| mapping.is_chosen_by_docker) {
         let chosen = mapping.host_port.unwrap_or_default();
-        let message = format!("it advertises the port that Docker picks for {port}, here {chosen}");
+        let message = format!(
+            "the broker advertises the host port that Docker picks for {port} ({chosen} in this \
+             simulation)"
+        );
         script.importer.remark(Information, "K08", &mapping.span, &service.name, message);
     }
     let published = published_port(script, port).unwrap_or_else(|| {
-        let message = format!("it advertises the port that Docker publishes for {port}: none is");
+        let message = format!(
+            "the broker advertises the host port mapped to {port}, but that port is not published"
+        );
         let help = format!("publish it: `\"{port}:{port}\"`, or `\"{port}\"`");
         script.importer.report(Warning, "K08", &socket.span, &service.name, message, help);
         port.to_owned()
@@ -125,18 +133,18 @@ fn set_advertised_port(script: &mut StartScript<'_, '_>, port: &str) {
 
 fn published_port(script: &StartScript<'_, '_>, port: &str) -> Option<String> {
     let mut ports =
-        script.service.ports.iter().filter(|one| one.container_port.to_string() == port);
+        script.service.ports.iter().filter(|mapping| mapping.container_port.to_string() == port);
     ports.find_map(|port| port.host_port).map(|port| port.to_string())
 }
 
-/// Y06: the output of commands that are not executed in the simulation, by the pattern that it
-/// replaces.
+/// Y06: returns substitute output for commands that the simulation does not execute, each with the
+/// pattern that it replaces.
 fn substitute_commands(
     script: &mut StartScript<'_, '_>,
     port: &str,
 ) -> Vec<(&'static str, String)> {
     let service = script.service;
-    // It asks Docker for the port that it publishes, as in `docker port $(hostname) 9094`.
+    // `PORT_COMMAND` queries Docker for a published port, as in `docker port $(hostname) 9094`.
     let command = service.variable("PORT_COMMAND").map_or("", |command| &command.value);
     let mut numbers = command.split(|letter: char| !letter.is_ascii_digit()).chain([port]);
     let published = numbers.find_map(|port| published_port(script, port));
@@ -150,25 +158,28 @@ fn substitute_commands(
     ] {
         let Some(command) = script.variable(name) else { continue };
         let message = match output.as_str() {
-            "" => format!("{name} is not executed: the broker has no rack"),
-            output => format!("{name} is not executed: `{output}` is used as its output"),
+            "" => format!("{name} is not executed in the simulation, so the broker has no rack"),
+            output => format!(
+                "{name} is not executed in the simulation, and is assumed to print `{output}`"
+            ),
         };
-        let help = "write the value itself to simulate with it";
+        let help = "use a literal value to simulate the real setting";
         script.importer.report(Warning, "Y06", &command.span, &service.name, message, help);
         outputs.push((pattern, output.clone()));
     }
     outputs
 }
 
-/// `hostname` prints the name of the container. Other commands ask for the address of the Docker
-/// host: `docker info`, `route`, the metadata service of a cloud.
+/// The assumed output of `HOSTNAME_COMMAND`. `hostname` prints the container name. Other commands
+/// (`docker info`, `route`, a cloud metadata query) look up the Docker host's address.
 fn output_of_hostname_command(service: &Service) -> String {
     let command = service.variable("HOSTNAME_COMMAND");
-    let is_container = command.is_some_and(|one| one.value.trim_start().starts_with("hostname"));
+    let is_container =
+        command.is_some_and(|variable| variable.value.trim_start().starts_with("hostname"));
     if is_container { service.name.clone() } else { DOCKER_HOST.to_owned() }
 }
 
-/// K01, K02
+/// K01, K02: the script exits unless listeners or an advertised host name are configured.
 fn check_listeners(script: &mut StartScript<'_, '_>) {
     let service = script.service;
     if script.first_variable(&["KAFKA_ADVERTISED_HOST_NAME", "KAFKA_LISTENERS"]).is_some() {

@@ -1,5 +1,6 @@
-//! The values of Bitnami's Kafka chart, with the defaults of its `values.yaml`. Up to version 23
-//! the chart has one StatefulSet, and since 24 one for controllers and one for brokers.
+//! Imports values for Bitnami's Kafka chart, with the defaults from its `values.yaml`. Up to
+//! version 23 the chart has one StatefulSet. Since version 24 it has one for controllers and one
+//! for brokers.
 
 use std::rc::Rc;
 
@@ -18,7 +19,7 @@ use crate::topics::{TopicDraft, add_topic_draft};
 use crate::yaml::{self, YamlNode};
 use crate::yaml_syntax::parse_file;
 
-/// The values that became settings up to version 23. All are 1 by default.
+/// Chart values that map to broker settings up to version 23. All default to 1.
 const OLD_SETTINGS: [(&str, &str); 5] = [
     ("defaultReplicationFactor", "default.replication.factor"),
     ("numPartitions", "num.partitions"),
@@ -31,7 +32,7 @@ struct Chart<'v> {
     values: &'v YamlNode,
     /// The major version of the chart.
     version: u32,
-    /// What the names of its pods begin with.
+    /// The prefix of the pod names.
     name: String,
     location: Location,
 }
@@ -45,7 +46,7 @@ pub(crate) fn import_helm_values(
     for source in sources {
         let base = importer.add_file(&source.name, &source.text);
         let root = parse_file(importer, base)?.swap_remove(0);
-        // An umbrella chart has them under the name of the dependency.
+        // An umbrella chart nests the values under the dependency's name.
         let values = root.get("kafka").unwrap_or(&root);
         merged = Some(merged.map_or(values.clone(), |earlier| merge(&earlier, values)));
     }
@@ -53,8 +54,13 @@ pub(crate) fn import_helm_values(
     let location = importer.location(&values.span);
     let version = version_in_chart_file(importer, sources[0]).unwrap_or_else(|| {
         let version = version_by_keys(values);
-        let message = format!("these are taken for values of Bitnami's Kafka chart {version}");
-        importer.assume(&location, format!("{message}; what `helm template` prints is certain"));
+        let message = format!(
+            "assuming that these values are for version {version} of Bitnami's Kafka chart"
+        );
+        importer.assume(
+            &location,
+            format!("{message}; pass the output of `helm template` to avoid this guess"),
+        );
         version
     });
     let name = sanitize_name(values.text_at("fullnameOverride").unwrap_or("kafka"));
@@ -75,16 +81,17 @@ fn merge(earlier: &Rc<YamlNode>, later: &Rc<YamlNode>) -> Rc<YamlNode> {
     YamlNode::map(entries, earlier.span.clone())
 }
 
-/// The version of the dependency in a `Chart.yaml` beside the values.
+/// The Kafka chart's major version, from a `Chart.yaml` next to the values file.
 fn version_in_chart_file(importer: &Importer<'_>, values: &Source) -> Option<u32> {
     let text = importer.read(&join_path(&values.name, "Chart.yaml"))?;
     let chart = yaml::parse(&text, 0).ok()?.pop()?;
     let mut charts = chart.items_of("dependencies").iter().chain([&chart]);
-    let version = charts.find(|one| one.text_at("name") == Some("kafka"))?.text_at("version")?;
+    let version =
+        charts.find(|chart| chart.text_at("name") == Some("kafka"))?.text_at("version")?;
     version.trim_start_matches(['~', '^', '>', '=']).split('.').next()?.parse().ok()
 }
 
-/// The last version that has the keys of these values.
+/// The newest chart version that supports the keys in these values.
 fn version_by_keys(values: &YamlNode) -> u32 {
     let has = |path: &str| values.at(path).is_some();
     let has_for_any_role =
@@ -110,7 +117,7 @@ impl Chart<'_> {
         for key in ["existingConfigmap", "controller.existingConfigmap", "broker.existingConfigmap"]
         {
             if let Some(name) = values.at(key).filter(|name| name.text() != Some("")) {
-                let message = "the settings are in a ConfigMap that is not given";
+                let message = "the settings are in a ConfigMap that was not provided";
                 importer.refuse("F07", &name.span, message, "", SNAPSHOT_HELP);
             }
         }
@@ -145,16 +152,19 @@ impl Chart<'_> {
             let origin = Origin::File(self.location.clone());
             declared.nodes.iter_mut().for_each(|node| node.use_zone_as_rack(&origin));
         }
-        let servers = values.at("externalZookeeper").and_then(|one| one.get("servers"));
+        let servers = values.at("externalZookeeper").and_then(|external| external.get("servers"));
         if let Some(servers) = servers.filter(|_| !is_kraft && !has_zookeeper) {
             let lists = servers.one_or_many().iter().filter_map(|list| list.text());
             let count = lists.flat_map(|list| list.split(',')).count();
             declared.add_quorum(Role::ZooKeeper, count);
-            importer.assume(&servers.span, format!("no file for ZooKeeper: {count} assumed"));
+            importer.assume(
+                &servers.span,
+                format!("no file for ZooKeeper: assuming an ensemble of {count}"),
+            );
         }
         if !declared.has_quorum() || !declared.nodes.iter().any(|node| node.role.is_broker()) {
-            let message = "with these values the chart has no broker, or no quorum";
-            importer.refuse("F03", &values.span, message, "", "give what `helm template` prints");
+            let message = "with these values, the chart deploys no brokers or no quorum";
+            importer.refuse("F03", &values.span, message, "", "pass the output of `helm template`");
         }
         if !importer.errors.is_empty() {
             return None;
@@ -179,7 +189,8 @@ impl Chart<'_> {
         Version::assumed(3, minor, 0)
     }
 
-    /// Adds the pods that the values below a key describe, or those at the top.
+    /// Adds the pods described by the values under `key`, or by the top-level values if `key` is
+    /// empty.
     fn add_pods(&self, importer: &mut Importer<'_>, pods: &mut Pods, key: &str, role: Role) {
         let nothing = YamlNode::map(Vec::new(), self.values.span.clone());
         let own =
@@ -209,7 +220,7 @@ impl Chart<'_> {
         pods.add(template, (0..).take(count).map(node).collect());
     }
 
-    /// The presets of the chart apply unless there is an `affinity`.
+    /// Builds the pod template. The chart's affinity presets apply unless `affinity` is set.
     fn template(&self, importer: &mut Importer<'_>, key: &str, own: &YamlNode) -> PodTemplate {
         let mut template = PodTemplate::read(importer, Some(own));
         template.keeps_data = own.flag_at("persistence.enabled") != Some(false);
@@ -240,7 +251,7 @@ impl Chart<'_> {
         template
     }
 
-    /// The values for all nodes come first, then those for this role.
+    /// Collects the broker settings. Role-specific values override the values for all nodes.
     fn settings(&self, importer: &mut Importer<'_>, own: &YamlNode) -> Vec<Property> {
         let mut settings = Vec::new();
         if self.version < 24 {
@@ -273,7 +284,8 @@ impl Chart<'_> {
         settings
     }
 
-    /// The job that creates topics passes its own defaults, not those of the brokers.
+    /// Adds the provisioned topics. The provisioning job uses its own defaults rather than the
+    /// broker defaults.
     fn add_topics(&self, importer: &mut Importer<'_>, cluster: &mut Cluster) {
         let Some(job) = self.values.at("provisioning") else { return };
         if job.flag_at("enabled") != Some(true) {

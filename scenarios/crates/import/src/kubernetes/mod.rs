@@ -1,5 +1,5 @@
-//! Clusters on Kubernetes: Strimzi's resources, StatefulSets and Deployments, and the values of
-//! Bitnami's Helm chart.
+//! Imports clusters that run on Kubernetes: Strimzi resources, StatefulSets, Deployments, and
+//! values for Bitnami's Helm chart.
 
 mod helm_values;
 mod pods;
@@ -18,7 +18,7 @@ use super::yaml_syntax::parse_file;
 
 pub(super) use helm_values::import_helm_values;
 
-/// The API groups of operators that are not read, and their names.
+/// The API groups and names of unsupported operators.
 const OTHER_OPERATORS: [(&str, &str); 5] = [
     ("platform.confluent.io", "Confluent for Kubernetes"),
     ("kafka.banzaicloud.io", "Koperator"),
@@ -27,7 +27,7 @@ const OTHER_OPERATORS: [(&str, &str); 5] = [
     ("helm.toolkit.fluxcd.io", "Flux"),
 ];
 
-/// The resources of all files.
+/// The Kubernetes resources from all files.
 pub(super) struct Resources(Vec<Rc<YamlNode>>);
 
 impl Resources {
@@ -47,21 +47,26 @@ impl Resources {
     }
 
     fn of_kind<'r>(&'r self, kind: &'r str) -> impl Iterator<Item = &'r YamlNode> {
-        self.0.iter().map(Rc::as_ref).filter(move |one| one.get_text("kind") == Some(kind))
+        self.0
+            .iter()
+            .map(Rc::as_ref)
+            .filter(move |resource| resource.get_text("kind") == Some(kind))
     }
 
-    /// Whether they are only topics, for a cluster that other files describe.
+    /// Whether all resources are `KafkaTopic`s, in which case other files describe the cluster.
     pub fn are_only_topics(&self) -> bool {
         self.of_kind("KafkaTopic").count() == self.0.len()
     }
 
-    /// `only` chooses among several clusters of Strimzi.
+    /// Imports the cluster. `only` selects one of several Strimzi clusters.
     pub fn import(&self, importer: &mut Importer<'_>, only: Option<&str>) -> Cluster {
         for resource in &self.0 {
             let Some(api) = resource.at("apiVersion") else { continue };
             let group = api.text().unwrap_or_default();
-            if let Some((_, name)) = OTHER_OPERATORS.iter().find(|one| group.starts_with(one.0)) {
-                let message = format!("resources of {name} are not read");
+            if let Some((_, name)) =
+                OTHER_OPERATORS.iter().find(|operator| group.starts_with(operator.0))
+            {
+                let message = format!("resources for {name} are not supported");
                 importer.refuse("F02", &api.span, message, "", SNAPSHOT_HELP);
                 return Cluster::default();
             }
@@ -74,7 +79,7 @@ impl Resources {
         cluster.unwrap_or_default()
     }
 
-    /// Adds the `KafkaTopic` resources, whichever cluster they name.
+    /// Adds all `KafkaTopic` resources, regardless of their cluster label.
     pub fn add_topics(&self, importer: &mut Importer<'_>, cluster: &mut Cluster) {
         for topic in self.of_kind("KafkaTopic") {
             strimzi::add_topic(importer, topic, cluster);

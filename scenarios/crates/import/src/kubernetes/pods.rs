@@ -1,4 +1,4 @@
-//! Where Kubernetes puts pods, as far as their template tells, and how it runs them.
+//! Derives pod placement, storage and restart behaviour from pod templates.
 
 use std::rc::Rc;
 
@@ -10,26 +10,26 @@ use crate::declared::{DeclaredCluster, DeclaredNode, Role, read_number};
 use crate::importer::{Importer, join_names};
 use crate::yaml::{self, YamlNode};
 
-/// No file tells how many zones a Kubernetes cluster has. Most have three.
+/// Manifests do not specify how many zones a Kubernetes cluster has. Most clusters have three.
 const ASSUMED_ZONES: [&str; 3] = ["zone-1", "zone-2", "zone-3"];
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 /// The default of `terminationGracePeriodSeconds`.
 const GRACE_SECONDS: u64 = 30;
 
-/// The value of a label that is only known when the chart is installed. It matches anything.
+/// A wildcard for a label value that is known only when the chart is installed.
 pub(super) const ANY_VALUE: &str = "*";
 
-/// What the pods of a StatefulSet or a node pool have in common.
+/// The properties shared by all pods of a StatefulSet or node pool.
 pub(super) struct PodTemplate {
     labels: SortedMap<String, String>,
-    /// The zones that its node affinity allows; empty for all.
+    /// The zones that the node affinity allows. Empty if any zone is allowed.
     pub allowed_zones: Vec<String>,
     rules: Vec<SchedulingRule>,
     stop_grace_period: Duration,
     pub keeps_data: bool,
 }
 
-/// A topology spread constraint or a pod anti-affinity that the scheduler has to keep.
+/// A hard topology spread constraint or pod anti-affinity rule.
 struct SchedulingRule {
     is_about_zones: bool,
     /// `None` for an anti-affinity.
@@ -65,13 +65,13 @@ impl SchedulingRule {
 }
 
 impl PodTemplate {
-    /// `spec` has the keys of a pod's `spec`.
+    /// Reads a template from a pod `spec`, or from a mapping with the same keys.
     pub fn read(importer: &mut Importer<'_>, spec: Option<&YamlNode>) -> Self {
         let items = |path: &str| spec.map_or(&[][..], |spec| spec.items_at(path));
         let rule = |node: &YamlNode, max_skew| SchedulingRule {
             is_about_zones: is_zone_label(node.text_at("topologyKey")),
             max_skew,
-            selector: node.get("labelSelector").filter(|one| !one.is_null()).cloned(),
+            selector: node.get("labelSelector").filter(|selector| !selector.is_null()).cloned(),
         };
         let apart = items(&format!("affinity.podAntiAffinity.{REQUIRED}"));
         let mut rules: Vec<_> = apart.iter().map(|term| rule(term, None)).collect();
@@ -128,8 +128,8 @@ impl PodTemplate {
     }
 
     fn never_shares_machine_with(&self, other: &Self) -> bool {
-        let avoids = |one: &Self, other: &Self| {
-            one.rules.iter().any(|rule| rule.max_skew.is_none() && rule.selects(other))
+        let avoids = |pod: &Self, other: &Self| {
+            pod.rules.iter().any(|rule| rule.max_skew.is_none() && rule.selects(other))
         };
         let are_apart =
             self.is_pinned() && other.is_pinned() && self.allowed_zones != other.allowed_zones;
@@ -137,7 +137,7 @@ impl PodTemplate {
     }
 }
 
-/// Brokers, or voters: the pods whose zones matter together.
+/// Selects a class of pods whose zone placement is evaluated together: brokers or voters.
 type IsOfClass = fn(Role) -> bool;
 const CLASSES: [IsOfClass; 2] = [Role::is_broker, |role| role != Role::Broker];
 
@@ -160,8 +160,8 @@ impl Pods {
         self.0.iter().filter(|(_, pods)| is_of_class(pods[0].role)).collect()
     }
 
-    /// Whether a rule of each of these templates spreads all their pods evenly over the zones. A
-    /// constraint that counts other pods too does not.
+    /// Whether each template has a rule that spreads the pods of all these templates evenly across
+    /// zones. A constraint that also selects other pods does not qualify.
     fn are_spread(&self, templates: &[&PodTemplate]) -> bool {
         let spreads = |rule: &SchedulingRule| {
             let selected = self.0.iter().filter(|(other, _)| rule.selects(other)).count();
@@ -172,7 +172,7 @@ impl Pods {
         templates.iter().all(|template| template.rules.iter().any(spreads))
     }
 
-    /// Whether the files tell how many pods of a class are in each zone.
+    /// Whether the files determine how many pods of a class are in each zone.
     fn is_placed(&self, is_of_class: IsOfClass, zones: usize) -> bool {
         let class = self.class(is_of_class);
         let templates: Vec<&PodTemplate> = class.iter().map(|(template, _)| template).collect();
@@ -183,7 +183,7 @@ impl Pods {
         self.are_spread(&templates) || class.iter().all(is_placed_alone)
     }
 
-    /// Whether a pod of this template may be on one machine with another pod of its class.
+    /// Whether a pod from this template may share a machine with another pod of its class.
     fn may_share_machine(&self, index: usize) -> bool {
         let (template, pods) = &self.0[index];
         let mut others = self.0.iter().enumerate().filter(|(other, (_, theirs))| {
@@ -193,7 +193,7 @@ impl Pods {
         others.any(|(_, (other, _))| !template.never_shares_machine_with(other))
     }
 
-    /// The zones that any template names, and assumed ones if that is only one.
+    /// The zones named in the templates, padded with assumed zones if there are fewer than two.
     fn zones(&self) -> Vec<String> {
         let named = self.0.iter().flat_map(|(template, _)| template.allowed_zones.clone());
         let mut zones: Vec<String> = named.collect::<SortedSet<_>>().into_iter().collect();
@@ -203,7 +203,7 @@ impl Pods {
         zones
     }
 
-    /// K33
+    /// K33: reports voters that no scheduling rule spreads across zones.
     fn check_voters(&self, importer: &mut Importer<'_>, zones: usize) {
         let [_, is_voter] = CLASSES;
         let voters: Vec<&DeclaredNode> = self.nodes().filter(|pod| is_voter(pod.role)).collect();
@@ -214,14 +214,14 @@ impl Pods {
             |index: usize| is_voter(self.0[index].1[0].role) && self.may_share_machine(index);
         let place = if (0..self.0.len()).any(may_share) { "a zone or a machine" } else { "a zone" };
         let names = join_names(&voters.iter().map(|pod| &pod.name).collect::<Vec<_>>());
-        let message = format!("nothing keeps {names} apart: voters may share {place}");
-        let help = "give their pods `topologySpreadConstraints` on topology.kubernetes.io/zone, \
-                    with a selector for just them";
+        let message = format!("no scheduling rule separates {names}, so voters may share {place}");
+        let help = "add `topologySpreadConstraints` on topology.kubernetes.io/zone, with a \
+             selector that matches only these pods";
         importer.report(Warning, "K33", &voters[0].location, "", message, help);
     }
 
-    /// Adds the pods to the cluster, each in its zone. With `has_racks`, brokers are in zones even
-    /// if nothing spreads them. F09, K13, K33, Z12.
+    /// Assigns the pods to zones and adds them to the cluster. With `has_racks`, brokers get zones
+    /// even if no rule spreads them. Reports F09, K13, K33 and Z12.
     pub fn schedule(
         self,
         importer: &mut Importer<'_>,
@@ -231,7 +231,8 @@ impl Pods {
         let all_zones = self.zones();
         self.check_voters(importer, all_zones.len());
         let are_placed = CLASSES.map(|is_of_class| self.is_placed(is_of_class, all_zones.len()));
-        // Brokers and dedicated voters each take the zones in turn.
+        // Brokers and dedicated voters are assigned to zones round-robin, independently of each
+        // other.
         let mut turns = [0, 0];
         for (index, (template, pods)) in self.0.iter().enumerate() {
             let mut pods = pods.clone();
@@ -249,8 +250,11 @@ impl Pods {
             }
             if has_zones && !is_placed {
                 let names = join_names(&pods.iter().map(|pod| &pod.name).collect::<Vec<_>>());
-                let message = format!("{names} are assumed to take the zones in turn");
-                importer.guess_zones(&first.location, format!("{message}: nothing makes them"));
+                let message = format!("{names} are assumed to be spread evenly across the zones");
+                importer.guess_zones(
+                    &first.location,
+                    format!("{message}, but no scheduling rule enforces this"),
+                );
             }
             let may_share_machine = self.may_share_machine(index);
             let turn = &mut turns[usize::from(first.role.is_broker())];
@@ -264,9 +268,9 @@ impl Pods {
                 });
                 if !template.keeps_data {
                     let rule = if pod.role == Role::ZooKeeper { "Z12" } else { "K13" };
-                    let message = "its data is in no persistent volume: every new pod starts \
-                                   empty, also in a rolling update";
-                    let help = "keep the data folder in a persistent volume claim";
+                    let message = "the data is not on a persistent volume, so every new pod starts \
+                         empty, even in a rolling update";
+                    let help = "store the data directory on a persistent volume claim";
                     importer.report(Warning, rule, &pod.location, &pod.name, message, help);
                 }
             }

@@ -1,5 +1,5 @@
-//! Strimzi's `Kafka`, `KafkaNodePool` and `KafkaTopic`, as its operator turns them into pods
-//! (`KafkaCluster`, `KafkaBrokerConfigurationBuilder`, `NodeIdAssignor`).
+//! Imports Strimzi's `Kafka`, `KafkaNodePool` and `KafkaTopic` resources, and creates pods the way
+//! the operator does (`KafkaCluster`, `KafkaBrokerConfigurationBuilder`, `NodeIdAssignor`).
 
 use cluster::{Cluster, Property};
 use report::inspect::Severity::Warning;
@@ -16,9 +16,10 @@ use crate::importer::{Importer, join_names, sanitize_name};
 use crate::topics::{TopicDraft, add_topic_draft};
 use crate::yaml::YamlNode;
 
-/// Those of `KafkaClusterSpec.FORBIDDEN_PREFIXES` that are not about addresses or security.
+/// The entries of `KafkaClusterSpec.FORBIDDEN_PREFIXES` that are unrelated to addresses and
+/// security.
 const FORBIDDEN_PREFIXES: [&str; 3] = ["broker.", "controller.", "zookeeper.metadata.migration."];
-/// Of `KafkaClusterSpec.FORBIDDEN_PREFIX_EXCEPTIONS`.
+/// From `KafkaClusterSpec.FORBIDDEN_PREFIX_EXCEPTIONS`.
 const EXCEPTIONS: [&str; 6] = [
     "broker.heartbeat.interval.ms",
     "broker.session.timeout.ms",
@@ -48,7 +49,7 @@ pub(super) fn import(
                 if zookeeper.is_some() { Version::assumed(3, 9, 1) } else { Version::LATEST_KAFKA };
             importer.assume(
                 &location,
-                format!("the operator chooses the version: Kafka {version} is assumed"),
+                format!("the operator chooses the version: assuming Kafka {version}"),
             );
             version
         });
@@ -59,7 +60,7 @@ pub(super) fn import(
             pools.push(pool);
         } else {
             let message = format!(
-                "Strimzi ignores the pool `{}`: it has no label `strimzi.io/cluster`",
+                "Strimzi ignores pool `{}` because it has no `strimzi.io/cluster` label",
                 name_of(pool)
             );
             importer.leave_out(&pool.at("metadata").unwrap_or(pool).span, message);
@@ -79,7 +80,8 @@ pub(super) fn import(
     let mut declared = DeclaredCluster::new(version, location);
     let mut rack = kafka.at("spec.kafka.rack");
     if let Some(other) = rack.take_if(|rack| !is_zone_label(rack.text_at("topologyKey"))) {
-        let message = "the racks are not zones: replicas are assumed to be placed without racks";
+        let message =
+            "the rack label is not a zone label: assuming replica placement without rack awareness";
         importer.assume(&other.span, message);
     }
     pods.schedule(importer, &mut declared, rack.is_some());
@@ -87,8 +89,8 @@ pub(super) fn import(
         return None;
     }
     if !declared.has_quorum() || !declared.nodes.iter().any(|node| node.role.is_broker()) {
-        let message = format!("the brokers or the controllers of `{name}` are in no file");
-        let help = "give all its `KafkaNodePool` resources too";
+        let message = format!("no file describes the brokers or the controllers of `{name}`");
+        let help = "pass all of its `KafkaNodePool` resources too";
         importer.refuse("F03", &kafka.at("metadata").unwrap_or(kafka).span, message, "", help);
         return None;
     }
@@ -110,12 +112,12 @@ fn choose_cluster<'r>(
 ) -> Option<&'r YamlNode> {
     let all: Vec<&YamlNode> = resources.of_kind("Kafka").collect();
     let [_, second, ..] = all[..] else { return all.first().copied() };
-    let chosen = all.iter().find(|one| Some(name_of(one)) == only);
+    let chosen = all.iter().find(|kafka| Some(name_of(kafka)) == only);
     if chosen.is_none() {
-        let names: Vec<&str> = all.iter().map(|one| name_of(one)).collect();
-        let message = format!("these files describe the clusters {}", join_names(&names));
+        let names: Vec<&str> = all.iter().map(|kafka| name_of(kafka)).collect();
+        let message = format!("these files describe several clusters: {}", join_names(&names));
         let help = format!("choose one: `--only {}`", names[0]);
-        importer.refuse("F05", &second.span, message, "the second", help);
+        importer.refuse("F05", &second.span, message, "second cluster", help);
     }
     chosen.copied()
 }
@@ -124,15 +126,16 @@ fn cluster_label(resource: &YamlNode) -> Option<&str> {
     resource.at("metadata.labels")?.get_text("strimzi.io/cluster")
 }
 
-/// Whether nothing says that it is of another cluster. Topics may be in another namespace.
+/// Whether a resource belongs to this cluster, assuming that it does unless its label or namespace
+/// differs. Topics may be in another namespace.
 fn belongs_to(resource: &YamlNode, kafka: &YamlNode) -> bool {
-    let [own, theirs] = [resource, kafka].map(|one| one.text_at("metadata.namespace"));
+    let [own, theirs] = [resource, kafka].map(|node| node.text_at("metadata.namespace"));
     let is_elsewhere = own.zip(theirs).is_some_and(|(own, theirs)| own != theirs);
     cluster_label(resource).is_none_or(|label| label == name_of(kafka))
         && !(is_elsewhere && resource.get_text("kind") == Some("KafkaNodePool"))
 }
 
-/// Reads the `pod` of a template, and adds the labels that the operator gives (`Labels`).
+/// Reads a template's `pod` section and adds the labels that the operator sets (`Labels`).
 fn pod_template(
     importer: &mut Importer<'_>,
     kafka: &YamlNode,
@@ -158,7 +161,7 @@ fn pod_template(
     template
 }
 
-/// The settings of brokers and controllers alike, without those that the operator drops.
+/// The settings shared by brokers and controllers, excluding those that the operator drops.
 fn kafka_settings(importer: &mut Importer<'_>, kafka: &YamlNode) -> Vec<Property> {
     let config = kafka.at("spec.kafka.config");
     let is_forbidden = |key: &str| {
@@ -167,7 +170,7 @@ fn kafka_settings(importer: &mut Importer<'_>, kafka: &YamlNode) -> Vec<Property
     };
     for (key, value) in config.map_or(&[][..], YamlNode::entries) {
         let reason = if is_forbidden(&key.text) || key.text.starts_with("log.dir") {
-            "Strimzi does not pass it on"
+            "Strimzi does not pass it to Kafka"
         } else if is_generated_key(&key.text) {
             "addresses and security are not simulated"
         } else {
@@ -180,7 +183,7 @@ fn kafka_settings(importer: &mut Importer<'_>, kafka: &YamlNode) -> Vec<Property
     settings
 }
 
-/// Adds the pods of a node pool, or those of `spec.kafka` in a cluster from before node pools.
+/// Adds the pods of a node pool, or of `spec.kafka` for a cluster that predates node pools.
 fn add_pool(
     importer: &mut Importer<'_>,
     pods: &mut Pods,
@@ -190,10 +193,10 @@ fn add_pool(
 ) {
     let common = kafka.at("spec.kafka").unwrap_or(kafka);
     let spec = pool.and_then(|pool| pool.at("spec")).unwrap_or(common);
-    // The template of a pool replaces that of the cluster as a whole.
+    // A pool's template replaces the cluster's template entirely.
     let template = spec.at("template").or(common.at("template"));
     let mut template =
-        pod_template(importer, kafka, "kafka", template.and_then(|one| one.at("pod")));
+        pod_template(importer, kafka, "kafka", template.and_then(|template| template.at("pod")));
     template.keeps_data = is_persistent(spec.at("storage").or(common.at("storage")));
     let roles = spec.items_of("roles").iter().filter_map(|role| role.text());
     let role = Role::of(roles).unwrap_or(Role::Broker);
@@ -221,7 +224,7 @@ fn add_pool(
     pods.add(template, ids.into_iter().map(node).collect());
 }
 
-/// The ids that a pool has, or else those in `strimzi.io/next-node-ids`: `[3, 10-19]`.
+/// The pool's current node ids, followed by the ids in `strimzi.io/next-node-ids` (`[3, 10-19]`).
 fn wanted_ids(pool: &YamlNode) -> Vec<i32> {
     let given = pool.items_at("status.nodeIds").iter().filter_map(|id| id.text()?.parse().ok());
     let mut ids: Vec<i32> = given.collect();
@@ -245,14 +248,14 @@ fn is_persistent(storage: Option<&YamlNode>) -> bool {
 fn add_zookeepers(importer: &mut Importer<'_>, pods: &mut Pods, kafka: &YamlNode, spec: &YamlNode) {
     let cluster = name_of(kafka);
     let location = importer.location(&spec.span);
-    let message = "Strimzi 0.45 is the last release that runs a cluster with ZooKeeper";
+    let message = "Strimzi 0.45 is the last release that supports ZooKeeper mode";
     importer.report(
         Warning,
         "V04",
         &location,
         "",
         message,
-        "migrate it to KRaft before you upgrade",
+        "migrate the cluster to KRaft before you upgrade",
     );
     let mut template = pod_template(importer, kafka, "zookeeper", spec.at("template.pod"));
     template.keeps_data = is_persistent(spec.at("storage"));
@@ -271,7 +274,7 @@ fn add_zookeepers(importer: &mut Importer<'_>, pods: &mut Pods, kafka: &YamlNode
     pods.add(template, (0..).take(count).map(node).collect());
 }
 
-/// What a `KafkaTopic` leaves out is the default of the cluster.
+/// Adds a `KafkaTopic`. Omitted fields use the cluster defaults.
 pub(super) fn add_topic(importer: &mut Importer<'_>, topic: &YamlNode, cluster: &mut Cluster) {
     let name = topic.text_at("spec.topicName").unwrap_or(name_of(topic));
     let mut draft = TopicDraft::new(name, topic.at("metadata.name").unwrap_or(topic).span.clone());

@@ -1,6 +1,6 @@
-//! StatefulSets and Deployments that run Kafka or ZooKeeper, as written by hand or printed by
-//! `helm template`. Settings are taken from variables, from assignments in commands, and from a
-//! `server.properties` in a ConfigMap. Scripts are not executed.
+//! Imports StatefulSets and Deployments that run Kafka or ZooKeeper, whether hand-written or
+//! rendered by `helm template`. Settings come from environment variables, assignments in commands,
+//! and a `server.properties` in a ConfigMap. Scripts are not executed.
 
 use std::ops::Range;
 
@@ -20,28 +20,29 @@ use crate::imported::ListedController;
 use crate::importer::{Importer, Located, sanitize_name};
 use crate::yaml::YamlNode;
 
-/// The value of a variable that is only known in the pod.
+/// A placeholder for a value that is known only at run time.
 const UNKNOWN: &str = "$(unknown)";
 
 /// The container of a StatefulSet or Deployment that runs a server.
 struct Workload<'r> {
     resource: &'r YamlNode,
-    /// The `spec` of its pods.
+    /// The pod `spec`.
     spec: &'r YamlNode,
     container: &'r YamlNode,
     image: Image,
-    /// The `data` of the ConfigMaps that are its volumes.
+    /// The `data` of each ConfigMap that is mounted as a volume.
     files: Vec<&'r YamlNode>,
     variables: SortedMap<String, Located<String>>,
-    /// The names of those in `envFrom` that are not given.
+    /// The names of ConfigMaps that `envFrom` references but that were not provided.
     missing_config_maps: Vec<&'r YamlNode>,
 }
 
 pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Option<Cluster> {
     let all = resources.of_kind("StatefulSet").chain(resources.of_kind("Deployment"));
-    let workloads: Vec<_> = all.filter_map(|one| Workload::find(one, resources)).collect();
+    let workloads: Vec<_> =
+        all.filter_map(|resource| Workload::find(resource, resources)).collect();
     let (servers, brokers): (Vec<_>, Vec<_>) =
-        workloads.iter().partition(|one| one.image.server == Server::ZooKeeper);
+        workloads.iter().partition(|workload| workload.image.server == Server::ZooKeeper);
     let Some(first) = brokers.first() else {
         if let Some(resource) = resources.0.first().filter(|_| importer.errors.is_empty()) {
             let message =
@@ -79,14 +80,17 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
         && setting("controller.quorum.voters").is_none()
         && setting("controller.quorum.bootstrap.servers").is_some();
     pods.schedule(importer, &mut declared, false);
-    let message = "addresses and start scripts of pods are not checked: all pods are assumed to \
-                   start and to find each other";
+    let message = "pod addresses and start scripts are not checked: all pods are assumed to \
+         start and to reach each other";
     importer.assume(&location, message);
     let voters = setting("controller.quorum.voters").filter(|list| !list.contains('$'));
     let listed = voters.map(|list| list.split(',').count());
     let controllers = declared.nodes.iter().filter(|node| node.role.is_controller()).count();
     if has_controllers && listed.is_some_and(|listed| listed != controllers) {
-        let message = format!("{controllers} pods are controllers, and they list other voters");
+        let message = format!(
+            "the number of controller pods ({controllers}) does not match \
+             `controller.quorum.voters`"
+        );
         importer.refuse("F07", &first.image_span(), message, "", SNAPSHOT_HELP);
     }
     if !declared.has_quorum() {
@@ -97,7 +101,12 @@ pub(super) fn import(importer: &mut Importer<'_>, resources: &Resources) -> Opti
             (Role::ZooKeeper, servers.unwrap_or(1), "ZooKeeper")
         };
         declared.add_quorum(role, count);
-        importer.assume(&location, format!("no file for {noun}: {count} assumed, as brokers list"));
+        importer.assume(
+            &location,
+            format!(
+                "no file for {noun}: assuming a node count of {count}, based on the broker settings"
+            ),
+        );
     }
     if !importer.errors.is_empty() {
         return None;
@@ -181,7 +190,7 @@ impl<'r> Workload<'r> {
         for script in words.chain(scripts) {
             for word in script.text().unwrap_or_default().split([' ', '\n', ';', '&']) {
                 let Some((name, value)) = word.split_once('=') else { continue };
-                // `--override KEY=VALUE` counts like the variable for that key.
+                // Treat `--override KEY=VALUE` like the variable for that key.
                 if name.starts_with("KAFKA_") || is_broker_key(name) {
                     let is_literal = !value.contains(['$', '`']);
                     set(name, is_literal.then(|| value.trim_matches(['"', '\''])), &script.span);
@@ -190,7 +199,8 @@ impl<'r> Workload<'r> {
         }
     }
 
-    /// Images of Kafka also run tools, Connect and exporters.
+    /// Whether the container runs a server. Kafka images are also used for tools, Kafka Connect and
+    /// exporters.
     fn is_server(&self) -> bool {
         let is_setting = |name: &String| {
             let key = self.key_of(name).unwrap_or_default();
@@ -208,7 +218,7 @@ impl<'r> Workload<'r> {
         entries.find(|(name, _)| name.text.ends_with("server.properties")).map(|(_, text)| &**text)
     }
 
-    /// The setting that a variable stands for.
+    /// The broker setting that a variable maps to.
     fn key_of(&self, variable: &str) -> Option<String> {
         let name = variable.strip_prefix("KAFKA_CFG_").or(variable.strip_prefix("KAFKA_"));
         Some(name.map_or(variable.to_owned(), dotted_key)).filter(|key| is_broker_key(key))
@@ -218,7 +228,7 @@ impl<'r> Workload<'r> {
         let mut settings = read_settings(importer, self.file());
         for name in &self.missing_config_maps {
             let text = name.text().unwrap_or_default();
-            importer.leave_out(&name.span, format!("the ConfigMap `{text}` is not given"));
+            importer.leave_out(&name.span, format!("ConfigMap `{text}` was not provided"));
         }
         let has_variables = self.variables.keys().any(|name| self.key_of(name).is_some());
         let starts_with_shipped_file = match self.image.vendor {
@@ -234,7 +244,8 @@ impl<'r> Workload<'r> {
             let Some(key) = self.key_of(name) else { continue };
             let is_unknown = value.contains('$');
             if is_unknown && !is_generated_key(&key) {
-                let message = format!("`{name}` is only known in the pod: it is left out");
+                let message =
+                    format!("`{name}` is ignored because its value is known only at run time");
                 importer.leave_out_setting(span, &key, message);
             } else if !value.is_empty() {
                 settings.push(Property::new(&key, value, importer.origin(span)));
@@ -243,7 +254,7 @@ impl<'r> Workload<'r> {
         settings
     }
 
-    /// `None` if the files do not tell what the pods are.
+    /// Adds this workload's Kafka pods. Returns `None` if their role cannot be determined.
     fn add_kafka_pods(&self, importer: &mut Importer<'_>, pods: &mut Pods) -> Option<()> {
         let settings = self.settings(importer);
         let setting = |key: &str| value_of(&settings, key);
@@ -262,7 +273,7 @@ impl<'r> Workload<'r> {
         };
         let name = sanitize_name(name_of(self.resource));
         let Some(role) = role else {
-            let message = format!("the files do not tell the `process.roles` of `{name}`");
+            let message = format!("cannot determine `process.roles` for `{name}`");
             importer.refuse("F07", &self.image_span(), message, "", SNAPSHOT_HELP);
             return None;
         };
@@ -274,28 +285,34 @@ impl<'r> Workload<'r> {
         });
         let mut nodes = self.nodes(importer, role);
         for (ordinal, node) in (0..).zip(&mut nodes) {
-            let voter = voters.iter().find(|one| one.host.split('.').next() == Some(&node.name));
-            let id = written_id.filter(|id| *id >= 0).or(voter.and_then(|one| one.id));
+            let voter =
+                voters.iter().find(|voter| voter.host.split('.').next() == Some(&node.name));
+            let id = written_id.filter(|id| *id >= 0).or(voter.and_then(|voter| voter.id));
             node.id = id.unwrap_or(first_id.saturating_add(ordinal));
             node.settings.clone_from(&settings);
         }
-        let default_folder = match self.image.vendor {
+        let default_directory = match self.image.vendor {
             Vendor::Official => Some("/tmp/kafka-logs"),
             Vendor::Confluent => Some("/var/lib/kafka/data"),
             Vendor::Bitnami => Some("/bitnami/kafka/data"),
             Vendor::Wurstmeister | Vendor::Debezium => Some("/kafka/data"),
             Vendor::Lenses | Vendor::Unknown => None,
         };
-        let folder = setting("log.dirs").or(setting("log.dir")).or(default_folder);
-        pods.add(self.template(importer, folder.filter(|folder| !folder.contains('$'))), nodes);
+        let directory = setting("log.dirs").or(setting("log.dir")).or(default_directory);
+        pods.add(
+            self.template(importer, directory.filter(|directory| !directory.contains('$'))),
+            nodes,
+        );
         Some(())
     }
 
-    /// Bitnami's chart tells it to the container that writes the settings.
+    /// The first node id, which Bitnami's chart passes to the init container that writes the
+    /// configuration.
     fn first_id(&self) -> Option<i32> {
         let containers = self.spec.items_of("initContainers").iter();
         let mut variables = containers.flat_map(|container| container.items_of("env"));
-        let variable = variables.find(|one| one.text_at("name") == Some("KAFKA_MIN_ID"))?;
+        let variable =
+            variables.find(|variable| variable.text_at("name") == Some("KAFKA_MIN_ID"))?;
         variable.text_at("value")?.parse().ok()
     }
 
@@ -305,10 +322,12 @@ impl<'r> Workload<'r> {
             [("tickTime", "TICK_TIME"), ("initLimit", "INIT_LIMIT"), ("syncLimit", "SYNC_LIMIT")]
         {
             let mut variables = self.variables.iter();
-            let found =
-                variables.find(|(name, one)| name.ends_with(suffix) && !one.value.contains('$'));
-            let origin = |one: &Located<String>| importer.origin(&one.span);
-            settings.extend(found.map(|(_, one)| Property::new(key, &one.value, origin(one))));
+            let found = variables
+                .find(|(name, variable)| name.ends_with(suffix) && !variable.value.contains('$'));
+            let origin = |variable: &Located<String>| importer.origin(&variable.span);
+            settings.extend(
+                found.map(|(_, variable)| Property::new(key, &variable.value, origin(variable))),
+            );
         }
         let before = pods.nodes().filter(|node| node.role == Role::ZooKeeper).count();
         let mut nodes = self.nodes(importer, Role::ZooKeeper);
@@ -319,7 +338,7 @@ impl<'r> Workload<'r> {
         pods.add(self.template(importer, None), nodes);
     }
 
-    /// Its pods, without their ids and settings.
+    /// The workload's pods, without ids or settings.
     fn nodes(&self, importer: &mut Importer<'_>, role: Role) -> Vec<DeclaredNode> {
         let count = read_count(importer, self.resource, "spec.replicas").unwrap_or(1);
         let location = importer.location(&self.image_span());
@@ -328,13 +347,14 @@ impl<'r> Workload<'r> {
         (0..count).map(node).collect()
     }
 
-    /// If the folder of the data is not known, any claim that is mounted may have it.
-    fn template(&self, importer: &mut Importer<'_>, folder: Option<&str>) -> PodTemplate {
+    /// Builds the pod template. If the data directory is unknown, any mounted volume claim is
+    /// assumed to hold it.
+    fn template(&self, importer: &mut Importer<'_>, directory: Option<&str>) -> PodTemplate {
         let mut claims: Vec<&str> = self
             .resource
             .items_at("spec.volumeClaimTemplates")
             .iter()
-            .map(|one| name_of(one))
+            .map(|claim| name_of(claim))
             .collect();
         for volume in self.spec.items_of("volumes") {
             if ["emptyDir", "configMap", "secret"].iter().all(|kind| volume.get(kind).is_none()) {
@@ -344,12 +364,12 @@ impl<'r> Workload<'r> {
         let has_data = |mount: &YamlNode| {
             let path = mount.text_at("mountPath").unwrap_or_default().trim_end_matches('/');
             claims.contains(&mount.text_at("name").unwrap_or_default())
-                && folder.is_none_or(|folder| folder.starts_with(path))
+                && directory.is_none_or(|directory| directory.starts_with(path))
         };
         let mut template = PodTemplate::read(importer, Some(self.spec));
         template.add_labels(self.resource.at("spec.template.metadata.labels"));
         template.keeps_data =
-            self.container.items_of("volumeMounts").iter().any(|one| has_data(one));
+            self.container.items_of("volumeMounts").iter().any(|mount| has_data(mount));
         template
     }
 }

@@ -1,10 +1,10 @@
-//! The machines of servers that do not run in containers. All of them are on the same network.
+//! The machines for servers that do not run in containers. All machines are on the same network.
 
 use cluster::{Host, Network};
 
 use crate::importer::sanitize_name;
 
-/// Machines by index.
+/// The list of machines, addressed by index.
 #[derive(Default)]
 pub(super) struct HostList {
     pub hosts: Vec<Host>,
@@ -19,7 +19,7 @@ impl HostList {
     pub fn add(&mut self, name: &str) -> usize {
         let numbered = (2..).map(|number| format!("{name}-{number}"));
         let mut names = std::iter::once(name.to_owned()).chain(numbered);
-        let name = names.find(|name| !self.contains(name)).expect("the numbers do not end");
+        let name = names.find(|name| !self.contains(name)).expect("the candidates are unbounded");
         let network = Network { name: "lan".to_owned(), aliases: vec![name.clone()] };
         self.hosts.push(Host { name, networks: vec![network], machine: None });
         self.hosts.len() - 1

@@ -1,6 +1,6 @@
-//! Imports servers that run without containers. Every `zoo.cfg` and `server.properties` describes
-//! one server, and all servers are on the same network. Their addresses and folders show which of
-//! them share a machine.
+//! Imports servers that run without containers. Each `zoo.cfg` or `server.properties` describes one
+//! server, and all servers are on the same network. Their addresses and directories determine which
+//! servers share a machine.
 
 mod host_list;
 mod properties_file;
@@ -22,7 +22,7 @@ use properties_file::{PropertiesFile, shared_depth};
 use server_properties::ServerProperties;
 use zoo_cfg::ZooCfg;
 
-const NAME_HELP: &str = "give the files of all servers of the ensemble";
+const NAME_HELP: &str = "pass the files for all servers in the ensemble";
 
 pub(super) fn import_server_files(
     importer: &mut Importer<'_>,
@@ -66,7 +66,8 @@ pub(super) fn import_server_files(
         let mut names = file.name_candidates(index, &brokers);
         if places.iter().filter(|other| *other == place).count() > 1 {
             names.retain(|name| name != host);
-        } else if host == names[0] && nodes.zookeepers.iter().any(|one| one.zookeeper.host == host)
+        } else if host == names[0]
+            && nodes.zookeepers.iter().any(|server| server.zookeeper.host == host)
         {
             names.insert(0, format!("{host}-kafka"));
         }
@@ -75,7 +76,7 @@ pub(super) fn import_server_files(
     }
     add_controller_addresses(&mut hosts, &nodes, &places);
     let of_controllers =
-        nodes.brokers.iter().zip(&places).filter(|(one, _)| one.broker.is_controller());
+        nodes.brokers.iter().zip(&places).filter(|(node, _)| node.broker.is_controller());
     let known =
         HostList { hosts: of_controllers.map(|(_, at)| hosts.hosts[*at].clone()).collect() };
     let is_elsewhere = |address: &str| known.find_by_alias(address).is_none();
@@ -94,8 +95,8 @@ pub(super) fn import_server_files(
         });
     }
     if nodes.lacks_zookeeper() {
-        let error = file_error("F03", first_name, "there is no ZooKeeper in these files");
-        let help = "give the `zoo.cfg` or `zookeeper.properties` of each server too".to_owned();
+        let error = file_error("F03", first_name, "no ZooKeeper server found in these files");
+        let help = "pass each server's `zoo.cfg` or `zookeeper.properties` too".to_owned();
         importer.errors.push(Diagnostic { help: Some(help), ..error });
     }
     if hosts.hosts.len() == 1 {
@@ -105,25 +106,25 @@ pub(super) fn import_server_files(
     build_cluster(importer, nodes, None, NAME_HELP)
 }
 
-/// Adds the addresses that controllers only have as voters or bootstrap servers. Bootstrap servers
-/// have no ids: they are matched by name, or else in order.
+/// Adds controller addresses that appear only in the voter or bootstrap server list. Bootstrap
+/// servers have no ids, so they are matched by name, falling back to list order.
 fn add_controller_addresses(hosts: &mut HostList, nodes: &ImportedNodes, places: &[usize]) {
-    for (one, place) in
-        nodes.brokers.iter().zip(places).filter(|(one, _)| one.broker.is_controller())
+    for (node, place) in
+        nodes.brokers.iter().zip(places).filter(|(node, _)| node.broker.is_controller())
     {
-        let listed = one.listed_controllers();
+        let listed = node.listed_controllers();
         let servers = || listed.iter().filter(|at| at.id.is_none()).map(|at| at.host);
         let at = |place| servers().find(|host| hosts.find_by_alias(first_label(host)) == place);
-        let address = one.own_voter_host().or_else(|| at(Some(*place))).or_else(|| at(None));
+        let address = node.own_voter_host().or_else(|| at(Some(*place))).or_else(|| at(None));
         if let Some(address) =
-            address.filter(|one| !is_loopback(one) && hosts.find_by_alias(one).is_none())
+            address.filter(|host| !is_loopback(host) && hosts.find_by_alias(host).is_none())
         {
             hosts.add_alias(*place, address);
         }
     }
 }
 
-/// Reads the files of the ZooKeeper servers and assigns them to machines.
+/// Reads the ZooKeeper configuration files and assigns each server to a machine.
 fn place_zookeepers<'s>(
     importer: &mut Importer<'_>,
     hosts: &mut HostList,
@@ -146,8 +147,8 @@ fn place_zookeepers<'s>(
             break;
         }
         let shared = servers.iter().find(|(other, _)| {
-            let is_same_folder = other.file.folder() == config.file.folder();
-            is_same_folder && other.is_single_host_ensemble() && config.is_single_host_ensemble()
+            let is_same_directory = other.file.directory() == config.file.directory();
+            is_same_directory && other.is_single_host_ensemble() && config.is_single_host_ensemble()
         });
         let host = match shared {
             Some((_, host)) => *host,
@@ -164,8 +165,8 @@ fn place_zookeepers<'s>(
     servers
 }
 
-/// The name that all brokers use for their only ZooKeeper server. The `zoo.cfg` of a standalone
-/// server does not contain it.
+/// The host name that all brokers use for their only ZooKeeper server. A standalone server's
+/// `zoo.cfg` does not contain its host name.
 fn name_in_connect_strings<'b>(brokers: &'b [ServerProperties<'_>]) -> Option<&'b str> {
     let mut names = brokers.iter().flat_map(|broker| broker.zookeeper_hosts());
     let first = names.next().filter(|name| !is_loopback(name))?;
@@ -199,9 +200,12 @@ fn find_shared_host(
 ) -> Option<usize> {
     let file = &files[places.len()];
     let placed = || files.iter().zip(places);
-    let is_beside = |other: &PropertiesFile<'_>| other.folder() == file.file.folder();
-    let neighbours: Vec<usize> =
-        servers.iter().filter(|(one, _)| is_beside(&one.file)).map(|(_, host)| *host).collect();
+    let is_beside = |other: &PropertiesFile<'_>| other.directory() == file.file.directory();
+    let neighbours: Vec<usize> = servers
+        .iter()
+        .filter(|(config, _)| is_beside(&config.file))
+        .map(|(_, host)| *host)
+        .collect();
     // Two brokers that bind the same port must be on different machines.
     let is_free = |place: &usize| {
         placed().all(|(other, taken)| taken != place || !other.shares_port_with(file))
@@ -220,7 +224,7 @@ fn find_shared_host(
             placed().filter(|(other, _)| other.uses_local_zookeeper() && is_beside(&other.file));
         return neighbours.first().copied().or_else(|| others.next().map(|(_, place)| *place));
     }
-    // One folder per machine: `broker01/zoo.cfg` and `broker01/server.properties`.
+    // One directory per machine: `broker01/zoo.cfg` and `broker01/server.properties`.
     let [neighbour] = neighbours.as_slice() else { return None };
     let is_alone = files.iter().filter(|other| is_beside(&other.file)).count() == 1;
     let name = &file.name_candidates(places.len(), files)[0];
@@ -231,10 +235,10 @@ fn find_shared_host(
 /// The first of these names that is not in use, or else the first one with a number appended.
 fn unused_name(nodes: &ImportedNodes, names: &[String]) -> String {
     let is_free = |name: &String| {
-        nodes.zookeepers.iter().all(|one| one.zookeeper.name != *name)
-            && nodes.brokers.iter().all(|one| one.name() != name)
+        nodes.zookeepers.iter().all(|server| server.zookeeper.name != *name)
+            && nodes.brokers.iter().all(|node| node.name() != name)
     };
     let first = names.first().map_or("kafka", |name| name);
     let numbered = (2..).map(|number| format!("{first}-{number}"));
-    names.iter().cloned().chain(numbered).find(is_free).expect("the numbers do not end")
+    names.iter().cloned().chain(numbered).find(is_free).expect("the candidates are unbounded")
 }

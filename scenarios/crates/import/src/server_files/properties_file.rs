@@ -16,35 +16,36 @@ pub(super) struct PropertiesFile<'s> {
     pub entries: Vec<Entry>,
     /// The location of the file as a whole.
     pub start: Range<usize>,
-    folder: PathBuf,
-    /// How many leading components of `folder` all given files share.
+    directory: PathBuf,
+    /// The number of leading components of `directory` that all input files share.
     shared_depth: usize,
 }
 
-/// The absolute folder of a file, without `..`. A saved scenario spells its paths differently, and
-/// must get the same nodes.
-fn folder_of(source: &Source) -> PathBuf {
+/// The absolute directory of a file, without `..`. A saved scenario may spell its paths
+/// differently, but must produce the same nodes.
+fn directory_of(source: &Source) -> PathBuf {
     let path = std::path::absolute(&source.name).unwrap_or_else(|_| source.name.clone().into());
-    let mut folder = PathBuf::new();
+    let mut directory = PathBuf::new();
     for part in path.parent().into_iter().flat_map(Path::components) {
         match part {
-            Component::ParentDir => drop(folder.pop()),
+            Component::ParentDir => drop(directory.pop()),
             Component::CurDir => {}
-            part => folder.push(part),
+            part => directory.push(part),
         }
     }
-    folder
+    directory
 }
 
-/// How many leading components the folders of all files share.
+/// The number of leading directory components that all files share.
 pub(super) fn shared_depth(sources: &[&Source]) -> usize {
-    let folders: Vec<_> = sources.iter().map(|source| folder_of(source)).collect();
-    let shared = |other: &PathBuf| folders[0].iter().zip(other).take_while(|(a, b)| a == b).count();
-    folders.iter().map(shared).min().unwrap_or_default()
+    let directories: Vec<_> = sources.iter().map(|source| directory_of(source)).collect();
+    let shared =
+        |other: &PathBuf| directories[0].iter().zip(other).take_while(|(a, b)| a == b).count();
+    directories.iter().map(shared).min().unwrap_or_default()
 }
 
-/// The lines of a PEM key that was pasted without `\` are read as settings. They have no effect,
-/// and their names are the secret.
+/// Drops the lines of a PEM key that was pasted without `\` continuations. They parse as settings
+/// with no effect, and their names would reveal the secret.
 fn remove_pasted_keys(entries: &mut Vec<Entry>) {
     let mut is_in_key = false;
     entries.retain(|entry| {
@@ -67,7 +68,7 @@ impl<'s> PropertiesFile<'s> {
         };
         let mut entries = properties::parse(&source.text).into_iter().map(entry).collect();
         remove_pasted_keys(&mut entries);
-        Self { source, entries, start: base..base, folder: folder_of(source), shared_depth }
+        Self { source, entries, start: base..base, directory: directory_of(source), shared_depth }
     }
 
     /// The last line with this key, which overrides earlier ones.
@@ -85,8 +86,8 @@ impl<'s> PropertiesFile<'s> {
         self.entries.iter().map(property).collect()
     }
 
-    pub fn folder(&self) -> &Path {
-        &self.folder
+    pub fn directory(&self) -> &Path {
+        &self.directory
     }
 
     /// The name of the file without its extension.
@@ -95,18 +96,19 @@ impl<'s> PropertiesFile<'s> {
         stem.map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default()
     }
 
-    /// The innermost folder that not all files share and whose name is specific, unlike `config`.
-    /// Returns `fallback` if there is only a folder of that name (`zookeeper` for ZooKeeper).
-    pub fn folder_name(&self, fallback: &str) -> Option<String> {
+    /// The innermost directory that is not shared by all files and has a distinctive name (not
+    /// `config`, for example). If there is none, returns `fallback` when a directory has that name
+    /// (`zookeeper` for ZooKeeper).
+    pub fn directory_name(&self, fallback: &str) -> Option<String> {
         let generic =
             ["conf", "config", "etc", "files", "kafka", "kraft", "properties", "zookeeper"];
-        let own: Vec<_> = self.folder.iter().skip(self.shared_depth).collect();
+        let own: Vec<_> = self.directory.iter().skip(self.shared_depth).collect();
         let names = || own.iter().rev().map(|part| part.to_string_lossy());
-        let is_telling = |name: &str| {
+        let is_distinctive = |name: &str| {
             !generic.contains(&name.to_lowercase().as_str())
                 && !name.trim_matches(['.', '/']).is_empty()
         };
-        let telling = names().find(|name| is_telling(name));
-        telling.or_else(|| names().find(|name| name == fallback)).map(|name| name.into_owned())
+        let distinctive = names().find(|name| is_distinctive(name));
+        distinctive.or_else(|| names().find(|name| name == fallback)).map(|name| name.into_owned())
     }
 }

@@ -1,6 +1,7 @@
-//! One `server.properties`: one Kafka node. Missing settings have the defaults of its version.
+//! Imports one Kafka node from a `server.properties`. Omitted settings use the defaults of its
+//! Kafka version.
 //!
-//! The file does not contain the version or the machine of the broker. The version is taken from
+//! The file specifies neither the broker's version nor its machine. The version is taken from
 //! `inter.broker.protocol.version` or assumed. The machine is derived from the addresses in the
 //! file or from its path.
 
@@ -25,9 +26,9 @@ pub(super) struct ServerProperties<'s> {
 }
 
 impl<'s> ServerProperties<'s> {
-    /// Kafka replaces `${provider:path:key}` before it looks at a value (KIP-421,
-    /// `AbstractConfig.resolveConfigVariables`). What no variable gives is taken to differ between
-    /// the nodes.
+    /// Reads the file and resolves `${provider:path:key}` references, as Kafka does before it
+    /// parses a value (KIP-421, `AbstractConfig.resolveConfigVariables`). An unresolved address or
+    /// identity is assumed to differ between nodes. Other unresolved settings are dropped.
     pub fn read(importer: &mut Importer<'_>, source: &'s Source, shared_depth: usize) -> Self {
         let mut file = PropertiesFile::read(importer, source, shared_depth);
         let providers = file.get("config.providers").unwrap_or_default().to_owned();
@@ -44,13 +45,13 @@ impl<'s> ServerProperties<'s> {
                     let given = importer.variable(name).filter(|value| !value.contains("${"));
                     if given.is_none() && is_broker_key(&entry.key) && !is_secret(&entry.key) {
                         let effect = if is_identity {
-                            "assumed to differ between nodes"
+                            "it is assumed to differ between nodes"
                         } else {
-                            "left out"
+                            "the setting is ignored"
                         };
                         let message = format!(
-                            "`{opening}{path}}}` in `{}` is not known, and {effect}; `--env \
-                             {name}=VALUE` gives it",
+                            "cannot resolve `{opening}{path}}}` in `{}`, so {effect}; set it \
+                             with `--env {name}=VALUE`",
                             entry.key
                         );
                         importer.assume(&entry.span, message);
@@ -71,7 +72,7 @@ impl<'s> ServerProperties<'s> {
         Self { file }
     }
 
-    /// The host names that it advertises or binds, except for loopback and wildcard addresses.
+    /// The host names that the node advertises or binds, excluding loopback and wildcard addresses.
     pub fn addresses(&self) -> Vec<&str> {
         let values =
             |keys: [&'static str; 2]| keys.into_iter().filter_map(|key| self.file.get(key));
@@ -90,24 +91,24 @@ impl<'s> ServerProperties<'s> {
         found
     }
 
-    /// The hosts in its connect string.
+    /// The hosts in `zookeeper.connect`.
     pub fn zookeeper_hosts(&self) -> impl Iterator<Item = &str> {
         let connect = self.file.get("zookeeper.connect").unwrap_or_default();
         server_addresses(split_chroot(connect).0).map(|(host, _)| host)
     }
 
-    /// Whether all its ZooKeeper servers are on the same machine.
+    /// Whether all servers in `zookeeper.connect` are on the node's own machine.
     pub fn uses_local_zookeeper(&self) -> bool {
         self.zookeeper_hosts().next().is_some() && self.zookeeper_hosts().all(is_loopback)
     }
 
-    /// Whether all its KRaft controllers are on the same machine.
+    /// Whether all listed KRaft controllers are on the node's own machine.
     pub fn uses_local_controllers(&self) -> bool {
         let listed = ListedController::all(&|key| self.file.get(key));
-        !listed.is_empty() && listed.iter().all(|one| is_loopback(one.host))
+        !listed.is_empty() && listed.iter().all(|voter| is_loopback(voter.host))
     }
 
-    /// The ports that it binds.
+    /// The ports that the node binds.
     fn ports(&self) -> Vec<&str> {
         let list = self.file.get("listeners").unwrap_or_default();
         let port = |item| -> Option<&str> { Some(str::rsplit_once(item, ':')?.1.trim()) };
@@ -125,13 +126,13 @@ impl<'s> ServerProperties<'s> {
         self.addresses().into_iter().find(is_name)?.split('.').next()
     }
 
-    /// Possible names of the broker, the best one first: an address that no other broker has, its
-    /// folder, its file, its id. There is at least one.
+    /// Candidate names for the broker, best first: a host name that no other broker uses, its
+    /// directory, its file name, its id. Never empty.
     pub fn name_candidates(&self, index: usize, all: &[ServerProperties<'_>]) -> Vec<String> {
         let label = self.host_label();
         let is_own = all.iter().filter(|other| other.host_label() == label).count() < 2;
         let stem = self.file.stem().to_lowercase();
-        let is_telling = !matches!(stem.as_str(), "" | "server" | "broker" | "kafka");
+        let is_distinctive = !matches!(stem.as_str(), "" | "server" | "broker" | "kafka");
         let id = self
             .file
             .get("node.id")
@@ -139,8 +140,8 @@ impl<'s> ServerProperties<'s> {
             .and_then(|id| id.parse::<u32>().ok());
         let names = [
             if is_own { label.map(str::to_owned) } else { None },
-            self.file.folder_name("kafka"),
-            is_telling.then_some(stem),
+            self.file.directory_name("kafka"),
+            is_distinctive.then_some(stem),
             id.map(|id| match self.file.get("process.roles") {
                 Some("controller") => format!("controller-{id}"),
                 _ => format!("kafka-{id}"),
@@ -151,14 +152,14 @@ impl<'s> ServerProperties<'s> {
         names.chain([format!("kafka-file-{}", index + 1)]).collect()
     }
 
-    /// K13, V01
+    /// Imports the node. Reports K13 and V01.
     pub fn import(&self, importer: &mut Importer<'_>, name: &str, host: &str) -> ImportedBroker {
         let version = self.detect_version(importer, name);
-        let mut folders = self.file.entries.iter().filter(|entry| {
+        let mut directories = self.file.entries.iter().filter(|entry| {
             matches!(entry.key.as_str(), "log.dirs" | "log.dir") && entry.value.starts_with("/tmp")
         });
-        if let Some(entry) = folders.next() {
-            let message = format!("{} is {}: a reboot may empty it", entry.key, entry.value);
+        if let Some(entry) = directories.next() {
+            let message = format!("{} is {}, which may be wiped on reboot", entry.key, entry.value);
             importer.remark(Warning, "K13", &entry.span, name, message);
         }
         let broker = Broker {
@@ -171,7 +172,7 @@ impl<'s> ServerProperties<'s> {
         ImportedBroker { format, ..ImportedBroker::on_machine(broker, location, version) }
     }
 
-    /// The cluster id in a `meta.properties` beside the file.
+    /// Reads the cluster id from a `meta.properties` next to the file.
     fn read_meta_properties(&self, importer: &Importer<'_>) -> Option<FormatArguments> {
         let path = join_path(&self.file.source.name, "meta.properties");
         let entries = properties::parse(&importer.read(&path)?);
@@ -188,10 +189,10 @@ impl<'s> ServerProperties<'s> {
         let numbers = protocol.map_or("", |entry| &entry.value).split(['.', '-']);
         let numbers: Vec<u32> = numbers.map_while(|number| number.parse().ok()).collect();
         let is_kraft = self.file.get("process.roles").is_some_and(|roles| !roles.is_empty());
-        // Kafka 4 has neither these keys nor the folder `config/kraft`.
+        // Kafka 4 has neither these keys nor the `config/kraft` directory.
         let is_before_4 = protocol.is_some()
             || self.file.get("zookeeper.connect").is_some()
-            || self.file.folder().ends_with("config/kraft");
+            || self.file.directory().ends_with("config/kraft");
         let version = match numbers.as_slice() {
             _ if is_kraft && !is_before_4 => Version::LATEST_KAFKA,
             _ if is_kraft => Version::assumed(3, 9, 1),
@@ -202,10 +203,15 @@ impl<'s> ServerProperties<'s> {
         };
         let release = version.kafka_release();
         let (span, protocol) = match protocol {
-            Some(entry) => (&entry.span, format!(", only that of the protocol, {}", entry.value)),
+            Some(entry) => {
+                (&entry.span, format!(", only inter-broker protocol version {}", entry.value))
+            }
             None => (&self.file.start, String::new()),
         };
-        let message = format!("the file has no version{protocol}: simulated as Kafka {release}");
+        let message = format!(
+            "the file specifies no Kafka version{protocol}, so the node is simulated as Kafka \
+             {release}"
+        );
         importer.remark(Information, "V01", span, name, message);
         version
     }

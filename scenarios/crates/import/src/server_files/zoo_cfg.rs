@@ -1,8 +1,8 @@
-//! One `zoo.cfg` or `zookeeper.properties`: one ZooKeeper server.
+//! Imports one ZooKeeper server from a `zoo.cfg` or `zookeeper.properties`.
 //!
-//! The file does not contain the id or the version of the server. The id is taken from a `myid`
-//! file beside it, or derived from its path. The version is derived from the syntax of the
-//! `server.N` lines.
+//! The file specifies neither the server's id nor its version. The id is taken from an adjacent
+//! `myid` file or derived from the path. The version is derived from the syntax of the `server.N`
+//! lines.
 
 use cluster::{MYID, Property, ZooKeeper};
 use report::inspect::Severity::{Information, Warning};
@@ -19,7 +19,8 @@ use crate::properties::Entry;
 pub(super) struct ZooCfg<'s> {
     pub file: PropertiesFile<'s>,
     myid: Option<Property>,
-    /// Whether the file stands for all servers in its list, and the first was chosen.
+    /// Whether this one file represents every server in its list, in which case it is imported as
+    /// the first server.
     is_first_of_all: bool,
 }
 
@@ -43,10 +44,10 @@ fn is_called(host: &str, name: &str) -> bool {
     host.eq_ignore_ascii_case(name) || first.eq_ignore_ascii_case(name)
 }
 
-/// The names of the file and of its folder.
+/// The name of the file's directory, and the file's stem.
 fn path_names(file: &PropertiesFile<'_>) -> [String; 2] {
-    let folder = file.folder().file_name();
-    [folder.map(|name| name.to_string_lossy().into_owned()).unwrap_or_default(), file.stem()]
+    let directory = file.directory().file_name();
+    [directory.map(|name| name.to_string_lossy().into_owned()).unwrap_or_default(), file.stem()]
 }
 
 impl<'s> ZooCfg<'s> {
@@ -68,38 +69,38 @@ impl<'s> ZooCfg<'s> {
         Self { file, myid, is_first_of_all }
     }
 
-    /// The address of the first server, if the file stands for all of them.
+    /// The address of the first server, if the file represents all servers.
     pub fn name_without_files(&self) -> Option<&str> {
         if self.is_first_of_all { self.address() } else { None }
     }
 
-    /// Whether its name is known without the files of others.
+    /// Whether the server's name can be determined from this file alone.
     pub fn has_own_name(&self) -> bool {
         server_lines(&self.file).count() > 1 && !self.is_first_of_all
     }
 
-    /// Whether all servers in its list are on the same machine.
+    /// Whether all listed servers are on the same machine.
     pub fn is_single_host_ensemble(&self) -> bool {
         let mut lines = server_lines(&self.file);
         server_lines(&self.file).count() > 1 && lines.all(|line| is_loopback(line.host))
     }
 
-    /// The name of its machine.
+    /// Chooses a name for the server's machine.
     pub fn host_name(&self, files: usize, index: usize, is_taken: impl Fn(&str) -> bool) -> String {
-        let [folder, stem] = path_names(&self.file);
+        let [directory, stem] = path_names(&self.file);
         let is_host =
             |name: &&String| server_lines(&self.file).any(|line| is_called(line.host, name));
-        let mut named = [&folder, &stem].into_iter().find(is_host).cloned();
+        let mut named = [&directory, &stem].into_iter().find(is_host).cloned();
         if named.is_none() && files > 1 {
-            named = self.file.folder_name("zookeeper");
+            named = self.file.directory_name("zookeeper");
         }
-        let is_telling = !matches!(stem.as_str(), "zoo" | "zookeeper" | "");
-        let name = named.or(is_telling.then_some(stem)).map(|name| sanitize_name(&name));
+        let is_distinctive = !matches!(stem.as_str(), "zoo" | "zookeeper" | "");
+        let name = named.or(is_distinctive.then_some(stem)).map(|name| sanitize_name(&name));
         let free = name.filter(|name| !name.is_empty() && !is_taken(name));
         free.unwrap_or_else(|| format!("zookeeper-{}", index + 1))
     }
 
-    /// Its name if there are other servers on the same machine.
+    /// The server's name when it shares its machine with other servers.
     pub fn server_name(&self, index: usize) -> String {
         match sanitize_name(&self.file.stem()) {
             stem if matches!(stem.as_str(), "" | "zoo" | "zookeeper") => {
@@ -109,7 +110,7 @@ impl<'s> ZooCfg<'s> {
         }
     }
 
-    /// The address in its own `server.N` line.
+    /// The address in the server's own `server.N` line.
     pub fn address(&self) -> Option<&str> {
         let id = &self.myid.as_ref()?.value;
         let host = server_lines(&self.file).find(|line| line.id == id)?.host;
@@ -125,15 +126,16 @@ impl<'s> ZooCfg<'s> {
             if is_dynamic { ("3.5", ZooCfgSyntax::V3_5) } else { ("3.4", ZooCfgSyntax::V3_4) };
         let release = ZooKeeperRelease::for_syntax(syntax);
         let message = format!(
-            "the file has no version, and the syntax of ZooKeeper {version}: simulated as {release}"
+            "the file specifies no version and uses ZooKeeper {version} syntax, so the server is \
+             simulated as {release}"
         );
         importer.remark(Information, "V01", &file.start, name, message);
         if file.get("tickTime").is_none() {
-            let message = "tickTime is 3000 by default: sessions of 6 s to 60 s";
+            let message = "tickTime defaults to 3000, so session timeouts range from 6 s to 60 s";
             importer.remark(Information, "Z10", &file.start, name, message);
         }
         if let Some(data) = file.entry("dataDir").filter(|entry| entry.value.starts_with("/tmp")) {
-            let message = format!("dataDir is {}: a reboot may empty it", data.value);
+            let message = format!("dataDir is {}, which may be wiped on reboot", data.value);
             importer.remark(Warning, "Z12", &data.span, name, message);
         }
         let zookeeper = ZooKeeper {
@@ -152,8 +154,8 @@ impl<'s> ZooCfg<'s> {
     }
 }
 
-/// F05. The id is taken from the `myid` file, or else from the `server.N` line whose host matches
-/// the name of the folder or file, or else from the number in the file name.
+/// Determines the server id. Tries the `myid` file, then the `server.N` line whose host matches the
+/// directory or file name, then the number in the file name (F05).
 fn find_myid(importer: &mut Importer<'_>, file: &PropertiesFile<'_>) -> Option<Property> {
     let path = join_path(&file.source.name, "myid");
     if let Some(text) = importer.read(&path) {
@@ -171,18 +173,20 @@ fn find_myid(importer: &mut Importer<'_>, file: &PropertiesFile<'_>) -> Option<P
     let [_, stem] = &names;
     let number = &stem[stem.trim_end_matches(|letter: char| letter.is_ascii_digit()).len()..];
     if server_lines(file).any(|line| line.id == number) {
-        let message = format!("no `myid` beside it: assumed to be server {number} as in its name");
+        let message = format!(
+            "no `myid` next to this file; assuming server {number}, based on the file name"
+        );
         importer.remark(Information, "F05", &file.start, "", message);
-        let origin = Origin::Derived("assumed: the number in the file's name".to_owned());
+        let origin = Origin::Derived("assumed from the file name".to_owned());
         return Some(Property::new(MYID, number, origin));
     }
     None
 }
 
-/// Z05
+/// Z05: aborts the import because the server id cannot be determined.
 fn refuse_unknown_server(importer: &mut Importer<'_>, file: &PropertiesFile<'_>) {
     let Some(first) = server_lines(file).next() else { return };
-    let message = "cannot tell which of these servers the file belongs to";
-    let help = "put a file `myid` with the id beside it, or name its folder like its host";
+    let message = "cannot determine which of these servers the file belongs to";
+    let help = "add a `myid` file next to it, or name its directory after its host";
     importer.refuse("Z05", &first.entry.span, message, "one of these", help);
 }

@@ -1,6 +1,6 @@
-//! Small files with the expected result of their import. `cases/*.txt` contain a heading for each
-//! case, followed by its files, each after a line `-- NAME --`. If the heading starts with the code
-//! of a rule, only the findings of this rule are compared.
+//! Snapshot tests that import small files. Each case in `cases/*.txt` has a heading, followed by
+//! its files, each introduced by a `-- NAME --` line. If the heading starts with a rule code, only
+//! the findings for that rule are compared.
 
 use std::fmt::Write;
 
@@ -19,7 +19,7 @@ fn results(cases: &str) -> String {
             Source { name: name.to_owned(), text: format!("{}\n", text.trim_end_matches('\n')) }
         };
         let sources: Vec<Source> = files.split("\n-- ").map(source).collect();
-        writeln!(text, "## {heading}").expect("a String accepts everything");
+        writeln!(text, "## {heading}").expect("writing to a String cannot fail");
         let result = match import_sources(&sources) {
             Ok(cluster) => {
                 let rule = heading.split(' ').next().unwrap_or_default();
@@ -33,7 +33,7 @@ fn results(cases: &str) -> String {
             }
             Err(errors) => errors.iter().try_for_each(|error| describe_error(&mut text, error)),
         };
-        result.expect("a String accepts everything");
+        result.expect("writing to a String cannot fail");
     }
     text
 }
@@ -70,13 +70,16 @@ fn describe(text: &mut String, cluster: &Cluster) -> std::fmt::Result {
         let config = &topic.config;
         writeln!(text, "topic {name}: {partitions} x {factor} {assignment:?} {config:?}")?;
     }
-    cluster.not_deployed.iter().try_for_each(|one| writeln!(text, "not simulated: {one}"))?;
-    for one in &cluster.ignored_settings {
-        let location = &one.location;
-        let name = &one.name;
-        let value = &one.value;
-        let reason = &one.reason;
-        writeln!(text, "ignored {location} {} {name}={value}: {reason}", one.node)?;
+    cluster
+        .not_deployed
+        .iter()
+        .try_for_each(|service| writeln!(text, "not simulated: {service}"))?;
+    for setting in &cluster.ignored_settings {
+        let location = &setting.location;
+        let name = &setting.name;
+        let value = &setting.value;
+        let reason = &setting.reason;
+        writeln!(text, "ignored {location} {} {name}={value}: {reason}", setting.node)?;
     }
     cluster.findings.iter().try_for_each(|finding| describe_finding(text, finding))
 }
@@ -95,7 +98,9 @@ fn describe_settings(
     if let Some(failure) = failure {
         return writeln!(text, "\n  never starts: {failure}");
     }
-    for property in properties.iter().filter(|one| !matches!(one.origin, Origin::Image { .. })) {
+    for property in
+        properties.iter().filter(|property| !matches!(property.origin, Origin::Image { .. }))
+    {
         write!(text, "\n  {}={} ({})", property.key, property.value, property.origin)?;
     }
     writeln!(text)
@@ -145,7 +150,7 @@ fn kraft() {
 }
 
 #[test]
-fn the_simulated_kafka_behind_a_tag() {
+fn image_tag_selects_the_simulated_kafka_release() {
     for (image, release) in [
         ("confluentinc/cp-enterprise-kafka:5.3.1", "2.3"),
         ("confluentinc/cp-kafka:6.0.1", "2.5"),
@@ -162,7 +167,7 @@ fn the_simulated_kafka_behind_a_tag() {
         let text = format!("services:\n  a: {{ image: zookeeper }}\n  b: {{ image: '{image}' }}\n");
         let cluster = import_sources(&[Source { name: "compose.yml".to_owned(), text }]);
         assert_eq!(
-            cluster.expect("it can be imported").brokers[0].release.name(),
+            cluster.expect("the import succeeds").brokers[0].release.name(),
             release,
             "{image}"
         );
@@ -170,7 +175,7 @@ fn the_simulated_kafka_behind_a_tag() {
 }
 
 #[test]
-fn variables_of_the_shell_precede_the_env_file() {
+fn environment_variables_override_the_env_file() {
     let file = |name: &str, text: &str| Source { name: name.to_owned(), text: text.to_owned() };
     let compose = "services:\n  a:\n    image: zookeeper:${RELEASE}\n    environment: { \
                    ZOO_MY_ID: '${ID}', ZOO_TICK_TIME: }\n    volumes: [ '${PWD}/data:/data' ]\n";
@@ -179,7 +184,7 @@ fn variables_of_the_shell_precede_the_env_file() {
     let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
     let options =
         ImportOptions { variables: variables.into(), only: None, ..ImportOptions::default() };
-    let cluster = import_sources_with(&sources, &options).expect("it can be imported");
+    let cluster = import_sources_with(&sources, &options).expect("the import succeeds");
     let server = &cluster.zookeepers[0];
     assert_eq!(server.release.name(), "3.6.3");
     assert_eq!(server.myid.as_ref().map(|id| &*id.value), Some("1"));
@@ -189,11 +194,11 @@ fn variables_of_the_shell_precede_the_env_file() {
 }
 
 #[test]
-fn one_of_two_clusters_is_imported_alone() {
+fn only_option_selects_one_of_two_clusters() {
     let cases = include_str!("cases/everyday_files.txt");
     let (_, case) = cases
         .split_once("two clusters on purpose\n-- docker-compose.yml --\n")
-        .expect("it is a case");
+        .expect("the case exists");
     let text = case.split("\n## ").next().unwrap_or_default().to_owned();
     let sources = [Source { name: "docker-compose.yml".to_owned(), text }];
     let import = |only: &str| {
@@ -201,7 +206,7 @@ fn one_of_two_clusters_is_imported_alone() {
         import_sources_with(&sources, &options)
     };
     for node in ["target", "keeper-b"] {
-        let cluster = import(node).expect("there is this node");
+        let cluster = import(node).expect("the node exists");
         let brokers: Vec<&str> = cluster.brokers.iter().map(|broker| &*broker.name).collect();
         let servers: Vec<&str> = cluster.zookeepers.iter().map(|server| &*server.name).collect();
         assert_eq!((brokers, servers), (vec!["target"], vec!["keeper-b"]));
@@ -215,14 +220,14 @@ fn one_of_two_clusters_is_imported_alone() {
 }
 
 #[test]
-fn the_version_behind_a_tag() {
+fn image_tag_determines_the_zookeeper_version() {
     let release = |image: &str| {
         let text = format!("services:\n  a:\n    image: {image}\n");
         let cluster = import_sources(&[Source { name: "compose.yml".to_owned(), text }]);
-        let cluster = cluster.expect("it can be imported");
+        let cluster = cluster.expect("the import succeeds");
         let finding = cluster.findings.iter().find(|finding| finding.rule == "V01");
         let message =
-            finding.map_or("", |one| one.message.split("ZooKeeper ").last().unwrap_or(""));
+            finding.map_or("", |finding| finding.message.split("ZooKeeper ").last().unwrap_or(""));
         format!("{image} {}", message.split(',').next().unwrap_or_default())
     };
     let versions = [
@@ -243,7 +248,7 @@ fn the_version_behind_a_tag() {
 }
 
 #[test]
-fn brokers_that_are_not_restarted() {
+fn warns_about_brokers_without_a_restart_policy() {
     let policies = [
         ("", true),
         ("restart: no", true),
@@ -258,18 +263,18 @@ fn brokers_that_are_not_restarted() {
              {policy}\n"
         );
         let cluster = import_sources(&[Source { name: "compose.yml".to_owned(), text }]);
-        let findings = cluster.expect("it can be imported").findings;
-        assert_eq!(findings.iter().any(|one| one.rule == "N07"), stays_down, "{policy}");
+        let findings = cluster.expect("the import succeeds").findings;
+        assert_eq!(findings.iter().any(|finding| finding.rule == "N07"), stays_down, "{policy}");
     }
 }
 
 #[test]
-fn profiles_are_started_on_demand() {
+fn services_start_only_if_their_profile_is_active() {
     let file = |name: &str, text: &str| Source { name: name.to_owned(), text: text.to_owned() };
     let compose = "services:\n  a: { image: zookeeper }\n  b: { image: zookeeper, profiles: [ big \
                    ] }\n";
     let names = |sources: &[Source]| {
-        let cluster = import_sources(sources).expect("it can be imported");
+        let cluster = import_sources(sources).expect("the import succeeds");
         cluster.zookeepers.into_iter().map(|server| server.name).collect::<Vec<_>>()
     };
     let compose = file("docker-compose.yml", compose);

@@ -1,4 +1,4 @@
-//! The importer never panics, and small files never need much time or memory.
+//! Fuzz tests: the importer never panics, and small files never need much time or memory.
 
 use import::{Source, import_sources};
 use proptest::prelude::*;
@@ -71,30 +71,35 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
-    fn any_text(name in 0..NAMES.len(), text in "[\\PC\\n\\t]{0,300}") {
+    fn arbitrary_text_does_not_panic(name in 0..NAMES.len(), text in "[\\PC\\n\\t]{0,300}") {
         import(&text, NAMES[name]);
     }
 
     #[test]
-    fn any_bytes(name in 0..NAMES.len(), bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
+    fn arbitrary_bytes_do_not_panic(
+        name in 0..NAMES.len(), bytes in proptest::collection::vec(any::<u8>(), 0..300)
+    ) {
         import(&String::from_utf8_lossy(&bytes), NAMES[name]);
     }
 
     #[test]
-    fn words_of_yaml(
+    fn random_yaml_tokens_do_not_panic(
         name in 0..NAMES.len(),
         words in proptest::collection::vec(
-            "(services|a|image|zookeeper|bitnami/kafka|environment|extends|include|env_file|service|file|path|command|kafka-topics --create --topic|scale|ports|9-3:1|links|<<|!reset |&x|\\*x|:|: |- |\\{|\\}|\\[|\\]|\n|\n  |\n    |\n\t|\\$\\{A|'|\"|,|#|\\||>)",
+            "(services|a|image|zookeeper|bitnami/kafka|environment|extends|include|env_file|service|file|path|command|kafka-topics \
+             --create --topic|scale|ports|9-3:1|links|<<|!reset |&x|\\*x|:|: |- \
+             |\\{|\\}|\\[|\\]|\n|\n  |\n    |\n\t|\\$\\{A|'|\"|,|#|\\||>)",
             0..60),
     ) {
         import(&words.concat(), NAMES[name]);
     }
 
     #[test]
-    fn words_of_properties_and_topics(
+    fn random_properties_and_topic_tokens_do_not_panic(
         name in 0..NAMES.len(),
         words in proptest::collection::vec(
-            "(Topic|Partition|PartitionCount|ReplicationFactor|Configs|Replicas|Isr|broker.id|listeners|zookeeper.connect|server.1|clientPort|log.dirs|dataDir|initLimit|PLAINTEXT://|localhost|kafka-1|0.0.0.0|:|: |=|,|/|;|\n|\t| |1|2|-1|99999999999|\\\\|\\\\u12)",
+            "(Topic|Partition|PartitionCount|ReplicationFactor|Configs|Replicas|Isr|broker.id|listeners|zookeeper.connect|server.1|clientPort|log.dirs|dataDir|initLimit|PLAINTEXT://|localhost|kafka-1|0.0.0.0|:|: \
+             |=|,|/|;|\n|\t| |1|2|-1|99999999999|\\\\|\\\\u12)",
             0..60),
     ) {
         import(&words.concat(), NAMES[name]);
@@ -118,7 +123,7 @@ proptest! {
 }
 
 #[test]
-fn aliases_that_expand_to_huge_files_are_refused() {
+fn aliases_that_expand_to_huge_files_are_rejected() {
     let mut bomb = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
     for level in 1..30 {
         let below = format!("*a{}, ", level - 1).repeat(10);
@@ -127,7 +132,7 @@ fn aliases_that_expand_to_huge_files_are_refused() {
     let refused = |text: &str| {
         let name = "docker-compose.yml".to_owned();
         let found = import_sources(&[Source { name, text: text.to_owned() }]).expect_err("refused");
-        found.iter().map(|one| one.message.clone()).collect::<Vec<_>>().join("; ")
+        found.iter().map(|error| error.message.clone()).collect::<Vec<_>>().join("; ")
     };
     insta::assert_snapshot!(refused(&bomb), @"not valid YAML: aliases expand to more than 50000 values");
     let mut merges = "m0: &m0 { a: 1, b: 2, c: 3, d: 4 }\n".to_owned();
@@ -141,5 +146,5 @@ fn aliases_that_expand_to_huge_files_are_refused() {
     }
     insta::assert_snapshot!(refused(&chain), @"not valid YAML: more than 64 levels deep");
     insta::assert_snapshot!(refused(&"[".repeat(100_000)), @"not valid YAML: recursion limit exceeded");
-    insta::assert_snapshot!(refused("services: &s { a: *s }\n"), @"not valid YAML: an alias inside the value that it stands for");
+    insta::assert_snapshot!(refused("services: &s { a: *s }\n"), @"not valid YAML: an alias refers to a value that contains it");
 }

@@ -1,4 +1,4 @@
-//! The importer of cluster files: small files for each rule, and arbitrary text.
+//! Importer tests: small example files for each rule, and fuzz tests.
 
 mod cases;
 mod fuzz;

@@ -1,5 +1,5 @@
-//! Java properties files: all forms that `java.util.Properties.load` accepts, and the place of each
-//! entry.
+//! Tests the Java properties parser: every syntax that `java.util.Properties.load` accepts, and the
+//! location of each entry.
 
 use import::properties::parse;
 use insta::assert_snapshot;
