@@ -1,5 +1,5 @@
-//! The report of `rehearsal check`: simulates the cluster for a minute without failures, and
-//! describes its final state together with the findings and settings.
+//! Builds the `rehearsal check` report: simulates the cluster for about a minute without faults,
+//! then describes its final state together with the findings and settings.
 
 mod probe;
 mod routes;
@@ -50,17 +50,17 @@ pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
     inspection
 }
 
-/// `one broker`, `3 brokers`
+/// Formats a count: `one broker`, `3 brokers`.
 fn count(number: usize, noun: &str) -> String {
     if number == 1 { format!("one {noun}") } else { format!("{number} {noun}s") }
 }
 
-/// Sentences about the controllers, and about the brokers if there are any.
+/// Summarises the controllers, and the brokers if there are any.
 fn describe_kraft(inspection: &Inspection) -> Vec<String> {
     let controllers = &inspection.controllers;
     let names = |states: &[ControllerState]| -> Vec<&str> {
-        let is_in_state = |one: &&KRaftController| states.contains(&one.state);
-        controllers.iter().filter(is_in_state).map(|one| &*one.name).collect()
+        let is_in_state = |controller: &&KRaftController| states.contains(&controller.state);
+        controllers.iter().filter(is_in_state).map(|controller| &*controller.name).collect()
     };
     let list = |label: &str, names: Vec<&str>| match join_names(&names).as_str() {
         "" => String::new(),
@@ -80,40 +80,48 @@ fn describe_kraft(inspection: &Inspection) -> Vec<String> {
             format!("KRaft has {number} separate quorums, with the active controllers {names}.")
         }
     };
-    quorum += &list("Only observing", names(&[ControllerState::Observer]));
+    quorum += &list("Observers", names(&[ControllerState::Observer]));
     quorum += &list("Not working", names(&[ControllerState::Leaderless, ControllerState::Exited]));
     let brokers_of = |leader: &&str| -> Vec<String> {
-        let own = inspection.brokers.iter().filter(|one| one.session.as_deref() == Some(leader));
-        own.map(|one| format!("{} (id {})", one.name, one.id.unwrap_or(-1))).collect()
+        let own =
+            inspection.brokers.iter().filter(|broker| broker.session.as_deref() == Some(leader));
+        own.map(|broker| format!("{} (id {})", broker.name, broker.id.unwrap_or(-1))).collect()
     };
     let clusters: Vec<_> = leaders.iter().map(brokers_of).filter(|all| !all.is_empty()).collect();
     let members = clusters.iter().map(|all| join_names(all)).collect::<Vec<_>>().join("; ");
-    let missing = inspection.brokers.iter().filter(|one| one.session.is_none());
-    let missing = list("Not serving", missing.map(|one| &*one.name).collect());
+    let missing = inspection.brokers.iter().filter(|broker| broker.session.is_none());
+    let missing = list("Not serving", missing.map(|broker| &*broker.name).collect());
     let kafka = match &clusters[..] {
         [] if inspection.brokers.is_empty() => return vec![quorum],
-        [] => "No broker serves clients: there is no Kafka cluster.".to_owned(),
+        [] => "No broker is serving clients, so there is no Kafka cluster.".to_owned(),
         [only] => {
-            format!("Kafka is one cluster of {}: {members}.{missing}", count(only.len(), "broker"))
+            format!(
+                "Kafka runs as a single cluster with {}: {members}.{missing}",
+                count(only.len(), "broker")
+            )
         }
-        several => format!("Kafka is {} separate clusters: {members}.{missing}", several.len()),
+        several => {
+            format!("The brokers form {} separate clusters: {members}.{missing}", several.len())
+        }
     };
     vec![quorum, kafka]
 }
 
-/// The KRaft controller that is in `/controller`.
+/// The KRaft controller that is registered in the `/controller` znode.
 fn migration_leader(inspection: &Inspection) -> Option<&KRaftController> {
     let clusters = || inspection.ensembles.iter().flat_map(|ensemble| &ensemble.clusters);
     let mut controllers = inspection.controllers.iter();
-    controllers
-        .find(|one| one.id.is_some() && clusters().any(|cluster| cluster.controller == one.id))
+    controllers.find(|controller| {
+        controller.id.is_some() && clusters().any(|cluster| cluster.controller == controller.id)
+    })
 }
 
 fn describe_migration(leader: &KRaftController, inspection: &Inspection) -> String {
-    let serving = inspection.brokers.iter().filter(|one| one.session.is_some());
-    let names: Vec<_> = serving.map(|one| &*one.name).collect();
+    let serving = inspection.brokers.iter().filter(|broker| broker.session.is_some());
+    let names: Vec<_> = serving.map(|broker| &*broker.name).collect();
     format!(
-        "Kafka is one cluster of {}: {}. The controller is {}, with KRaft; no broker is.",
+        "Kafka runs as a single cluster with {}: {}. The active controller is {}, a KRaft \
+         controller.",
         count(names.len(), "broker"),
         join_names(&names),
         leader.name
@@ -121,17 +129,17 @@ fn describe_migration(leader: &KRaftController, inspection: &Inspection) -> Stri
 }
 
 fn describe_zookeeper(ensembles: &[Ensemble]) -> String {
-    let serving: Vec<&Ensemble> = ensembles.iter().filter(|one| one.has_quorum).collect();
+    let serving: Vec<&Ensemble> = ensembles.iter().filter(|ensemble| ensemble.has_quorum).collect();
     let mut text = match serving.as_slice() {
-        [] => "ZooKeeper does not work: no server accepts clients.".to_owned(),
+        [] => "ZooKeeper is unavailable: no server accepts clients.".to_owned(),
         [Ensemble { servers, .. }] if let [only] = servers.as_slice() => {
-            format!("ZooKeeper is one standalone server: {}.", only.name)
+            format!("ZooKeeper runs as a standalone server: {}.", only.name)
         }
         [Ensemble { servers, .. }] => {
             let leader = servers.iter().find(|server| server.state == ServerState::Leader);
             let leader = leader.map_or("unknown", |leader| &leader.name);
             let count = servers.len();
-            format!("ZooKeeper is one ensemble of {count} servers. The leader is {leader}.")
+            format!("ZooKeeper runs as one ensemble of {count} servers. The leader is {leader}.")
         }
         several => {
             let names = |ensemble: &&Ensemble| {
@@ -144,7 +152,7 @@ fn describe_zookeeper(ensembles: &[Ensemble]) -> String {
             } else {
                 "separate ensembles"
             };
-            format!("ZooKeeper is {} {kind}: {}.", several.len(), join_names(&names))
+            format!("ZooKeeper runs as {} {kind}: {}.", several.len(), join_names(&names))
         }
     };
     let works = [ServerState::Leader, ServerState::Follower, ServerState::Standalone];
@@ -167,37 +175,38 @@ fn describe_kafka(inspection: &Inspection) -> String {
     let brokers = |cluster: &KafkaCluster| {
         let brokers = cluster.registered_brokers.iter();
         let name = |node: &Option<String>| node.clone().unwrap_or_else(|| "unknown".to_owned());
-        let names = brokers.map(|one| format!("{} (id {})", name(&one.node), one.id));
+        let names = brokers.map(|broker| format!("{} (id {})", name(&broker.node), broker.id));
         join_names(&names.collect::<Vec<_>>())
     };
     let mut text = match clusters.as_slice() {
-        [] => return "No broker is registered: there is no Kafka cluster.".to_owned(),
+        [] => return "No broker is registered, so there is no Kafka cluster.".to_owned(),
         [(_, only)] => {
             let registered = &only.registered_brokers;
             let controller = registered.iter().find(|broker| Some(broker.id) == only.controller);
             let controller = controller.and_then(|broker| broker.node.as_deref());
             format!(
-                "Kafka is one cluster of {}: {}. The controller is {}.",
+                "Kafka runs as a single cluster with {}: {}. The controller is {}.",
                 count(registered.len(), "broker"),
                 brokers(only),
                 controller.unwrap_or("unknown")
             )
         }
         [(first, first_cluster), ..] => {
-            let is_split = clusters.iter().any(|(one, _)| one.number != first.number);
-            let has_chroots = clusters.iter().any(|(_, one)| one.chroot != first_cluster.chroot);
+            let is_split = clusters.iter().any(|(ensemble, _)| ensemble.number != first.number);
+            let has_chroots =
+                clusters.iter().any(|(_, cluster)| cluster.chroot != first_cluster.chroot);
             let describe = |(ensemble, cluster): &(&Ensemble, &KafkaCluster)| {
                 let mut text = brokers(cluster);
                 if is_split {
                     text.push_str(&format!(" on ensemble {}", ensemble.number));
                 }
                 if has_chroots {
-                    text.push_str(&format!(" below {}", cluster.chroot));
+                    text.push_str(&format!(" under {}", cluster.chroot));
                 }
                 text
             };
             let all: Vec<String> = clusters.iter().map(describe).collect();
-            format!("Kafka is {} separate clusters: {}.", clusters.len(), all.join("; "))
+            format!("The brokers form {} separate clusters: {}.", clusters.len(), all.join("; "))
         }
     };
     let is_registered = |name: &str| {
@@ -219,16 +228,29 @@ fn describe_routes(routes: &[Route]) -> Option<String> {
     let mut sentences = Vec::new();
     if let Some(Route { from, to, address, found, .. }) = others.first() {
         let all = routes.iter().filter(|route| route.from != route.to).count();
+        let summary = match (others.len(), all) {
+            (1, 1) => "The only broker-to-broker connection fails".to_owned(),
+            (2, 2) => "Both broker-to-broker connections fail".to_owned(),
+            (1, _) => format!("1 of {all} broker-to-broker connections fails"),
+            (failed, _) if failed == all => format!("All {all} broker-to-broker connections fail"),
+            (failed, _) => format!("{failed} of {all} broker-to-broker connections fail"),
+        };
+        let link = if others.len() == 1 { ":" } else { ". For example," };
         sentences.push(format!(
-            "Brokers cannot reach each other on {} of {all} routes: {from} connects to {to} at \
-             {address} and finds {found}.",
-            others.len(),
+            "{summary}{link} {from} tries to reach {to} at {address} but finds {found}."
         ));
     }
     if !own.is_empty() {
         let names: Vec<&str> = own.iter().map(|route| route.from.as_str()).collect();
         let names = join_names(&names);
-        sentences.push(format!("Not even reachable for itself at its own address: {names}."));
+        sentences.push(format!(
+            "{names} cannot reach {}.",
+            if own.len() == 1 {
+                "its own advertised address"
+            } else {
+                "their own advertised addresses"
+            }
+        ));
     }
     Some(sentences.join(" ")).filter(|text| !text.is_empty())
 }
@@ -236,11 +258,12 @@ fn describe_routes(routes: &[Route]) -> Option<String> {
 fn describe_cluster_splits(inspection: &Inspection) -> Option<String> {
     let [_, _, ..] = inspection.cluster_splits.as_slice() else { return None };
     let cases = inspection.cluster_splits.iter().map(|split| {
-        format!("{} in {} of {}", count(split.clusters, "cluster"), split.cases, split.total_cases)
+        let clusters = count(split.clusters, "cluster");
+        format!("{clusters} with probability {}/{}", split.cases, split.total_cases)
     });
     Some(format!(
-        "Each broker connects to one of its ZooKeepers at random, so the result can differ at \
-         every start: {} cases.",
+        "Each broker connects to one of its ZooKeeper servers at random, so the result can \
+         differ on every start. The brokers form {}.",
         join_names(&cases.collect::<Vec<_>>())
     ))
 }

@@ -1,4 +1,4 @@
-//! Simulates a cluster for a minute, without clients and failures, and reads its final state.
+//! Simulates a cluster for about a minute, without clients or faults, and reads its final state.
 use std::sync::Arc;
 
 use broker::event::BrokerEvent;
@@ -14,8 +14,8 @@ use report::inspect::{
     self, ControllerState, Ensemble, ExitedNode, KRaftController, KafkaCluster, RegisteredBroker,
     ServerState, ZooKeeperServer,
 };
-use report::recording;
 use report::run::Run;
+use report::run_data;
 use runner::RunObserver;
 use runner::deploy::{Deployment, Node, NodeView};
 use scenario::cluster_section;
@@ -24,7 +24,7 @@ use world::{HostId, NodeId};
 use zookeeper::data_tree::DataTree;
 use zookeeper::event::ClientCnxnEvent;
 
-/// Longer than every startup timeout.
+/// The simulated duration in seconds, which exceeds every startup timeout.
 pub(super) fn probe_seconds(cluster: &Cluster) -> u64 {
     if cluster.is_kraft() { 70 } else { 60 }
 }
@@ -34,9 +34,9 @@ pub(super) struct ClusterProbe<'c> {
     pub cluster: &'c Cluster,
     pub deployment: Deployment,
     run: Run,
-    /// The address of the last ZooKeeper session of each broker.
+    /// The server address of each broker's most recent ZooKeeper session.
     sessions: SortedMap<String, Arc<str>>,
-    /// The last state of each KRaft node. The history only has those of one quorum.
+    /// The latest election state of each KRaft node. The run's history covers only one quorum.
     elections: SortedMap<String, (ControllerState, ElectionState)>,
 }
 
@@ -65,7 +65,7 @@ impl<'c> ClusterProbe<'c> {
         };
         let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
         let plan = idle_plan(cluster, seed);
-        // A container that exits stays down, so that the report can say why.
+        // Disable container restarts, so that the report can show why a node exited.
         let mut simulated = cluster.clone();
         simulated.zookeepers.iter_mut().for_each(|server| server.container = None);
         simulated.kafka_nodes_mut().for_each(|broker| broker.container = None);
@@ -85,7 +85,7 @@ impl<'c> ClusterProbe<'c> {
         &self.deployment.history.servers[&self.node(&server.name)]
     }
 
-    /// The ZooKeeper server behind an address, as seen from a node.
+    /// The ZooKeeper server that an address resolves to from a node.
     pub fn server_at(&self, from: NodeId, address: &str) -> Option<&'c ZooKeeper> {
         let world = &self.deployment.world;
         let (host, port) = world.resolve(world.host_of(from), address)?;
@@ -96,7 +96,7 @@ impl<'c> ClusterProbe<'c> {
         })
     }
 
-    /// The number of a server's ensemble, from 1.
+    /// The 1-based number of a server's ensemble.
     pub fn ensemble_of(&self, server: &ZooKeeper) -> usize {
         self.observed(server).ensemble + 1
     }
@@ -127,23 +127,25 @@ impl<'c> ClusterProbe<'c> {
         let leader = self.election_of(node)?.1.leader?;
         let mut clusters = self.cluster.kafka_clusters.iter();
         let members = clusters.find(|members| members.contains(&node.name));
-        let found = self.cluster.all_controllers().find(|one| {
-            one.id() == Some(leader.0)
-                && matches!(self.election_of(one), Some((ControllerState::Leader, _)))
-                && members.is_none_or(|members| members.contains(&one.name))
+        let found = self.cluster.all_controllers().find(|controller| {
+            controller.id() == Some(leader.0)
+                && matches!(self.election_of(controller), Some((ControllerState::Leader, _)))
+                && members.is_none_or(|members| members.contains(&controller.name))
         });
-        found.map(|one| &*one.name)
+        found.map(|controller| &*controller.name)
     }
 
     pub fn controllers(&self) -> Vec<KRaftController> {
-        let describe = |one: &cluster::Broker| KRaftController {
-            name: one.name.clone(),
-            version: one.release.to_string(),
-            id: one.id(),
-            is_broker: one.is_broker(),
-            state: self.election_of(one).map_or(ControllerState::Exited, |(state, _)| *state),
-            epoch: self.election_of(one).map(|(_, election)| election.epoch.0),
-            address: one.controller_address(),
+        let describe = |controller: &cluster::Broker| KRaftController {
+            name: controller.name.clone(),
+            version: controller.release.to_string(),
+            id: controller.id(),
+            is_broker: controller.is_broker(),
+            state: self
+                .election_of(controller)
+                .map_or(ControllerState::Exited, |(state, _)| *state),
+            epoch: self.election_of(controller).map(|(_, election)| election.epoch.0),
+            address: controller.controller_address(),
         };
         self.cluster.all_controllers().map(describe).collect()
     }
@@ -208,7 +210,7 @@ impl<'c> ClusterProbe<'c> {
                 Some(RegisteredBroker { id, node, endpoints })
             });
             let mut registered_brokers: Vec<_> = registered.collect();
-            registered_brokers.sort_by_key(|one| one.id);
+            registered_brokers.sort_by_key(|broker| broker.id);
             let controller = data(format!("{chroot}/controller"));
             let controller = controller.and_then(|json| znode::controller_from_json(json));
             let chroot = if chroot.is_empty() { "/" } else { chroot }.to_owned();
@@ -224,7 +226,7 @@ impl<'c> ClusterProbe<'c> {
         let found = brokers.find(|name| {
             let view = self.broker_view(name);
             view.is_some_and(|view| view.id == id && view.broker_epoch.is_some())
-                && self.session_of(name).is_some_and(|one| self.ensemble_of(one) == ensemble)
+                && self.session_of(name).is_some_and(|server| self.ensemble_of(server) == ensemble)
         });
         found.cloned()
     }
@@ -286,7 +288,7 @@ impl<'c> ClusterProbe<'c> {
         let exits = names.filter_map(|name| {
             let (code, reason) = self.deployment.world.exit_of(self.node(name))?;
             // The exit is the last entry of a node in the timeline.
-            let last = recording::timeline(&self.run).iter().rfind(|entry| entry.node == *name);
+            let last = run_data::timeline(&self.run).iter().rfind(|entry| entry.node == *name);
             let name = name.clone();
             let at = last.map_or(0, |entry| entry.at);
             Some(ExitedNode { name, at, code, reason: reason.to_owned() })
@@ -294,7 +296,7 @@ impl<'c> ClusterProbe<'c> {
         exits.collect()
     }
 
-    /// Failed checks, and remarks that no other part of the report contains.
+    /// Invariant violations, and notes that appear nowhere else in the report.
     pub fn remarks(&self) -> Vec<String> {
         let is_elsewhere = |remark: &String| {
             self.deployment.node_notices.contains(remark)
@@ -302,7 +304,10 @@ impl<'c> ClusterProbe<'c> {
         };
         let remarks = self.run.remarks.iter().filter(|remark| !is_elsewhere(remark)).cloned();
         let failed = self.run.violations.iter().map(|violation| {
-            format!("check {} failed in the simulation: {}", violation.check, violation.message)
+            format!(
+                "invariant {} was violated in the simulation: {}",
+                violation.invariant, violation.message
+            )
         });
         failed.chain(remarks).collect()
     }
@@ -314,17 +319,18 @@ fn client_address(server: &ZooKeeper) -> Option<String> {
     config.client_port_address
 }
 
-/// The plan: one minute without clients and failures.
+/// A plan without clients or faults.
 fn idle_plan(cluster: &Cluster, seed: u64) -> Plan {
-    let servers = cluster.zookeepers.iter().map(|one| one.name.clone());
-    let servers: Vec<String> =
-        servers.chain(cluster.all_controllers().map(|one| one.name.clone())).collect();
-    let brokers: Vec<String> = cluster.brokers.iter().map(|one| one.name.clone()).collect();
+    let servers = cluster.zookeepers.iter().map(|server| server.name.clone());
+    let servers: Vec<String> = servers
+        .chain(cluster.all_controllers().map(|controller| controller.name.clone()))
+        .collect();
+    let brokers: Vec<String> = cluster.brokers.iter().map(|broker| broker.name.clone()).collect();
     let names = servers.iter().chain(&brokers);
     let hosts = names.map(|name| (name.clone(), vec![name.clone()])).collect();
     Plan {
         scenario: "inspection".to_owned(),
-        about: String::new(),
+        description: String::new(),
         seed,
         duration: Duration::from_secs(probe_seconds(cluster)),
         servers,

@@ -1,5 +1,5 @@
-//! Determines which brokers are reached at the advertised addresses, and how many Kafka clusters
-//! the brokers form if that is random.
+//! Determines which broker each advertised address reaches, and how many Kafka clusters the brokers
+//! can form when they pick ZooKeeper servers at random.
 
 use broker::config::{Endpoint, KafkaConfig};
 use broker::mechanism::Mechanisms;
@@ -11,7 +11,7 @@ use zookeeper::client::ConnectString;
 
 use super::probe::ClusterProbe;
 
-/// If there are more combinations, they are not counted.
+/// The maximum number of broker-to-server assignments to enumerate.
 const ASSIGNMENTS_MAX: u64 = 1 << 16;
 
 struct RunningBroker<'c> {
@@ -25,7 +25,7 @@ impl RunningBroker<'_> {
         &self.broker.name
     }
 
-    /// Empty without a chroot.
+    /// The broker's ZooKeeper chroot. Empty if it has none.
     fn chroot(&self) -> String {
         let connect = self.config.zookeeper_connect.parse::<ConnectString>().ok();
         connect.and_then(|connect| connect.chroot().map(ToString::to_string)).unwrap_or_default()
@@ -51,13 +51,13 @@ fn is_loopback(name: &str) -> bool {
     name.eq_ignore_ascii_case("localhost") || name.starts_with("127.") || name == "::1"
 }
 
-/// Routes from every broker to all brokers of its cluster, including itself: a controller also
-/// connects to itself.
+/// Routes from every broker to all brokers in its cluster, including itself, because the controller
+/// also connects to itself.
 pub(super) fn broker_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
     let running = running_brokers(probe);
-    let cluster_of = |one: &RunningBroker<'_>| {
-        let ensemble = probe.session_of(one.name()).map(|server| probe.ensemble_of(server));
-        (ensemble, one.chroot(), probe.leader_of(one.broker))
+    let cluster_of = |broker: &RunningBroker<'_>| {
+        let ensemble = probe.session_of(broker.name()).map(|server| probe.ensemble_of(server));
+        (ensemble, broker.chroot(), probe.leader_of(broker.broker))
     };
     let clusters: Vec<_> = running.iter().map(cluster_of).collect();
     let mut routes = Vec::new();
@@ -75,7 +75,8 @@ fn route_between(
     to: &RunningBroker<'_>,
 ) -> Route {
     let listener = &from.config.inter_broker_listener;
-    let endpoint = to.config.advertised_listeners.iter().find(|one| one.name == *listener);
+    let endpoint =
+        to.config.advertised_listeners.iter().find(|endpoint| endpoint.name == *listener);
     let (address, found) = match endpoint {
         None => (String::new(), Err(format!("no advertised listener {listener}"))),
         Some(endpoint) => {
@@ -92,7 +93,7 @@ fn route_between(
     Route { from: from.name().to_owned(), to: to.name().to_owned(), address, is_reachable, found }
 }
 
-/// The broker that answers when `from` connects to an address, or the reason why none does.
+/// The broker that `from` reaches at an address, or the reason why it reaches none.
 fn broker_at(
     probe: &ClusterProbe<'_>,
     running: &[RunningBroker<'_>],
@@ -101,17 +102,17 @@ fn broker_at(
 ) -> Result<String, String> {
     let world = &probe.deployment.world;
     let Some((host, port)) = world.resolve(from.host, address) else {
-        return Err("no host of that name on its networks".to_owned());
+        return Err("no such host on its networks".to_owned());
     };
     let name = address.rsplit_once(':').map_or(address, |(name, _)| name);
     let accepts = |bound: &Endpoint| {
         let is_everywhere = matches!(bound.host.as_str(), "" | "0.0.0.0" | "::");
         bound.port == port && (is_everywhere || is_loopback(&bound.host) == is_loopback(name))
     };
-    let mut there = running.iter().filter(|one| one.host == host);
-    let found = there.find(|one| one.config.listeners.iter().any(accepts));
+    let mut there = running.iter().filter(|broker| broker.host == host);
+    let found = there.find(|broker| broker.config.listeners.iter().any(accepts));
     let place = if host == from.host { " in its own container" } else { "" };
-    found.map(|one| one.name().to_owned()).ok_or_else(|| format!("no listener{place}"))
+    found.map(|broker| broker.name().to_owned()).ok_or_else(|| format!("no listener{place}"))
 }
 
 /// Routes from the Docker host, where users run their clients, to every advertised address.
@@ -122,20 +123,20 @@ pub(super) fn client_routes(probe: &ClusterProbe<'_>) -> Vec<Route> {
     }
     let running = running_brokers(probe);
     let mut routes = Vec::new();
-    for one in &running {
-        for endpoint in &one.config.advertised_listeners {
-            let host = one.host_of(endpoint);
+    for running_broker in &running {
+        for endpoint in &running_broker.config.advertised_listeners {
+            let host = running_broker.host_of(endpoint);
             let port = endpoint.port;
-            let found = if one.broker.advertises_container_address {
-                Err("the address of the container, which only works on Linux".to_owned())
+            let found = if running_broker.broker.advertises_container_address {
+                Err("container IP address, reachable only on Linux".to_owned())
             } else {
                 broker_at_published_port(probe, &running, host, port)
             };
             routes.push(Route {
                 from: "the Docker host".to_owned(),
-                to: one.name().to_owned(),
+                to: running_broker.name().to_owned(),
                 address: format!("{host}:{port}"),
-                is_reachable: found.as_deref() == Ok(one.name()),
+                is_reachable: found.as_deref() == Ok(running_broker.name()),
                 found: found.unwrap_or_else(|reason| reason),
             });
         }
@@ -150,7 +151,7 @@ fn ports_of_docker_host<'c>(
     published.filter(|port| port.published_by == DOCKER_HOST)
 }
 
-/// The broker behind a port of the Docker host, or the reason why there is none.
+/// The broker listening behind a Docker host port, or the reason why there is none.
 fn broker_at_published_port(
     probe: &ClusterProbe<'_>,
     running: &[RunningBroker<'_>],
@@ -159,7 +160,7 @@ fn broker_at_published_port(
 ) -> Result<String, String> {
     let is_container = probe.cluster.hosts.iter().any(|host| {
         let mut aliases = host.networks.iter().flat_map(|network| &network.aliases);
-        let runs_container = running.iter().any(|one| one.broker.container.is_some());
+        let runs_container = running.iter().any(|broker| broker.broker.container.is_some());
         runs_container && host.name != DOCKER_HOST && aliases.any(|alias| alias == name)
     });
     if is_container {
@@ -168,8 +169,10 @@ fn broker_at_published_port(
     let listener_on = |host: &str, port: u16, is_local: bool| {
         let accepts =
             |bound: &Endpoint| bound.port == port && (is_local || !is_loopback(&bound.host));
-        let mut there = running.iter().filter(|one| one.broker.host == host);
-        there.find(|one| one.config.listeners.iter().any(accepts)).map(|one| one.name().to_owned())
+        let mut there = running.iter().filter(|broker| broker.broker.host == host);
+        there
+            .find(|broker| broker.config.listeners.iter().any(accepts))
+            .map(|broker| broker.name().to_owned())
     };
     if let Some(found) = listener_on(DOCKER_HOST, port, true) {
         return Ok(found);
@@ -185,13 +188,13 @@ fn broker_at_published_port(
 /// Counts the clusters that result from each combination. Empty if there is only one choice, or if
 /// there are too many combinations.
 pub(super) fn cluster_splits(probe: &ClusterProbe<'_>) -> Vec<ClusterSplit> {
-    let choices = |one: &RunningBroker<'_>| -> Vec<(usize, String)> {
-        let from = probe.node(one.name());
-        let connect = one.config.zookeeper_connect.parse::<ConnectString>().ok();
+    let choices = |broker: &RunningBroker<'_>| -> Vec<(usize, String)> {
+        let from = probe.node(broker.name());
+        let connect = broker.config.zookeeper_connect.parse::<ConnectString>().ok();
         let servers = connect.iter().flat_map(|connect| connect.servers());
         let servers = servers.filter_map(|address| probe.server_at(from, address));
         let working = servers.filter(|server| probe.is_serving(server));
-        working.map(|server| (probe.ensemble_of(server), one.chroot())).collect()
+        working.map(|server| (probe.ensemble_of(server), broker.chroot())).collect()
     };
     let choices: Vec<_> =
         running_brokers(probe).iter().map(choices).filter(|some| !some.is_empty()).collect();

@@ -22,15 +22,15 @@ pub enum SettingsDetail {
 pub fn render(inspection: &Inspection, detail: SettingsDetail, style: &Style) -> String {
     let mut page = InspectionReport {
         style,
-        folder: common_folder(&inspection.files),
+        directory: common_directory(&inspection.files),
         only_file: Some(&inspection.files).filter(|files| files.len() == 1).map(|files| &*files[0]),
         image: None,
         text: String::new(),
     };
     page.verdict(inspection);
     page.findings(&inspection.findings);
-    let conditions = format!("{} s without failures, seed {}", inspection.seconds, inspection.seed);
-    page.heading("The cluster in a simulation", &conditions);
+    let conditions = format!("{} s without faults, seed {}", inspection.seconds, inspection.seed);
+    page.heading("Simulated cluster", &conditions);
     page.paragraphs("  ", &inspection.summary);
     page.zookeeper(&inspection.ensembles);
     page.registered_brokers(&inspection.ensembles);
@@ -42,11 +42,11 @@ pub fn render(inspection: &Inspection, detail: SettingsDetail, style: &Style) ->
     page.exits(&inspection.exits);
     page.section("Not simulated", "  ", &inspection.not_deployed);
     page.settings(inspection, detail);
-    page.section("Remarks", "  - ", &inspection.remarks);
+    page.section("Notes", "  - ", &inspection.remarks);
     page.text
 }
 
-/// Formats a finding: severity, rule and location, then the problem and its solution.
+/// Formats a finding: severity, rule and location, then the message and hint.
 pub fn render_finding(finding: &Finding, style: &Style) -> String {
     let severity = finding.severity.as_str();
     let rule = finding.rule;
@@ -64,10 +64,10 @@ pub fn render_finding(finding: &Finding, style: &Style) -> String {
 
 struct InspectionReport<'s> {
     style: &'s Style,
-    /// The common folder of all files, which is omitted in tables.
-    folder: String,
+    /// The directory shared by all files, which is omitted in tables.
+    directory: String,
     only_file: Option<&'s str>,
-    /// The common image of all nodes in the current group.
+    /// The image shared by all nodes in the current group.
     image: Option<String>,
     text: String,
 }
@@ -102,17 +102,18 @@ impl InspectionReport<'_> {
     }
 
     fn verdict(&mut self, inspection: &Inspection) {
-        let errors = inspection.findings.iter().filter(|one| one.severity == Severity::Error);
+        let errors =
+            inspection.findings.iter().filter(|finding| finding.severity == Severity::Error);
         let (verdict, paint) = match errors.count() as u64 {
             0 => ("OK: no errors found".to_owned(), Paint::Success),
             count => (format!("{} found", pluralize(count, "error", "errors")), Paint::Failure),
         };
-        let names = inspection.files.iter().map(|file| &file[self.folder.len()..]);
+        let names = inspection.files.iter().map(|file| &file[self.directory.len()..]);
         let names = names.collect::<Vec<_>>().join(", ");
         let files = match self.only_file {
             Some(file) => file.to_owned(),
-            None if self.folder.is_empty() => names,
-            None => format!("{}: {names}", self.folder),
+            None if self.directory.is_empty() => names,
+            None => format!("{}: {names}", self.directory),
         };
         let line = self.style.wrap_after(&format!("{verdict}  "), &files);
         self.text.push_str(&line.replacen(&verdict, &self.style.paint(paint, &verdict), 1));
@@ -131,14 +132,14 @@ impl InspectionReport<'_> {
         }
     }
 
-    /// One line for a finding that most files have: severity, rule, line and message.
+    /// Formats a finding without a hint on one line: severity, rule, line number and message.
     fn short_finding(&self, finding: &Finding) -> String {
         let Finding { severity, rule, location, message, .. } = finding;
         let place = match self.only_file {
             Some(file) if file == location.path => format!("line {}", location.line),
             _ => {
                 let path = &location.path;
-                format!("{}:{}", path.strip_prefix(&self.folder).unwrap_or(path), location.line)
+                format!("{}:{}", path.strip_prefix(&self.directory).unwrap_or(path), location.line)
             }
         };
         let [place, message] = [&place, message].map(|text| escape_control_chars(text));
@@ -178,8 +179,9 @@ impl InspectionReport<'_> {
     fn registered_brokers(&mut self, ensembles: &[Ensemble]) {
         let mut rows = Vec::new();
         let mut has_chroot = false;
-        for (ensemble, cluster) in
-            ensembles.iter().flat_map(|one| one.clusters.iter().map(move |cluster| (one, cluster)))
+        for (ensemble, cluster) in ensembles
+            .iter()
+            .flat_map(|ensemble| ensemble.clusters.iter().map(move |cluster| (ensemble, cluster)))
         {
             has_chroot |= cluster.chroot != "/";
             rows.extend(cluster.registered_brokers.iter().map(|broker| {
@@ -213,26 +215,27 @@ impl InspectionReport<'_> {
             return;
         }
         self.heading("Controllers", "");
-        let rows = controllers.iter().map(|one| {
+        let rows = controllers.iter().map(|controller| {
             [
-                one.name.clone(),
-                one.version.clone(),
-                or_dash(one.id.map(|id| id.to_string())),
-                if one.is_broker { "combined" } else { "dedicated" }.to_owned(),
-                format!("{:?}", one.state).to_lowercase(),
-                or_dash(one.epoch.map(|epoch| epoch.to_string())),
-                or_dash(one.address.clone()),
+                controller.name.clone(),
+                controller.version.clone(),
+                or_dash(controller.id.map(|id| id.to_string())),
+                if controller.is_broker { "combined" } else { "dedicated" }.to_owned(),
+                format!("{:?}", controller.state).to_lowercase(),
+                or_dash(controller.epoch.map(|epoch| epoch.to_string())),
+                or_dash(controller.address.clone()),
             ]
         });
         let columns = ["controller", "version", "id", "mode", "state", "epoch", "address"];
         self.table(columns.map(|column| (column, true)), rows.collect());
     }
 
-    /// `session` names what holds the sessions of brokers.
+    /// Formats the broker table. `session` is the header of the column that shows where each broker
+    /// has its session.
     fn brokers(&mut self, brokers: &[Broker], session: &str) {
         let Some(first) = brokers.first() else { return };
         let has_versions = brokers.iter().any(|broker| broker.version != first.version);
-        let alive = "alive: the brokers that it believes to be alive".to_owned();
+        let alive = "`alive` lists the live brokers in each broker's metadata".to_owned();
         let remark = if has_versions { alive } else { format!("Kafka {}; {alive}", first.version) };
         self.heading("Brokers", &remark);
         let rows = brokers.iter().map(|broker| {
@@ -246,7 +249,7 @@ impl InspectionReport<'_> {
                 describe_ids(&broker.alive_brokers),
             ]
         });
-        let columns = ["broker", "version", "id", "state", session, "listens at", "alive"];
+        let columns = ["broker", "version", "id", "state", session, "listeners", "alive"];
         let rows = rows.collect();
         self.table(columns.map(|column| (column, has_versions || column != "version")), rows);
     }
@@ -255,11 +258,11 @@ impl InspectionReport<'_> {
         if routes.is_empty() {
             return;
         }
-        self.heading("Can brokers reach each other?", "at the addresses they advertise");
+        self.heading("Can brokers reach each other at their advertised addresses?", "");
         if routes.len() > 1
             && routes.iter().all(|route| route.is_reachable && route.from == route.to)
         {
-            let text = "Each broker is alone in its cluster, and reaches itself.";
+            let text = "Each broker is the only member of its cluster and can reach itself.";
             return self.text.push_str(&self.style.wrap_after("  ", text));
         }
         let is_short = routes.len() <= ROUTES_SHOWN_MAX;
@@ -273,12 +276,14 @@ impl InspectionReport<'_> {
         self.heading("Can clients on the Docker host reach the brokers?", "");
         let is_reached =
             |broker: &str| routes.iter().any(|route| route.is_reachable && route.to == broker);
-        // An address that only works in containers is a problem if there is no other one.
+        // An address that only works inside containers is a problem only if no other address
+        // reaches the broker.
         let shown = routes.iter().filter(|route| route.is_reachable || !is_reached(&route.to));
         self.routes(shown.collect(), true, false);
     }
 
-    /// One line if all addresses work. Otherwise a table of all routes, or only of those that fail.
+    /// Prints one line if all addresses work. Otherwise prints a table of all routes, or only of
+    /// the failing routes.
     fn routes(&mut self, routes: Vec<&Route>, shows_all: bool, has_from: bool) {
         if routes.iter().all(|route| route.is_reachable) {
             let own = routes.iter().filter(|route| !has_from || route.from == route.to);
@@ -336,8 +341,9 @@ impl InspectionReport<'_> {
         self.image = only_image(group);
         let image = self.image.iter().map(|image| format!("image {image}"));
         let remark = group.nodes.iter().cloned().chain(image).collect::<Vec<_>>().join(", ");
-        self.heading(&format!("Settings of {}", group.version), &remark);
-        let is_shown = |one: &&Setting| shows_all || !one.is_default || one.affects_failures;
+        self.heading(&format!("Settings for {}", group.version), &remark);
+        let is_shown =
+            |setting: &&Setting| shows_all || !setting.is_default || setting.affects_failures;
         let (shown, hidden): (Vec<&Setting>, Vec<_>) = group.settings.iter().partition(is_shown);
         let mut limitations: Vec<&str> = Vec::new();
         let mut rows = Vec::new();
@@ -358,12 +364,11 @@ impl InspectionReport<'_> {
             self.text.push_str(&self.style.wrap_after(&first, limitation));
         }
         if !hidden.is_empty() {
-            let limited = hidden.iter().filter(|one| one.modelled != Modelled::Fully).count();
+            let limited =
+                hidden.iter().filter(|setting| setting.modelled != Modelled::Fully).count();
             let count = pluralize(hidden.len() as u64, "more setting", "more settings");
-            let text = format!(
-                "{count} at the default, {limited} of them not or only partly modelled: --all \
-                 shows them"
-            );
+            let text =
+                format!("--all shows {count} with default values ({limited} not fully modelled)");
             self.text.push_str(&self.style.wrap_after("  ", &text));
         }
     }
@@ -382,9 +387,9 @@ impl InspectionReport<'_> {
             return vec![[key, value_text(only), self.origins(&only.origins), modelled]];
         }
         let mut rows = vec![[key, String::new(), String::new(), modelled]];
-        rows.extend(setting.values.iter().map(|one| {
-            let nodes = format!("  {}", one.nodes.join(", "));
-            [nodes, value_text(one), self.origins(&one.origins), String::new()]
+        rows.extend(setting.values.iter().map(|value| {
+            let nodes = format!("  {}", value.nodes.join(", "));
+            [nodes, value_text(value), self.origins(&value.origins), String::new()]
         }));
         rows
     }
@@ -412,7 +417,7 @@ impl InspectionReport<'_> {
                         _ => {
                             format!(
                                 "{}:{}",
-                                path.strip_prefix(&self.folder).unwrap_or(path),
+                                path.strip_prefix(&self.directory).unwrap_or(path),
                                 at.line
                             )
                         }
@@ -438,32 +443,33 @@ impl InspectionReport<'_> {
         }
         self.heading("Settings that are unused or not simulated", "");
         let mut groups: Vec<Vec<&IgnoredSetting>> = Vec::new();
-        for one in ignored {
+        for entry in ignored {
             let is_same = |group: &&mut Vec<&IgnoredSetting>| {
                 let other = group[0];
-                (&other.name, &other.value, &other.reason) == (&one.name, &one.value, &one.reason)
+                (&other.name, &other.value, &other.reason)
+                    == (&entry.name, &entry.value, &entry.reason)
             };
             match groups.iter_mut().find(is_same) {
-                Some(group) => group.push(one),
-                None => groups.push(vec![one]),
+                Some(group) => group.push(entry),
+                None => groups.push(vec![entry]),
             }
         }
         let rows = groups.iter().map(|group| {
             let IgnoredSetting { name, value, reason, .. } = group[0];
             let value = if value.is_empty() { "…" } else { value };
-            let mut nodes: Vec<&str> = group.iter().map(|one| one.node.as_str()).collect();
+            let mut nodes: Vec<&str> = group.iter().map(|entry| entry.node.as_str()).collect();
             nodes.dedup();
             let origins: Vec<_> =
-                group.iter().map(|one| Origin::File(one.location.clone())).collect();
+                group.iter().map(|entry| Origin::File(entry.location.clone())).collect();
             let setting = format!("{name}={value}");
             [or_dash(Some(nodes.join(", "))), setting, self.origins(&origins), reason.clone()]
         });
         let rows = rows.collect();
-        self.table(["node", "setting", "from", "why"].map(|column| (column, true)), rows);
+        self.table(["node", "setting", "from", "reason"].map(|column| (column, true)), rows);
     }
 }
 
-/// `1 2 3`; for many brokers `1-500`.
+/// Formats broker ids as `1 2 3`, or as ranges (`1-500`) if there are many.
 fn describe_ids(ids: &[i32]) -> String {
     let is_run = |a: &i32, b: &i32| ids.len() > ROUTES_SHOWN_MAX && *b == a.saturating_add(1);
     let text = |run: &[i32]| match run {
@@ -502,7 +508,7 @@ fn value_text(value: &SettingValue) -> String {
     }
 }
 
-/// If there are more routes than between three brokers, only those that fail are shown.
+/// With more routes than this (the number for three brokers), only failing routes are shown.
 const ROUTES_SHOWN_MAX: usize = 9;
 /// Longer keys are wrapped after a dot.
 const KEY_MAX: usize = 36;
@@ -536,13 +542,13 @@ fn only_image(group: &SettingsGroup) -> Option<String> {
     images.all(|image| image == first).then(|| first.clone())
 }
 
-/// The common folder of all files, with a trailing slash; empty if there is none.
-fn common_folder(files: &[String]) -> String {
-    let folder = |path: &str| path.rfind('/').map_or(0, |slash| slash + 1);
+/// The directory shared by all files, with a trailing slash. Empty if there is none.
+fn common_directory(files: &[String]) -> String {
+    let directory = |path: &str| path.rfind('/').map_or(0, |slash| slash + 1);
     let Some(first) = files.first() else { return String::new() };
-    let mut shared = &first[..folder(first)];
+    let mut shared = &first[..directory(first)];
     while !files.iter().all(|file| file.starts_with(shared)) {
-        shared = &shared[..folder(shared.trim_end_matches('/'))];
+        shared = &shared[..directory(shared.trim_end_matches('/'))];
     }
     shared.to_owned()
 }

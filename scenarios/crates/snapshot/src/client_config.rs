@@ -1,4 +1,4 @@
-//! The properties file that Kafka's tools take with `--command-config`.
+//! Parses the properties file that Kafka's tools accept with `--command-config`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -11,14 +11,14 @@ use crate::{Error, TOOLS_HELP, tls};
 
 const MECHANISMS: [&str; 3] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];
 
-/// How to connect to brokers. The default is PLAINTEXT.
+/// The settings for connecting to brokers. Defaults to PLAINTEXT.
 #[derive(Clone)]
 pub struct ClientConfig {
     pub(crate) tls: Option<Arc<rustls::ClientConfig>>,
     pub(crate) login: Option<Login>,
     /// `request.timeout.ms`
     pub(crate) timeout: Duration,
-    /// The key store and the trust store that the properties name.
+    /// The keystore and truststore files that the properties refer to.
     pub store_files: Vec<PathBuf>,
 }
 
@@ -37,7 +37,8 @@ impl Default for ClientConfig {
 
 impl ClientConfig {
     /// # Errors
-    /// The file or one of its stores cannot be read, or it asks for another kind of login.
+    /// Fails if the file or one of its stores cannot be read, or if it specifies an unsupported
+    /// authentication mechanism.
     pub fn read(path: &Path) -> Result<Self, Error> {
         let text = std::fs::read_to_string(path);
         Self::parse(&text.map_err(|error| {
@@ -46,17 +47,18 @@ impl ClientConfig {
     }
 
     /// # Errors
-    /// As for [`ClientConfig::read`].
+    /// See [`ClientConfig::read`].
     pub fn parse(text: &str) -> Result<Self, Error> {
         let entries = properties::parse(text).into_iter();
-        let settings: BTreeMap<String, String> =
-            entries.map(|one| (one.key.trim().to_owned(), one.value.trim().to_owned())).collect();
+        let settings: BTreeMap<String, String> = entries
+            .map(|entry| (entry.key.trim().to_owned(), entry.value.trim().to_owned()))
+            .collect();
         let protocol = settings
             .get("security.protocol")
-            .map_or("PLAINTEXT".to_owned(), |one| one.to_uppercase());
+            .map_or("PLAINTEXT".to_owned(), |protocol| protocol.to_uppercase());
         if !["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"].contains(&&*protocol) {
-            let help = "it is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
-            return Err(Error::new(format!("`security.protocol` is `{protocol}`"), help));
+            let help = "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
+            return Err(Error::new(format!("unknown `security.protocol`: `{protocol}`"), help));
         }
         let stores = ["ssl.keystore.location", "ssl.truststore.location"].into_iter();
         let store_files = stores.filter_map(|key| settings.get(key)).map(PathBuf::from).collect();
@@ -79,7 +81,7 @@ impl Login {
         let mechanism = settings.get("sasl.mechanism").map_or("GSSAPI", String::as_str);
         if !MECHANISMS.contains(&mechanism) {
             let message =
-                format!("of SASL's mechanisms only PLAIN and SCRAM are spoken, not {mechanism}");
+                format!("SASL mechanism {mechanism} is not supported, only PLAIN and SCRAM are");
             return Err(Error::new(message, TOOLS_HELP));
         }
         let jaas = settings.get("sasl.jaas.config").map_or("", String::as_str);
@@ -88,14 +90,15 @@ impl Login {
             (options.remove("username"), options.remove("password"))
         else {
             let help =
-                "write `sasl.jaas.config=…LoginModule required username=\"…\" password=\"…\";`";
-            return Err(Error::new("`sasl.jaas.config` has no username or no password", help));
+                "set `sasl.jaas.config=…LoginModule required username=\"…\" password=\"…\";`";
+            return Err(Error::new("`sasl.jaas.config` is missing the username or password", help));
         };
         Ok(Self { mechanism: mechanism.to_owned(), username, password })
     }
 }
 
-/// All `name="value"` of a login module, as Java's `StreamTokenizer` reads them for `JaasConfig`.
+/// Parses a login module's `name="value"` options in the same way as Java's `StreamTokenizer` does
+/// for `JaasConfig`.
 pub fn jaas_options(config: &str) -> BTreeMap<String, String> {
     let mut tokens: Vec<String> = Vec::new();
     let mut letters = config.chars().peekable();
@@ -110,14 +113,14 @@ pub fn jaas_options(config: &str) -> BTreeMap<String, String> {
         } else {
             token.push(first);
             while let Some(letter) =
-                letters.next_if(|one| !one.is_whitespace() && !"=;".contains(*one))
+                letters.next_if(|letter| !letter.is_whitespace() && !"=;".contains(*letter))
             {
                 token.push(letter);
             }
         }
         tokens.push(token);
     }
-    // The name of the module and `required` come first.
+    // Skip the module name and `required`.
     tokens.chunks_exact(2).skip(1).map(|pair| (pair[0].clone(), pair[1].clone())).collect()
 }
 
@@ -135,9 +138,9 @@ mod tests {
     }
 
     #[test]
-    fn other_logins_are_refused_by_name_with_the_other_way_in() {
+    fn an_unsupported_mechanism_is_named_along_with_the_alternative() {
         let refused = ClientConfig::parse("security.protocol=SASL_SSL\nsasl.mechanism=AWS_MSK_IAM");
-        let error = refused.err().expect("it is refused");
+        let error = refused.err().expect("the mechanism is rejected");
         assert!(error.message.contains("AWS_MSK_IAM") && error.help.contains("kafka-topics"));
     }
 }

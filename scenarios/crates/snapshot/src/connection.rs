@@ -1,5 +1,5 @@
-//! A blocking connection to a broker, with TLS and SASL if they are configured. Each request is
-//! sent in the highest version that both sides have.
+//! A blocking connection to a broker, with TLS and SASL if configured. Each request uses the
+//! highest version that both sides support.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
@@ -16,10 +16,10 @@ use crate::client_config::{ClientConfig, Login};
 
 const CLIENT_ID: &str = "rehearsal-snapshot";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The metadata of a million partitions fits.
+/// The maximum response size, large enough for the metadata of a million partitions.
 const RESPONSE_BYTES_MAX: u32 = 200 << 20;
 const PROTOCOL_HELP: &str =
-    "does this port need TLS or SASL? Give `security.protocol` in the file of --command-config";
+    "if this port needs TLS or SASL, set `security.protocol` in the --command-config file";
 
 trait Stream: Read + Write {}
 
@@ -29,7 +29,7 @@ pub(crate) struct Connection {
     address: String,
     stream: Box<dyn Stream>,
     correlation_id: i32,
-    /// What the broker supports, and the features of its cluster.
+    /// The broker's supported API versions and its cluster's features.
     pub versions: ApiVersionsResponse,
 }
 
@@ -66,7 +66,7 @@ impl Connection {
             correlation_id: 0,
             versions: ApiVersionsResponse::default(),
         };
-        // Every broker knows the first version. Only later ones tell the features.
+        // Every broker supports version 0, but only later versions report features.
         connection.versions = connection.exchange(&m::ApiVersionsRequest::default(), 0)?;
         if let Some(login) = &config.login {
             connection.log_in(login)?;
@@ -80,7 +80,7 @@ impl Connection {
         Ok(connection)
     }
 
-    /// `None` if the broker does not have this request in a version that we have.
+    /// The highest version of this request that both sides support, or `None` if there is none.
     pub fn version_of<R: ApiRequest>(&self) -> Option<i16> {
         let theirs = self.versions.api_keys.iter().find(|api| api.api_key == R::API.key())?;
         Some(theirs.max_version.min(R::API.highest_version()))
@@ -100,18 +100,16 @@ impl Connection {
     ) -> Result<R::Response, Error> {
         self.try_exchange(request, version).map_err(|error| {
             let help = if error.to_string().contains("certificate") {
-                "see `ssl.truststore.location` and `ssl.keystore.location`"
+                "check `ssl.truststore.location` and `ssl.keystore.location`"
             } else {
                 PROTOCOL_HELP
             };
             let reason = match error.kind() {
-                ErrorKind::UnexpectedEof => "it has closed the connection".to_owned(),
-                ErrorKind::WouldBlock | ErrorKind::TimedOut => {
-                    "it has not answered in time".to_owned()
-                }
+                ErrorKind::UnexpectedEof => "the broker closed the connection".to_owned(),
+                ErrorKind::WouldBlock | ErrorKind::TimedOut => "the request timed out".to_owned(),
                 _ => error.to_string(),
             };
-            Error::new(format!("no answer from {}: {reason}", self.address), help)
+            Error::new(format!("no response from {}: {reason}", self.address), help)
         })
     }
 
@@ -131,20 +129,20 @@ impl Connection {
         let (length, id) = head.split_at(4);
         let length = u32::from_be_bytes([length[0], length[1], length[2], length[3]]);
         if !(4..=RESPONSE_BYTES_MAX).contains(&length) || id != self.correlation_id.to_be_bytes() {
-            return Err(io::Error::other("what it sends is not Kafka's protocol"));
+            return Err(io::Error::other("the peer is not using the Kafka protocol"));
         }
         let mut body = id.to_vec();
         (&mut self.stream).take(u64::from(length - 4)).read_to_end(&mut body)?;
         kafka_wire::decode_response_to::<R>(body.into(), version).map_err(io::Error::other)
     }
 
-    /// KIP-43, KIP-84, KIP-152
+    /// Authenticates with SASL (KIP-43, KIP-84, KIP-152).
     fn log_in(&mut self, login: &Login) -> Result<(), Error> {
         let address = self.address.clone();
         let refused = |reason: &dyn std::fmt::Display| {
             Error::new(
-                format!("cannot log in to {address}: {reason}"),
-                "see `sasl.mechanism` and `sasl.jaas.config`",
+                format!("cannot authenticate to {address}: {reason}"),
+                "check `sasl.mechanism` and `sasl.jaas.config`",
             )
         };
         let mechanism = StrBytes::from_string(login.mechanism.clone());
@@ -153,7 +151,7 @@ impl Connection {
             let offered: Vec<&str> =
                 handshake.mechanisms.iter().map(|name| name.as_str()).collect();
             return Err(refused(&format!(
-                "it does not offer {} here, but [{}]",
+                "this listener does not offer {}, only [{}]",
                 login.mechanism,
                 offered.join(", ")
             )));

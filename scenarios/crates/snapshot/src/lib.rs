@@ -1,5 +1,5 @@
-//! Reads a running Kafka cluster: its brokers, quorum, settings, topics and groups. It sends only
-//! requests that read. `import` reads the file that it writes.
+//! Takes a snapshot of a running Kafka cluster: its brokers, quorum, configs, topics and groups.
+//! Only read-only requests are sent. The `import` crate reads the resulting file.
 
 mod client_config;
 mod connection;
@@ -14,11 +14,11 @@ pub use client_config::{ClientConfig, jaas_options};
 pub use key_store::KeyStore;
 pub use snapshot::Snapshot;
 
-/// Why there is no snapshot. It contains no secret.
+/// A failure to take a snapshot. It never contains secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error {
     pub message: String,
-    /// What to try; may be empty.
+    /// A suggested fix. May be empty.
     pub help: String,
 }
 
@@ -36,7 +36,7 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
-/// The way in for those who cannot use this crate.
-const TOOLS_HELP: &str = "save what `kafka-topics --describe`, `kafka-configs --describe --all \
-                          --entity-type brokers` and `kafka-metadata-quorum describe --status` \
-                          print, and give those files instead of a snapshot";
+/// The alternative for clusters that this crate cannot connect to.
+const TOOLS_HELP: &str = "save the output of `kafka-topics --describe`, `kafka-configs \
+     --describe --all --entity-type brokers` and `kafka-metadata-quorum describe --status`, and \
+     pass those files instead of a snapshot";

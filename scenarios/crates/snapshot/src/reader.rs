@@ -1,5 +1,5 @@
-//! Asks a cluster: ApiVersions, Metadata, DescribeQuorum, DescribeConfigs, DescribeLogDirs and
-//! ListGroups. Only the first two have to succeed.
+//! Queries a cluster with ApiVersions, Metadata, DescribeQuorum, DescribeConfigs, DescribeLogDirs
+//! and ListGroups. Only the first two must succeed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 const DEFAULT_CONFIG: i8 = 5;
 const TOPICS_PER_REQUEST: usize = 500;
 
-/// The releases by the highest level of `metadata.version` that they support (`MetadataVersion`).
+/// Maps the highest supported `metadata.version` level to the Kafka release (`MetadataVersion`).
 const RELEASES: [(i16, &str); 12] = [
     (7, "3.3"),
     (8, "3.4"),
@@ -42,19 +42,19 @@ const RELEASES: [(i16, &str); 12] = [
 ];
 
 impl Snapshot {
-    /// Reads the cluster of the first of these brokers that answers. Calls `on_progress` with what
-    /// it is doing.
+    /// Takes a snapshot through the first bootstrap broker that responds. Reports progress through
+    /// `on_progress`.
     ///
     /// # Errors
-    /// None of them tells the metadata of its cluster.
+    /// Fails if no bootstrap broker returns the cluster metadata.
     pub fn take(
         bootstrap: &[String],
         config: &ClientConfig,
         on_progress: &dyn Fn(&str),
     ) -> Result<Self, Error> {
-        let mut attempt = Err(Error::new("no broker is named", ""));
+        let mut attempt = Err(Error::new("no bootstrap server was given", ""));
         for address in bootstrap {
-            on_progress(&format!("asking {address}"));
+            on_progress(&format!("querying {address}"));
             attempt = Connection::open(address.trim(), config).and_then(|mut connection| {
                 let request = m::MetadataRequest::default().with_topics(None);
                 Ok((connection.ask(&request)?, connection))
@@ -73,7 +73,7 @@ impl Snapshot {
             .iter()
             .filter_map(|(id, broker)| Some((*id, broker.address.clone()?)));
         for (id, address) in brokers.collect::<Vec<_>>() {
-            on_progress(&format!("asking broker {id}"));
+            on_progress(&format!("querying broker {id}"));
             match Connection::open(&address, config) {
                 Ok(mut connection) => reader.read_broker(id, &mut connection),
                 Err(error) => reader.fail(Part::Broker, id.to_string(), error.message),
@@ -85,7 +85,7 @@ impl Snapshot {
     }
 }
 
-/// Something that may not be readable.
+/// A part of the snapshot that may fail to be read.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Part {
     Broker,
@@ -98,14 +98,14 @@ enum Part {
 #[derive(Default)]
 struct Reader {
     snapshot: Snapshot,
-    /// The brokers or topics of which a part could not be read, and the first reason.
+    /// For each part that could not be read, the affected brokers or topics and the first error.
     failures: BTreeMap<Part, (Vec<String>, String)>,
-    /// Settings of a broker that are not written, but tell what it is.
+    /// Broker configs that are not written to the snapshot but identify the kind of cluster.
     zookeeper_connect: Option<String>,
     static_voters: Option<String>,
     protocol_version: Option<String>,
     has_several_log_dirs: bool,
-    /// Those that have logs, but are not in the metadata.
+    /// Topics that have logs but are missing from the metadata.
     hidden_topics: BTreeSet<String>,
 }
 
@@ -129,16 +129,18 @@ fn describe(
     Ok(connection.ask(&request)?.results)
 }
 
-/// The settings that are wanted, have a value, and are no secret.
+/// Returns the configs that match `is_wanted`, have a value and are not sensitive.
 fn settings(
     result: &DescribeConfigsResult,
     is_wanted: fn(&DescribeConfigsResourceResult) -> bool,
 ) -> Settings {
-    let is_open = |one: &&DescribeConfigsResourceResult| {
-        !one.is_sensitive && !cluster::secrets::is_secret(&one.name)
+    let is_open = |entry: &&DescribeConfigsResourceResult| {
+        !entry.is_sensitive && !cluster::secrets::is_secret(&entry.name)
     };
-    let wanted = result.configs.iter().filter(is_open).filter(|one| is_wanted(one));
-    wanted.filter_map(|one| Some((one.name.to_string(), one.value.as_ref()?.to_string()))).collect()
+    let wanted = result.configs.iter().filter(is_open).filter(|entry| is_wanted(entry));
+    wanted
+        .filter_map(|entry| Some((entry.name.to_string(), entry.value.as_ref()?.to_string())))
+        .collect()
 }
 
 impl Reader {
@@ -146,7 +148,8 @@ impl Reader {
         self.failures.entry(part).or_insert((Vec::new(), reason)).0.push(of);
     }
 
-    /// A broker that has replicas and is not listed is down.
+    /// Adds the metadata response. A broker that hosts replicas but is not listed is considered
+    /// down.
     fn add_metadata(&mut self, metadata: m::MetadataResponse) {
         let snapshot = &mut self.snapshot;
         snapshot.cluster_id = metadata.cluster_id.unwrap_or_default().to_string();
@@ -182,7 +185,8 @@ impl Reader {
         }
     }
 
-    /// A topic's own settings, and two that decide its fate, wherever their values come from.
+    /// Reads each topic's config overrides, plus `min.insync.replicas` and any non-default
+    /// `unclean.leader.election.enable` even if they are inherited.
     fn read_topic_settings(&mut self, connection: &mut Connection) {
         let names: Vec<String> = self.snapshot.topics.keys().cloned().collect();
         for names in names.chunks(TOPICS_PER_REQUEST) {
@@ -197,11 +201,11 @@ impl Reader {
                 if let Some(error) = error_name(result.error_code) {
                     self.fail(Part::TopicSettings, name, error);
                 } else if let Some(topic) = self.snapshot.topics.get_mut(&name) {
-                    topic.settings = settings(&result, |one| {
-                        one.config_source == DYNAMIC_TOPIC_CONFIG
-                            || one.name.as_str() == MIN_IN_SYNC
-                            || (one.name.as_str() == UNCLEAN_ELECTION
-                                && one.config_source != DEFAULT_CONFIG)
+                    topic.settings = settings(&result, |entry| {
+                        entry.config_source == DYNAMIC_TOPIC_CONFIG
+                            || entry.name.as_str() == MIN_IN_SYNC
+                            || (entry.name.as_str() == UNCLEAN_ELECTION
+                                && entry.config_source != DEFAULT_CONFIG)
                     });
                 }
             }
@@ -224,14 +228,15 @@ impl Reader {
     fn read_broker_settings(&mut self, id: i32, connection: &mut Connection) -> Result<(), Error> {
         for result in describe(connection, BROKER_RESOURCE, &[id.to_string()])? {
             check(result.error_code)?;
-            let mut all =
-                settings(&result, |one| one.value.as_ref().is_some_and(|value| !value.is_empty()));
+            let mut all = settings(&result, |entry| {
+                entry.value.as_ref().is_some_and(|value| !value.is_empty())
+            });
             self.zookeeper_connect = all.remove("zookeeper.connect");
             self.static_voters = all.remove("controller.quorum.voters");
             self.protocol_version = all.remove("inter.broker.protocol.version");
             self.has_several_log_dirs |= all.get("log.dirs").is_some_and(|list| list.contains(','));
-            let own = settings(&result, |one| {
-                one.config_source != DEFAULT_CONFIG && is_simulated_setting(&one.name)
+            let own = settings(&result, |entry| {
+                entry.config_source != DEFAULT_CONFIG && is_simulated_setting(&entry.name)
             });
             self.snapshot.brokers.entry(id).or_default().settings = Some(own);
         }
@@ -241,7 +246,7 @@ impl Reader {
     fn read_sizes(&mut self, connection: &mut Connection) -> Result<(), Error> {
         let response = connection.ask(&m::DescribeLogDirsRequest::default().with_topics(None))?;
         check(response.error_code)?;
-        for described in response.results.iter().flat_map(|folder| &folder.topics) {
+        for described in response.results.iter().flat_map(|directory| &directory.topics) {
             let Some(topic) = self.snapshot.topics.get_mut(described.name.as_str()) else {
                 self.hidden_topics.insert(described.name.to_string());
                 continue;
@@ -262,7 +267,7 @@ impl Reader {
         let groups = response
             .groups
             .iter()
-            .map(|one| (one.group_id.to_string(), one.group_state.to_string()));
+            .map(|group| (group.group_id.to_string(), group.group_state.to_string()));
         self.snapshot.groups.extend(groups);
         Ok(())
     }
@@ -279,12 +284,12 @@ impl Reader {
                 .map_or(vec!["unknown".to_owned(); 3], |all| all.map(str::to_owned).collect());
             let count = self.snapshot.zookeepers.len();
             let why = if connect.is_some() {
-                "as in `zookeeper.connect`"
+                "based on `zookeeper.connect`"
             } else {
-                "since `zookeeper.connect` was not read"
+                "because `zookeeper.connect` could not be read"
             };
             return self.snapshot.assumed.push(format!(
-                "ZooKeeper was not asked: {count} servers are assumed, {why}, and all are up"
+                "ZooKeeper was not queried: assuming {count} servers, all up, {why}"
             ));
         }
         let Err(error) = self.read_voters(connection) else { return };
@@ -295,13 +300,12 @@ impl Reader {
             voters =
                 (9_001..).filter(|id| !self.snapshot.brokers.contains_key(id)).take(3).collect();
         }
-        // A broker waits in vain for a quorum that is gone, and refuses at once whom it may not
-        // tell.
+        // A broker times out if the quorum is down, but rejects an unauthorised client immediately.
         let is_down =
             !error.message.contains("Authorization") && !error.message.contains("does not support");
         let state = if is_down { "down" } else { "up" };
         self.snapshot.assumed.push(format!(
-            "the quorum was not read ({error}): {} voters are assumed, all {state}",
+            "the quorum could not be read ({error}): assuming {} voters, all {state}",
             voters.len()
         ));
         self.snapshot.controllers =
@@ -316,7 +320,7 @@ impl Reader {
             connection.ask(&m::DescribeQuorumRequest::default().with_topics(vec![topic]))?;
         check(response.error_code)?;
         let quorum = response.topics.iter().flat_map(|topic| &topic.partitions).next();
-        let quorum = quorum.ok_or_else(|| Error::new("an empty answer", ""))?;
+        let quorum = quorum.ok_or_else(|| Error::new("empty response", ""))?;
         check(quorum.error_code)?;
         let now = quorum
             .current_voters
@@ -331,22 +335,25 @@ impl Reader {
             self.snapshot.controllers.insert(voter.replica_id.0, Voter { is_active, is_down });
         }
         if self.snapshot.controllers.keys().any(|id| !self.snapshot.brokers.contains_key(id)) {
-            let text = "the controllers were not asked: they are assumed to have the settings of \
-                        the brokers";
+            let text = "the controllers were not queried: assuming the same configs as the brokers";
             self.snapshot.assumed.push(text.to_owned());
         }
         Ok(())
     }
 
-    /// No request tells the release. A broker supports the levels of `metadata.version` up to that
-    /// of its own, and with ZooKeeper the protocol between brokers is at most its own.
+    /// Infers the Kafka version, which no request reports. A broker supports `metadata.version`
+    /// levels up to that of its own release. In ZooKeeper mode, the inter-broker protocol version
+    /// is at most the broker's release.
     fn read_version(&mut self, connection: &Connection) {
         let versions = &connection.versions;
         let finalized = versions.finalized_features.iter();
-        self.snapshot.features =
-            finalized.map(|one| (one.name.to_string(), one.max_version_level)).collect();
-        let supported =
-            versions.supported_features.iter().find(|one| one.name.as_str() == "metadata.version");
+        self.snapshot.features = finalized
+            .map(|feature| (feature.name.to_string(), feature.max_version_level))
+            .collect();
+        let supported = versions
+            .supported_features
+            .iter()
+            .find(|feature| feature.name.as_str() == "metadata.version");
         let release = |level: i16| {
             RELEASES.iter().find(|(highest, _)| level <= *highest).map(|(_, name)| *name)
         };
@@ -354,47 +361,54 @@ impl Reader {
         let by_level = if self.snapshot.controllers.is_empty() {
             None
         } else {
-            supported.and_then(|one| release(one.max_version))
+            supported.and_then(|feature| release(feature.max_version))
         };
         self.snapshot.kafka_version =
             by_level.or(protocol).map(str::to_owned).unwrap_or_else(|| {
                 self.snapshot
                     .assumed
-                    .push("the version was not read: Kafka 3.9 is assumed".to_owned());
+                    .push("the Kafka version could not be determined: assuming 3.9".to_owned());
                 "3.9".to_owned()
             });
     }
 
     fn finish(mut self) -> Snapshot {
         for (part, (names, reason)) in self.failures {
+            let brokers = if names.len() == 1 { "broker" } else { "brokers" };
             let names = import::join_names(&names);
             self.snapshot.assumed.push(match part {
                 Part::Broker => format!(
-                    "broker {names} was not asked ({reason}): it is assumed to be up, and like \
-                     the others"
+                    "{brokers} {names} could not be queried ({reason}): assumed to be up and \
+                     configured like the other brokers"
                 ),
                 Part::BrokerSettings => format!(
-                    "the settings of broker {names} were not read ({reason}): those of the others \
-                     are assumed, or Kafka's defaults"
+                    "configs for {brokers} {names} could not be read ({reason}): assuming the \
+                     other brokers' configs, or Kafka's defaults"
                 ),
                 Part::TopicSettings => format!(
-                    "the settings of {names} were not read ({reason}): those of the brokers are \
-                     assumed"
+                    "topic configs for {names} could not be read ({reason}): assuming the broker \
+                     defaults"
                 ),
-                Part::Sizes => format!("the sizes on broker {names} were not read ({reason})"),
-                Part::Groups => format!("the groups of broker {names} were not read ({reason})"),
+                Part::Sizes => {
+                    format!("log sizes on {brokers} {names} could not be read ({reason})")
+                }
+                Part::Groups => {
+                    format!("consumer groups on {brokers} {names} could not be listed ({reason})")
+                }
             });
         }
         self.hidden_topics.remove("__cluster_metadata");
         if !self.hidden_topics.is_empty() {
             self.snapshot.assumed.push(format!(
-                "topics are missing that may not be described, or were just created or deleted: {}",
+                "some topics are missing, because the user is not authorised to describe them or \
+                 they were just created or deleted: {}",
                 import::join_names(&Vec::from_iter(self.hidden_topics))
             ));
         }
         if self.has_several_log_dirs {
             self.snapshot.assumed.push(
-                "brokers have several `log.dirs`: they are assumed to fail as one disk".to_owned(),
+                "brokers have several `log.dirs`: assuming that they fail together, as one disk"
+                    .to_owned(),
             );
         }
         self.snapshot

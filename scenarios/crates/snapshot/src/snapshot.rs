@@ -1,21 +1,21 @@
-//! What was read from a cluster, and its file. `docs/reference/snapshot.md` describes the keys.
+//! The cluster snapshot and its file format. `docs/reference/snapshot.md` describes the keys.
 
 use std::collections::BTreeMap;
 
 pub(crate) type Settings = BTreeMap<String, String>;
 
-/// A cluster at one moment.
+/// The state of a cluster at one point in time.
 #[derive(Debug, Default)]
 pub struct Snapshot {
     pub(crate) cluster_id: String,
     pub(crate) kafka_version: String,
     pub(crate) features: BTreeMap<String, i16>,
-    /// What could not be read, and what is taken instead.
+    /// Notes on what could not be read and what was assumed instead.
     pub assumed: Vec<String>,
     pub(crate) brokers: BTreeMap<i32, Broker>,
     /// The KRaft voters.
     pub(crate) controllers: BTreeMap<i32, Voter>,
-    /// The addresses in the connect string.
+    /// The addresses in the ZooKeeper connect string.
     pub(crate) zookeepers: Vec<String>,
     pub(crate) topics: BTreeMap<String, Topic>,
     /// The consumer groups with their states.
@@ -24,10 +24,10 @@ pub struct Snapshot {
 
 #[derive(Debug, Default)]
 pub(crate) struct Broker {
-    /// `None` if it is down.
+    /// The broker's address, or `None` if it is down.
     pub address: Option<String>,
     pub rack: Option<String>,
-    /// Those that differ from the defaults. `None` if they could not be read.
+    /// The configs that differ from the defaults, or `None` if they could not be read.
     pub settings: Option<Settings>,
 }
 
@@ -48,11 +48,11 @@ pub(crate) struct Partition {
     pub leader: Option<i32>,
     pub replicas: Vec<i32>,
     pub isr: Vec<i32>,
-    /// Of its largest replica.
+    /// The size of the partition's largest replica.
     pub bytes: Option<i64>,
 }
 
-/// A YAML scalar with any text.
+/// Quotes arbitrary text as a YAML scalar.
 fn quoted(text: &str) -> String {
     let escape = |letter: char| match letter {
         '"' | '\\' => format!("\\{letter}"),
@@ -71,23 +71,28 @@ fn mapping<'s>(settings: impl Iterator<Item = (&'s String, &'s String)>) -> Stri
 }
 
 impl Snapshot {
-    /// `Kafka 4.1: 6 brokers (1 down), 33 topics with 612 partitions, 4 groups`
+    /// A one-line summary: `Kafka 4.1: 6 brokers (1 down), 33 topics with 612 partitions, 4
+    /// groups`.
     pub fn summary(&self) -> String {
         let down = match self.brokers.values().filter(|broker| broker.address.is_none()).count() {
             0 => String::new(),
             down => format!(" ({down} down)"),
         };
         let partitions: usize = self.topics.values().map(|topic| topic.partitions.len()).sum();
+        let count = |number: usize, noun: &str| {
+            format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+        };
         format!(
-            "Kafka {}: {} brokers{down}, {} topics with {partitions} partitions, {} groups",
+            "Kafka {}: {}{down}, {} with {}, {}",
             self.kafka_version,
-            self.brokers.len(),
-            self.topics.len(),
-            self.groups.len()
+            count(self.brokers.len(), "broker"),
+            count(self.topics.len(), "topic"),
+            count(partitions, "partition"),
+            count(self.groups.len(), "group")
         )
     }
 
-    /// The settings that all brokers have of which any are known.
+    /// The configs shared by all brokers whose configs could be read.
     fn common_settings(&self) -> Settings {
         let mut known = self.brokers.values().filter_map(|broker| broker.settings.as_ref());
         let mut common = known.next().cloned().unwrap_or_default();
@@ -95,10 +100,11 @@ impl Snapshot {
         common
     }
 
-    /// One line for each node and partition, and no time, so that two snapshots can be compared.
+    /// Renders the snapshot with one line per node and partition and no timestamp, so that two
+    /// snapshots can be diffed.
     pub fn to_yaml(&self) -> String {
         let mut lines = vec![
-            "# Written by `rehearsal snapshot`. Ask about it with `rehearsal what-if FILE`."
+            "# Written by `rehearsal snapshot`. Analyse it with `rehearsal what-if FILE`."
                 .to_owned(),
             "rehearsal-snapshot: 1".to_owned(),
             format!("cluster-id: {}", quoted(&self.cluster_id)),
@@ -163,7 +169,8 @@ impl Broker {
 }
 
 impl Voter {
-    /// Brokers do not know the zones of dedicated controllers. People can fill them in.
+    /// Brokers do not know the zones of dedicated controllers, so they are left for the user to
+    /// fill in.
     fn to_yaml(&self, id: i32) -> String {
         let state = match (self.is_active, self.is_down) {
             (true, _) => ", active: true",

@@ -1,4 +1,4 @@
-//! The TLS of a client, as Kafka's `DefaultSslEngineFactory` sets it up.
+//! Client TLS configuration, matching Kafka's `DefaultSslEngineFactory`.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -16,7 +16,7 @@ pub(crate) fn client_config(
     settings: &BTreeMap<String, String>,
 ) -> Result<rustls::ClientConfig, Error> {
     let failed = |error: &dyn Display| {
-        Error::new(format!("cannot set up TLS: {error}"), "see the settings `ssl.*`")
+        Error::new(format!("cannot set up TLS: {error}"), "check the `ssl.*` settings")
     };
     let trusted = match KeyStore::read("truststore", settings)? {
         Some(store) => store.certificates,
@@ -53,8 +53,8 @@ pub(crate) fn client_config(
     }
 }
 
-/// Verifies a broker as Java does: its certificate may itself be in the truststore, and its name is
-/// not checked if `ssl.endpoint.identification.algorithm` is empty.
+/// Verifies a broker's certificate as Java does: the certificate itself may be in the truststore,
+/// and the host name is not verified if `ssl.endpoint.identification.algorithm` is empty.
 #[derive(Debug)]
 struct Verifier {
     chains: Arc<WebPkiServerVerifier>,
@@ -71,7 +71,7 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let result = if self.trusted.iter().any(|one| one == certificate) {
+        let result = if self.trusted.iter().any(|trusted| trusted == certificate) {
             let parsed = rustls::server::ParsedCertificate::try_from(certificate)?;
             rustls::client::verify_server_name(&parsed, name)
                 .map(|()| ServerCertVerified::assertion())
@@ -79,7 +79,7 @@ impl ServerCertVerifier for Verifier {
             self.chains.verify_server_cert(certificate, intermediates, name, ocsp, now)
         };
         match result {
-            // The name is checked last.
+            // The host name is checked last, so the rest of the certificate is valid.
             Err(rustls::Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) if !self.checks_name => Ok(ServerCertVerified::assertion()),

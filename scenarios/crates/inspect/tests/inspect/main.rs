@@ -1,4 +1,4 @@
-//! Tests the report of `rehearsal check` for every folder in `scenarios/clusters`.
+//! Tests the `rehearsal check` report for every directory in `scenarios/clusters`.
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
@@ -7,7 +7,7 @@ use inspect::inspect;
 use inspect::text::{SettingsDetail, render};
 use insta::assert_snapshot;
 use machine::SortedSet;
-use report::inspect::{Inspection, json};
+use report::inspect::Inspection;
 use report::style::Style;
 
 mod nothing_is_dropped;
@@ -15,24 +15,24 @@ mod nothing_is_dropped;
 /// Changes the working directory to `scenarios/`, so that reports contain relative paths.
 fn go_to_scenarios() {
     let scenarios = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-    std::env::set_current_dir(scenarios).expect("the package is in it");
+    std::env::set_current_dir(scenarios).expect("the directory contains this package");
 }
 
-/// The names of the folders in `clusters/`.
-fn folders() -> SortedSet<String> {
+/// The names of the directories in `clusters/`.
+fn directories() -> SortedSet<String> {
     go_to_scenarios();
-    let entries = std::fs::read_dir("clusters").expect("it is in the repository");
-    let entries = entries.map(|entry| entry.expect("it can be read"));
-    let folders = entries.filter(|entry| entry.path().is_dir());
-    folders.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
+    let entries = std::fs::read_dir("clusters").expect("the directory is in the repository");
+    let entries = entries.map(|entry| entry.expect("the directory is readable"));
+    let directories = entries.filter(|entry| entry.path().is_dir());
+    directories.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
 }
 
-/// The files in a folder that a user would pass on the command line: no scenarios, and no files
-/// that are found automatically.
-fn files(folder: &Path) -> Vec<PathBuf> {
+/// The files in a directory that a user would pass on the command line. Excludes scenarios and
+/// files that are found automatically.
+fn files(directory: &Path) -> Vec<PathBuf> {
     let mut files = SortedSet::new();
-    for entry in std::fs::read_dir(folder).expect("it can be read") {
-        let path = entry.expect("it can be read").path();
+    for entry in std::fs::read_dir(directory).expect("the directory is readable") {
+        let path = entry.expect("the directory is readable").path();
         if path.is_dir() {
             files.extend(self::files(&path));
         } else if !path.ends_with("myid")
@@ -49,24 +49,24 @@ fn has_extension(path: &Path, expected: &str) -> bool {
     path.extension().is_some_and(|extension| extension == expected)
 }
 
-fn inspect_folder(folder: &str, seed: u64) -> Result<Inspection, Vec<Diagnostic>> {
+fn inspect_directory(directory: &str, seed: u64) -> Result<Inspection, Vec<Diagnostic>> {
     go_to_scenarios();
-    let files = files(&Path::new("clusters").join(folder));
+    let files = files(&Path::new("clusters").join(directory));
     let names: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
     Ok(inspect(&import::import_files(&files)?, &names, seed))
 }
 
-fn report(folder: &str, detail: SettingsDetail, width: usize) -> String {
-    let inspection = inspect_folder(folder, 1).expect("it can be imported");
+fn report(directory: &str, detail: SettingsDetail, width: usize) -> String {
+    let inspection = inspect_directory(directory, 1).expect("the import succeeds");
     render(&inspection, detail, &Style { width, ..Style::default() })
 }
 
 #[test]
-fn every_folder() {
+fn every_directory() {
     let mut text = String::new();
-    for folder in folders() {
-        writeln!(text, "## {folder}").expect("a String accepts everything");
-        match inspect_folder(&folder, 1) {
+    for directory in directories() {
+        writeln!(text, "## {directory}").expect("writing to a String cannot fail");
+        match inspect_directory(&directory, 1) {
             Ok(inspection) => {
                 let findings = inspection.findings.iter().map(|finding| {
                     format!(
@@ -81,7 +81,8 @@ fn every_folder() {
                 text.push_str(&format!("{}\n", findings.join(", ")));
             }
             Err(errors) => {
-                let line = |one: &Diagnostic| format!("{} {}: {one}\n", one.code, one.location());
+                let line =
+                    |error: &Diagnostic| format!("{} {}: {error}\n", error.code, error.location());
                 text.extend(errors.iter().map(line));
             }
         }
@@ -108,33 +109,35 @@ fn whole_reports() {
 }
 
 #[test]
-fn all_folders_fit_a_narrow_terminal() {
-    for folder in folders() {
-        let Ok(inspection) = inspect_folder(&folder, 1) else { continue };
+fn all_directories_fit_a_narrow_terminal() {
+    for directory in directories() {
+        let Ok(inspection) = inspect_directory(&directory, 1) else { continue };
         let style = Style { width: 80, ..Style::default() };
         let text = render(&inspection, SettingsDetail::Relevant, &style);
         // Do not wrap paths.
         let mut lines = text.lines().filter(|line| !line.contains('/'));
-        assert_eq!(lines.find(|line| line.chars().count() > 80), None, "{folder}");
+        assert_eq!(lines.find(|line| line.chars().count() > 80), None, "{directory}");
     }
 }
 
 #[test]
 fn json_for_programs() {
-    let mut inspection = inspect_folder("wurstmeister-single", 1).expect("it can be imported");
+    let mut inspection = inspect_directory("wurstmeister-single", 1).expect("the import succeeds");
     for group in &mut inspection.settings {
         assert!(group.settings.len() > 30, "every setting is there");
         group.settings.truncate(1);
     }
-    let value: serde_json::Value = serde_json::from_str(&json(&inspection)).expect("it is JSON");
+    let value: serde_json::Value =
+        serde_json::from_str(&serde_json::to_string(&inspection).expect("an inspection is JSON"))
+            .expect("it is JSON");
     assert_snapshot!(serde_json::to_string_pretty(&value).expect("it was JSON"));
 }
 
 #[test]
-fn three_standalone_servers_are_one_two_or_three_clusters_by_chance() {
+fn three_standalone_servers_yield_one_to_three_clusters_depending_on_the_seed() {
     let clusters = |seed| {
-        let inspection = inspect_folder("wurstmeister-with-listeners", seed);
-        let ensembles = inspection.expect("it can be imported").ensembles;
+        let inspection = inspect_directory("wurstmeister-with-listeners", seed);
+        let ensembles = inspection.expect("the import succeeds").ensembles;
         let clusters = ensembles.iter().flat_map(|ensemble| &ensemble.clusters);
         clusters.filter(|cluster| !cluster.registered_brokers.is_empty()).count()
     };
@@ -143,6 +146,9 @@ fn three_standalone_servers_are_one_two_or_three_clusters_by_chance() {
 
 #[test]
 fn the_same_seed_gives_the_same_report() {
-    let inspection = || inspect_folder("wurstmeister-one-address", 7);
-    assert_eq!(inspection().expect("it can be imported"), inspection().expect("it still can"));
+    let inspection = || inspect_directory("wurstmeister-one-address", 7);
+    assert_eq!(
+        inspection().expect("the import succeeds"),
+        inspection().expect("the second import succeeds")
+    );
 }

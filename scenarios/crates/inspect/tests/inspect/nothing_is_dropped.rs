@@ -1,12 +1,12 @@
-//! Every variable and key in the files of `clusters/` must be reported: as a setting, in a finding,
-//! or as a setting without effect.
+//! Every variable and key in the files under `clusters/` must be reported: as a setting, in a
+//! finding, or as an ignored setting.
 use std::path::Path;
 
 use machine::SortedSet;
 use report::inspect::Inspection;
 use report::origin::Origin;
 
-use crate::{files, folders, has_extension, inspect_folder};
+use crate::{directories, files, has_extension, inspect_directory};
 
 /// All lines mentioned in the report, as `path:line`.
 fn reported_lines(inspection: &Inspection) -> SortedSet<String> {
@@ -54,11 +54,11 @@ fn written_lines(file: &Path) -> SortedSet<String> {
 
 #[test]
 fn nothing_is_dropped() {
-    for folder in folders() {
+    for directory in directories() {
         // Files that cannot be imported report errors instead.
-        let Ok(inspection) = inspect_folder(&folder, 1) else { continue };
+        let Ok(inspection) = inspect_directory(&directory, 1) else { continue };
         let reported = reported_lines(&inspection);
-        let files = files(&Path::new("clusters").join(&folder));
+        let files = files(&Path::new("clusters").join(&directory));
         let written = files.iter().flat_map(|file| written_lines(file));
         let dropped: Vec<String> = written.filter(|line| !reported.contains(line)).collect();
         assert!(dropped.is_empty(), "no report mentions {dropped:?}");

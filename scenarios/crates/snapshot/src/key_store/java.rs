@@ -1,4 +1,4 @@
-//! Key stores in Java's binary formats, JKS and PKCS12.
+//! Reads keystores in Java's binary formats, JKS and PKCS12.
 
 use std::fmt::Display;
 
@@ -7,7 +7,7 @@ use rustls::pki_types::PrivatePkcs8KeyDer;
 
 use super::{JKS_MAGIC, KeyStore};
 
-/// `kind` is `keystore` or `truststore`.
+/// Reads a store. `kind` is `keystore` or `truststore`.
 pub fn read(
     bytes: &[u8],
     password: &str,
@@ -39,8 +39,11 @@ fn read_jks(
     for alias in aliases {
         if kind == "keystore" && jks.is_private_key_entry(&alias) {
             let entry = jks.get_private_key_entry(&alias, key_password.as_bytes()).map_err(text)?;
-            let certificates =
-                entry.certificate_chain.into_iter().map(|one| one.content.into()).collect();
+            let certificates = entry
+                .certificate_chain
+                .into_iter()
+                .map(|certificate| certificate.content.into())
+                .collect();
             return Ok(KeyStore {
                 certificates,
                 key: Some(PrivatePkcs8KeyDer::from(entry.private_key).into()),
@@ -49,7 +52,9 @@ fn read_jks(
         let trusted =
             jks.get_trusted_certificate_entry(&alias).map(|entry| vec![entry.certificate]);
         let own = trusted.or_else(|_| jks.get_private_key_entry_certificate_chain(&alias));
-        store.certificates.extend(own.into_iter().flatten().map(|one| one.content.into()));
+        store
+            .certificates
+            .extend(own.into_iter().flatten().map(|certificate| certificate.content.into()));
     }
     Ok(store)
 }

@@ -1,5 +1,5 @@
-//! The stores of Kafka's `DefaultSslEngineFactory`: in JKS, PKCS12 or PEM, in files or in the
-//! settings themselves.
+//! Reads keystores and truststores as Kafka's `DefaultSslEngineFactory` does: in JKS, PKCS12 or PEM
+//! format, from files or inline in the config.
 
 use std::collections::BTreeMap;
 
@@ -18,17 +18,17 @@ const DER_SEQUENCE: u8 = 0x30;
 /// The content of a keystore or truststore.
 #[derive(Default)]
 pub struct KeyStore {
-    /// With a key, its chain.
+    /// The certificates. If there is a key, they are its certificate chain.
     pub certificates: Vec<CertificateDer<'static>>,
     pub key: Option<PrivateKeyDer<'static>>,
 }
 
 impl KeyStore {
-    /// `kind` is `keystore` or `truststore`. Like Java, it tells the format by the content.
-    /// `None` if the settings have no such store.
+    /// Reads the store named by `kind`, which is `keystore` or `truststore`. Like Java, this
+    /// detects the format from the content. Returns `None` if no such store is configured.
     ///
     /// # Errors
-    /// It cannot be read or opened.
+    /// Fails if the store cannot be read or opened.
     pub fn read(kind: &str, settings: &BTreeMap<String, String>) -> Result<Option<Self>, Error> {
         let setting = |key: &str| settings.get(&format!("ssl.{kind}.{key}")).map(String::as_str);
         let inline: String =
@@ -59,24 +59,25 @@ impl KeyStore {
             Self::of_pem(&bytes)
         };
         let help = format!(
-            "see `ssl.{kind}.password`; an encrypted key in PEM has to go into a PKCS12 file"
+            "check `ssl.{kind}.password`; an encrypted PEM key must be converted to a PKCS12 file"
         );
         store.map(Some).map_err(|error| Error::new(format!("cannot open `{name}`: {error}"), &help))
     }
 
     fn of_pem(bytes: &[u8]) -> Result<Self, String> {
         if bytes.windows(9).any(|word| word == b"ENCRYPTED") {
-            return Err("its key is encrypted".to_owned());
+            return Err("the private key is encrypted".to_owned());
         }
-        // The parser's errors quote the text, which may be a key.
+        // Discard the parser's error, because it quotes the input, which may contain a private key.
         let certificates = CertificateDer::pem_slice_iter(bytes)
             .collect::<Result<_, _>>()
-            .map_err(|_| "it is not valid PEM")?;
+            .map_err(|_| "invalid PEM")?;
         Ok(Self { certificates, key: PrivateKeyDer::from_pem_slice(bytes).ok() })
     }
 }
 
-/// A value in a properties file is one line, and PEM needs its markers on lines of their own.
+/// Restores line breaks: a properties value is a single line, but PEM markers must be on their own
+/// lines.
 fn with_line_breaks(pem: &str) -> String {
     let line = |(index, part): (usize, &str)| match index % 2 {
         0 => part.split_whitespace().collect::<String>() + "\n",
