@@ -1,10 +1,10 @@
-//! The answer to a question: which operations are interrupted and for how long, what keeps working,
-//! which records are lost, and which settings decide that.
+//! The result of a what-if question: which operations are unavailable and for how long, which stay
+//! available, which records are lost, and which settings determine that.
 
 use cluster::{Cluster, Origin};
 use explore::diagnosis::rules::{self, MIN_IN_SYNC, UNCLEAN_ELECTION};
 use machine::{SortedMap, SortedSet};
-use report::diagnosis::{DecidingSetting, Remedy};
+use report::diagnosis::{DecidingSetting, Mitigation};
 use report::not_simulated::NotSimulated;
 use report::run::{Verdict, Violation};
 use scenario::Scenario;
@@ -13,54 +13,54 @@ use scenario::expect::LossCause;
 use serde::Serialize;
 
 use super::experiment::{Experiment, PlannedLoss, TestTopic, is_state_reproducible};
-use super::interruptions::{self, ClientWork, Interruption, Operation, list_topics};
 use super::measurement::{FinalState, Measurement};
+use super::outages::{self, ClientWork, Operation, OperationOutage, list_topics};
 use super::question::{FailureMode, Question};
-use crate::matrix::{Row, Survey};
+use crate::matrix::{Row, ToleranceMatrix};
 
-/// Clients that keep working may notice waits from this length on.
+/// The shortest delay that is reported for an operation without an outage.
 const NOTICED_WAIT_MS: u64 = 200;
 
-/// The answer to a question.
+/// The result of a what-if [`Question`].
 #[derive(Clone, Debug, Serialize)]
 pub struct Answer {
-    /// The nodes that are lost, in order.
+    /// The node failures, in order.
     pub losses: Vec<NodeLoss>,
     /// How the nodes fail.
     pub how: FailureMode,
-    /// When the nodes come back, in seconds after the first loss; `None` for never.
+    /// When the nodes return, in seconds after the first failure; `None` for never.
     pub return_after_seconds: Option<u64>,
     /// A short description of the cluster.
     pub cluster: String,
-    /// Short descriptions of the topics. Those with the same settings share one.
+    /// Short topic descriptions. Topics with the same settings share a description.
     pub topics: Vec<String>,
-    /// The interrupted operations, and for how long.
-    pub interruptions: Vec<Interruption>,
-    /// Operations that kept working, with the longest wait if clients may notice it.
-    pub uninterrupted: Vec<String>,
-    /// Operations that did not work even before the loss.
+    /// The client outages and their durations.
+    pub outages: Vec<OperationOutage>,
+    /// Operations that stayed available, with their longest delay if it is noticeable.
+    pub unaffected: Vec<String>,
+    /// Operations that did not work even before the failure.
     pub never_started: Vec<String>,
-    /// What becomes of consumer groups and of transactions.
+    /// The impact on consumer groups and on transactions.
     pub coordinators: Vec<CoordinatorEffect>,
-    /// What happens instead if the nodes are pods, and only their processes are lost.
+    /// The alternative outcome if the nodes are pods and Kubernetes restarts them.
     pub with_restart_of_pods: Option<String>,
-    /// What the answer rests on, besides the files.
+    /// Assumptions made in addition to the input files.
     pub assumptions: Vec<String>,
-    /// The nodes that are stopped before the loss, because the files show them down or out of sync.
+    /// Nodes stopped before the failure because the input files show them as down or out of sync.
     pub already_down: Vec<String>,
-    /// Whether the files show a state from which the runs do not start.
+    /// Whether the input files describe a degraded state that the runs cannot reproduce.
     pub ignores_state: bool,
     /// Acknowledged, lost and unavailable records.
     pub records: RecordCounts,
-    /// The settings that decide the outcome.
+    /// The settings that determine the outcome.
     pub deciding_settings: Vec<DecidingSetting>,
-    /// Changes that shorten the worst interruption, as tried with the first seed.
-    pub remedies: Vec<Remedy>,
-    /// The topic of that interruption; `None` for ZooKeeper's own clients.
-    pub remedied_topic: Option<String>,
+    /// Changes that shorten the worst outage, verified with the first seed.
+    pub mitigations: Vec<Mitigation>,
+    /// The topic of the worst outage; `None` if it affects ZooKeeper clients.
+    pub mitigated_topic: Option<String>,
     /// Warnings, the most severe first.
     pub warnings: Vec<String>,
-    /// Where real Kafka would behave differently.
+    /// Features of the cluster that are not simulated, so real Kafka may behave differently.
     pub not_simulated: Vec<NotSimulated>,
     /// The first and the last seed.
     pub seeds: (u64, u64),
@@ -70,38 +70,40 @@ pub struct Answer {
     pub verdict: Verdict,
     /// The generated scenario file.
     pub scenario: String,
-    /// The same as a value.
+    /// The generated scenario in parsed form.
     #[serde(skip)]
-    pub(super) script: Scenario,
+    pub(super) parsed: Scenario,
 }
 
-/// What a loss does to all consumer groups, or to all transactions.
+/// The impact of a failure on all consumer groups or on all transactions.
 #[derive(Clone, Debug, Serialize)]
 pub struct CoordinatorEffect {
-    /// `consumer groups` or `transactions`
+    /// Either `consumer groups` or `transactions`.
     pub subject: String,
-    /// Which of them stop and why; `None` if all go on.
+    /// Which groups or transactions become unavailable, and why; `None` if all recover.
     pub stops: Option<String>,
-    /// Whether they do not work even before the loss.
+    /// Whether the groups or transactions are unavailable even before the failure.
     pub never_works: bool,
-    /// The longest pause of those that go on.
-    pub longest_pause_ms: u64,
+    /// The longest outage among the groups or transactions that recover.
+    #[serde(rename = "longest_outage", serialize_with = "report::time::millis_as_seconds")]
+    pub longest_outage_ms: u64,
 }
 
 impl CoordinatorEffect {
-    pub(super) fn of(row: &Row, survey: &Survey) -> Self {
-        let subject = &survey.subjects[row.subjects[0]];
-        let losses = survey.columns.iter().flat_map(|column| &column.losses);
-        let damage = losses.flat_map(|loss| &loss.damage).filter(|one| one.subject == subject.name);
+    pub(super) fn of(row: &Row, tolerance: &ToleranceMatrix) -> Self {
+        let subject = &tolerance.subjects[row.subjects[0]];
+        let losses = tolerance.columns.iter().flat_map(|column| &column.losses);
+        let damage =
+            losses.flat_map(|loss| &loss.damage).filter(|damage| damage.subject == subject.name);
         let worst = damage
-            .filter(|one| !one.refuse_writes.is_empty())
+            .filter(|damage| !damage.reject_writes.is_empty())
             .rev()
-            .max_by_key(|one| one.refuse_writes.len());
+            .max_by_key(|damage| damage.reject_writes.len());
         Self {
-            subject: survey.title(row),
-            stops: worst.map(|damage| survey.describe_stop(damage)),
+            subject: tolerance.title(row),
+            stops: worst.map(|damage| tolerance.describe_stop(damage)),
             never_works: row.cells[0].stop_writing > 0,
-            longest_pause_ms: row
+            longest_outage_ms: row
                 .cells
                 .iter()
                 .map(|cell| cell.write_pause_ms)
@@ -111,19 +113,19 @@ impl CoordinatorEffect {
     }
 }
 
-/// Nodes that are lost at the same time.
+/// Nodes that fail at the same time.
 #[derive(Clone, Debug, Serialize)]
 pub struct NodeLoss {
-    /// The id of the step.
+    /// The id of the scenario step that injects the failure.
     pub step: String,
     /// The nodes as named in the question.
     pub selector: String,
     /// The nodes that the selector matched in the first run.
     pub nodes: Vec<String>,
-    /// All different matches: `kafka-1`, `kafka-3`.
+    /// Each distinct set of nodes that the selector matched across the runs.
     #[serde(skip)]
     pub(super) matches: Vec<Vec<String>>,
-    /// When the nodes are lost, in seconds after the first loss.
+    /// When the nodes fail, in seconds after the first failure.
     pub after_seconds: u64,
 }
 
@@ -132,8 +134,8 @@ pub struct NodeLoss {
 pub struct RecordCounts {
     /// The number of acknowledged records in all runs.
     pub acknowledged: u64,
-    /// The minimum and maximum number of records lost in one run, by the rule that allows the loss
-    /// (`acks=1`, `E2`).
+    /// The minimum and maximum number of records lost in one run, keyed by the rule that allows the
+    /// loss (`acks=1`, `disk-loss`).
     pub lost: SortedMap<String, (u64, u64)>,
     /// The maximum number of records lost in one run, by topic.
     pub lost_by_topic: SortedMap<String, u64>,
@@ -156,37 +158,38 @@ impl Answer {
         runs: &[Measurement],
     ) -> Self {
         let acks = question.acks;
-        let (interruptions, mut deciding_settings) =
-            interruptions::find_interruptions(acks, experiment, runs);
+        let (outages, mut deciding_settings) = outages::find_outages(acks, experiment, runs);
         let victims = victims(experiment, runs);
         let lost_broker = cluster.brokers.iter().any(|broker| victims.contains(&broker.name));
         let lost_server = cluster.zookeepers.iter().any(|server| victims.contains(&server.name))
-            || cluster.controllers.iter().any(|one| victims.contains(&one.name));
+            || cluster.controllers.iter().any(|controller| victims.contains(&controller.name));
         let records = RecordCounts::new(runs, acks != Acks::All && lost_broker);
         let stops_broker =
             lost_broker && matches!(question.how, FailureMode::Stop | FailureMode::Restart);
-        if stops_broker && deciding_settings.iter().all(|one| *one == rules::no_obstacle()) {
-            let effect = "other brokers take over before this one stops";
+        if stops_broker && deciding_settings.iter().all(|setting| *setting == rules::no_blocker()) {
+            let effect = "leadership moves to other brokers before the broker stops";
             deciding_settings.push(rules::fact("controlled.shutdown.enable=true", effect));
         } else if deciding_settings.is_empty() && lost_server {
             let end = &runs[0].final_state;
-            let left = format!("{} are left", end.servers_up.len());
+            let running = end.servers_up.len();
+            let left = format!("{running} {} left", if running == 1 { "is" } else { "are" });
             deciding_settings.push(rules::quorum(end.owner, end.voters, &left, cluster));
         }
-        deciding_settings.splice(..0, settings_that_lose(&records, acks, experiment, cluster));
+        deciding_settings.splice(..0, data_loss_settings(&records, acks, experiment, cluster));
 
-        let (started, never_started): (Vec<Operation>, Vec<_>) =
-            Operation::all(experiment).iter().partition(|one| one.had_started(experiment, runs));
+        let (started, never_started): (Vec<Operation>, Vec<_>) = Operation::all(experiment)
+            .iter()
+            .partition(|operation| operation.had_started(experiment, runs));
         let name = |topic: usize| experiment.topics[topic].topic.name.clone();
-        let is_interrupted = |one: &Operation| {
-            let is_it = |interruption: &Interruption| {
-                interruption.work == one.work
-                    && one.topic.is_none_or(|topic| interruption.topics.contains(&name(topic)))
+        let has_outage = |operation: &Operation| {
+            let is_match = |outage: &OperationOutage| {
+                outage.work == operation.work
+                    && operation.topic.is_none_or(|topic| outage.topics.contains(&name(topic)))
             };
-            interruptions.iter().any(is_it)
+            outages.iter().any(is_match)
         };
-        let uninterrupted: Vec<_> =
-            started.into_iter().filter(|one| !is_interrupted(one)).collect();
+        let unaffected: Vec<_> =
+            started.into_iter().filter(|operation| !has_outage(operation)).collect();
         let mut warnings = find_warnings(acks, experiment, runs, cluster);
         if question.how == FailureMode::Wipe && lost_broker {
             warnings.push(format!("not simulated: {}", super::question::COPYING_TIME));
@@ -199,9 +202,9 @@ impl Answer {
                 .map(|after| after.as_micros() / 1_000_000),
             cluster: describe_cluster(cluster),
             topics: describe_topics(&experiment.topics),
-            uninterrupted: describe_operations(acks, &uninterrupted, experiment, runs),
+            unaffected: describe_operations(acks, &unaffected, experiment, runs),
             never_started: describe_operations(acks, &never_started, experiment, &[]),
-            interruptions,
+            outages,
             coordinators: Vec::new(),
             with_restart_of_pods: None,
             assumptions: assumptions(cluster),
@@ -209,46 +212,53 @@ impl Answer {
             ignores_state: !is_state_reproducible(cluster),
             records,
             deciding_settings,
-            remedies: Vec::new(),
-            remedied_topic: None,
+            mitigations: Vec::new(),
+            mitigated_topic: None,
             warnings,
             not_simulated: runs[0]
                 .not_simulated
                 .iter()
-                .filter(|one| **one != NotSimulated::StateOfCluster)
+                // The answer has its own warnings for these.
+                .filter(|feature| {
+                    !matches!(
+                        feature,
+                        NotSimulated::StateOfCluster | NotSimulated::ContainerRestartFailure
+                    )
+                })
                 .cloned()
                 .collect(),
             seeds: (*question.seeds.start(), *question.seeds.end()),
             observed_seconds: experiment.observed_for.as_micros() / 1_000_000,
             verdict: Verdict::Pass,
             scenario: String::new(),
-            script: Scenario::default(),
+            parsed: Scenario::default(),
         }
     }
 }
 
-/// What an answer rests on.
+/// The assumptions that were made when importing the cluster.
 pub(super) fn assumptions(cluster: &Cluster) -> Vec<String> {
     let releases = cluster.findings.iter().filter(|finding| finding.rule == "V01");
     cluster.assumptions().chain(releases).map(|finding| finding.message.clone()).collect()
 }
 
-/// The operations in words, one for each kind.
+/// Describes the operations, with one entry per operation type.
 fn describe_operations(
     acks: Acks,
     operations: &[Operation],
     experiment: &Experiment,
     runs: &[Measurement],
 ) -> Vec<String> {
-    let works: SortedSet<ClientWork> = operations.iter().map(|one| one.work).collect();
+    let works: SortedSet<ClientWork> = operations.iter().map(|operation| operation.work).collect();
     let describe = |work| {
-        let of_work = || operations.iter().filter(move |one| one.work == work);
-        let topics = of_work().filter_map(|one| Some(&experiment.topics[one.topic?].topic));
+        let of_work = || operations.iter().filter(move |operation| operation.work == work);
+        let topics =
+            of_work().filter_map(|operation| Some(&experiment.topics[operation.topic?].topic));
         let names: Vec<_> = topics.map(|topic| topic.name.as_str()).collect();
         let text = work.description(acks, &names);
-        match of_work().map(|one| one.longest_wait_ms(experiment, runs)).max() {
+        match of_work().map(|operation| operation.longest_wait_ms(experiment, runs)).max() {
             Some(wait) if wait >= NOTICED_WAIT_MS => {
-                format!("{text}, waiting up to {}.{} s", wait / 1_000, wait % 1_000 / 100)
+                format!("{text}, with delays of up to {}.{} s", wait / 1_000, wait % 1_000 / 100)
             }
             _ => text,
         }
@@ -256,7 +266,7 @@ fn describe_operations(
     works.into_iter().map(describe).collect()
 }
 
-/// The losses with the nodes that they hit. A rolling restart counts as one.
+/// Lists the failures with the affected nodes. A rolling restart counts as one failure.
 fn node_losses(
     question: &Question,
     experiment: &Experiment,
@@ -287,7 +297,7 @@ fn node_losses(
     experiment.losses.iter().map(loss).collect()
 }
 
-/// All nodes that were lost in any run.
+/// All nodes that failed in any run.
 fn victims(experiment: &Experiment, runs: &[Measurement]) -> SortedSet<String> {
     let steps = runs
         .iter()
@@ -295,8 +305,8 @@ fn victims(experiment: &Experiment, runs: &[Measurement]) -> SortedSet<String> {
     steps.flat_map(|(_, nodes)| nodes.iter().cloned()).collect()
 }
 
-/// The settings by which acknowledged records are or may be lost.
-fn settings_that_lose(
+/// The settings that cause or risk the loss of acknowledged records.
+fn data_loss_settings(
     records: &RecordCounts,
     acks: Acks,
     experiment: &Experiment,
@@ -307,23 +317,24 @@ fn settings_that_lose(
         let written = cluster.clients.producer.get("acks").map(|line| line.origin.clone());
         let origin = written.or(Some(Origin::Derived("set by the producer".to_owned())));
         let (setting, effect) = match acks {
-            Acks::None => ("acks=0", "the producer does not learn that records have not arrived"),
-            _ => ("acks=1", "records that followers had not fetched are lost with the leader"),
+            Acks::None => ("acks=0", "the producer is not notified of undelivered records"),
+            _ => ("acks=1", "records not yet replicated are lost when the leader fails"),
         };
         settings.push(rules::fact(setting, effect).with_origin(origin));
     }
     let timeout = cluster.clients.producer.get("delivery.timeout.ms");
     if let (Some(line), 1..) = (timeout, records.given_up) {
-        let effect = "the producer gives up a record after this time, with a TimeoutException";
+        let effect = "a send fails with a TimeoutException after this time";
         let setting = rules::fact(format!("{}={}", line.key, line.value), effect);
         settings.push(setting.with_origin(Some(line.origin.clone())));
     }
     let mut topics = experiment.topics.iter();
     if records.lost.contains_key(LossCause::UncleanElection.keyword())
-        && let Some(tested) = topics.find(|it| records.lost_by_topic.contains_key(&it.topic.name))
+        && let Some(tested) =
+            topics.find(|tested| records.lost_by_topic.contains_key(&tested.topic.name))
     {
         let effect =
-            "a replica that was not in sync leads: the records that it did not have are lost";
+            "an out-of-sync replica becomes leader, and the records it was missing are lost";
         settings.push(topic_setting(UNCLEAN_ELECTION, tested, cluster).decides(effect));
     }
     settings
@@ -369,17 +380,18 @@ impl RecordCounts {
 }
 
 impl FinalState {
-    /// The number of partitions of the tested topics without a leader.
+    /// The number of leaderless partitions in the tested topics.
     fn leaderless_partitions(&self) -> usize {
         self.leaders.values().filter(|leader| leader.is_none()).count()
     }
 }
 
-/// A warning if the files of the cluster have errors.
+/// Returns a warning if the cluster's configuration files have errors.
 pub(super) fn file_errors(cluster: &Cluster) -> Option<String> {
     let rules: SortedSet<&str> = cluster.errors().map(|finding| finding.rule).collect();
     let rules = rules.into_iter().collect::<Vec<_>>().join(", ");
-    (!rules.is_empty()).then(|| format!("the files have errors ({rules}); correct them first"))
+    (!rules.is_empty())
+        .then(|| format!("the configuration files have errors ({rules}); fix them first"))
 }
 
 fn find_warnings(
@@ -391,10 +403,10 @@ fn find_warnings(
     let mut warnings = Vec::from_iter(file_errors(cluster));
     let about_clients = cluster.findings.iter().filter(|finding| finding.rule == "K37");
     warnings.extend(about_clients.map(|finding| finding.message.clone()));
-    if let Some(Violation { check, message, .. }) =
+    if let Some(Violation { invariant, message, .. }) =
         runs.iter().flat_map(|run| &run.violations).next()
     {
-        warnings.push(format!("check {check} failed: {message}"));
+        warnings.push(format!("invariant {invariant} was violated: {message}"));
     }
     warnings.extend(runs.iter().find_map(|run| run.unknown_loss.clone()));
     if experiment.returns_after.is_some() || experiment.is_restart() {
@@ -402,12 +414,13 @@ fn find_warnings(
         warnings.extend(starts_once.map(|finding| finding.message.clone()));
     }
     if let Some((node, why)) = runs.iter().flat_map(|run| &run.refused_starts).next() {
-        warnings.push(format!("{node} does not start: {why}"));
+        warnings.push(format!("{node} fails to start: {why}"));
     }
     let state = &runs[0].final_state;
     if state.ensembles > 1 {
         let count = state.ensembles;
-        warnings.push(format!("the ZooKeepers are {count} separate ensembles, not one"));
+        warnings
+            .push(format!("the ZooKeeper servers form {count} separate ensembles instead of one"));
     }
     let missed = runs.iter().find_map(|run| {
         let missed = |loss: &&PlannedLoss| !run.steps.contains_key(&loss.id);
@@ -419,15 +432,15 @@ fn find_warnings(
         let losses = &experiment.losses;
         let before = &losses[missed - 1].nodes;
         let next = &losses[missed].nodes;
-        warnings.push(format!("{before} did not come back in sync, so {next} was not restarted"));
+        warnings.push(format!("{before} did not get back in sync, so {next} was not restarted"));
     } else if let Some(run) = runs.iter().find(|run| !run.inconclusive_reasons.is_empty()) {
         warnings.extend(run.inconclusive_reasons.iter().cloned());
     }
     let Some(TestTopic { topic, .. }) = experiment.topics.first() else { return warnings };
     if !state.quorum && !state.brokers_up.is_empty() {
         warnings.push(format!(
-            "without a quorum no leader can be elected: the next broker that is lost takes its \
-             partitions down (--then \"leader({}-0)\")",
+            "without a quorum, no leader can be elected, so the next broker failure takes that \
+             broker's partitions offline (try --then \"leader({}-0)\")",
             topic.name
         ));
     }
@@ -453,14 +466,14 @@ fn find_warnings(
             format!(" of {}", list_topics(&names))
         };
         warnings.push(format!(
-            "only min.insync.replicas={left} replicas{of_topics} are in sync: one more lost \
-             interrupts acks=all"
+            "the ISR{of_topics} is at the minimum (min.insync.replicas={left}): one more replica \
+             failure blocks acks=all writes"
         ));
     }
     let needed = zookeeper::quorum::majority_of(state.voters);
     if state.quorum && state.voters > needed && state.servers_up.len() == needed {
-        let server = if cluster.is_kraft() { "controller" } else { "ZooKeeper" };
-        warnings.push(format!("one more {server} lost, and there is no quorum"));
+        let server = if cluster.is_kraft() { "controller" } else { "ZooKeeper server" };
+        warnings.push(format!("the quorum is lost if one more {server} fails"));
     }
     warnings
 }
@@ -471,24 +484,24 @@ fn count(number: usize, what: &str) -> String {
 
 pub(super) fn describe_cluster(cluster: &Cluster) -> String {
     let controllers = count(cluster.all_controllers().count(), "controller");
-    let servers = match cluster.brokers.iter().filter(|one| one.is_controller()).count() {
-        _ if !cluster.is_kraft() => count(cluster.zookeepers.len(), "ZooKeeper"),
+    let servers = match cluster.brokers.iter().filter(|broker| broker.is_controller()).count() {
+        _ if !cluster.is_kraft() => count(cluster.zookeepers.len(), "ZooKeeper server"),
         0 => controllers,
         _ if cluster.controllers.is_empty() => format!("{controllers} in combined mode"),
         combined => format!("{controllers} ({combined} in combined mode)"),
     };
     let Some(broker) = cluster.brokers.first() else { return servers };
     let brokers = count(cluster.brokers.len(), "broker");
-    format!("{servers}, {brokers} of Kafka {}", broker.release)
+    format!("{servers}, {brokers} (Kafka {})", broker.release)
 }
 
-/// Describes the topics. Those with the same settings are named together.
+/// Describes the topics, grouping those with the same settings.
 pub fn describe_topics(topics: &[TestTopic]) -> Vec<String> {
     let mut groups: Vec<(String, Vec<&str>)> = Vec::new();
     for TestTopic { topic, is_added, .. } in topics {
         let min = topic.config.get(MIN_IN_SYNC);
         let min = min.map(|min| format!(", min.insync.replicas {min}")).unwrap_or_default();
-        let assumed = if *is_added { " (assumed: --topic)" } else { "" };
+        let assumed = if *is_added { " (assumed; override with --topic)" } else { "" };
         let partitions = count(topic.partitions as usize, "partition");
         let factor = topic.replication_factor;
         let settings = format!("{partitions}, replication factor {factor}{min}{assumed}");

@@ -1,5 +1,5 @@
-//! Derives the expectations of the generated scenario from the measurements of several runs. The
-//! bounds are wide enough for other seeds, but no wider.
+//! Derives the generated scenario's expectations from the measurements of several runs. The bounds
+//! are just wide enough to hold for other seeds.
 
 use machine::{Duration, SortedMap, SortedSet};
 use report::time::Micros;
@@ -14,8 +14,8 @@ use super::generator::{BEHIND_STEP, Expected};
 use super::measurement::Measurement;
 use super::question::Question;
 
-/// How long clients may be interrupted in ways that no run has shown: the lost server may be the
-/// one that holds the session, or a record may have been committed at the last moment.
+/// Outages of up to this length are always allowed, because other seeds may produce them: the
+/// failed server may hold a client's session, or a record may be committed at the last moment.
 const OTHER_SEEDS_SECONDS: u64 = 20;
 
 /// The expectations that all these runs meet.
@@ -40,7 +40,7 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
             let has_lost =
                 |rule| runs.iter().any(|run| run.lost.contains_key(&(name.clone(), rule)));
             has_lost(*word)
-                // Consumers may have read what the last replica lost.
+                // Consumers may already have read records that the last replica lost.
                 || *cause == LossCause::LostDiskData && has_lost(LossCause::LastReplica.keyword())
                 || may_lose && *cause == LossCause::AcksOne
         });
@@ -54,7 +54,8 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
         if let Some(offline) = common(runs, |run| run.final_state.offline_partitions)
             && runs.iter().all(|run| !run.final_state.lists_dead_broker)
         {
-            // Depending on the seed, the only replica of an admin step's topic is on a lost broker.
+            // Depending on the seed, the only replica of a topic that an admin step creates may be
+            // on a lost broker.
             let lacks_broker = runs.iter().any(|run| run.final_state.lacks_broker);
             let uncertain = if lacks_broker { experiment.admin_steps.len() } else { 0 };
             entries.extend(offline_partitions_between(offline, offline + uncertain));
@@ -70,7 +71,7 @@ pub fn expected(question: &Question, experiment: &Experiment, runs: &[Measuremen
         Some(false) => entries.push(finally(quorum.negated())),
         None => {}
     }
-    Expected { about: String::new(), entries, exits }
+    Expected { description: String::new(), entries, exits }
 }
 
 fn offline_partitions_between(min: usize, max: usize) -> Vec<Expectation> {
@@ -92,7 +93,8 @@ fn common<T: PartialEq>(runs: &[Measurement], of: impl Fn(&Measurement) -> T) ->
     all.all(|other| other == first).then_some(first)
 }
 
-/// For each operation: whether it may be interrupted to the end, and for how long otherwise.
+/// Builds the outage expectations for each operation: whether an outage may last to the end of the
+/// run, and otherwise its maximum length.
 fn expected_outages(
     question: &Question,
     experiment: &Experiment,
@@ -121,7 +123,7 @@ fn expected_outages(
             }
         }
     }
-    // Clients already wait while the followers fall behind.
+    // Clients can already be blocked while the followers fall behind.
     let first = match question.followers_behind {
         Some(_) => BEHIND_STEP,
         None => &experiment.losses[0].id,
@@ -129,7 +131,7 @@ fn expected_outages(
     let window = || time_of(first)..=END;
     let mut entries = Vec::new();
     for (work, client) in operations {
-        // As runs name it.
+        // The operation name as it appears in run reports.
         let name = format!("{work}({client})");
         let outage = || outage(ClientOperation::new(work, client));
         let always = open.get(name.as_str()).is_some_and(|seeds| seeds.len() == runs.len());

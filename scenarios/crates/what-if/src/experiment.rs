@@ -1,5 +1,5 @@
-//! Plans the runs that answer a question: the topics and their clients, when nodes are lost, and
-//! how long the cluster is observed.
+//! Plans the runs for a what-if question: the topics and their clients, when nodes fail, and how
+//! long the cluster is observed.
 
 use std::fmt;
 
@@ -14,41 +14,43 @@ use scenario::{ParsedSelector, ScenarioError};
 
 use super::question::{FailureMode, Question};
 
-/// The earliest time of the first loss. By then the brokers have started, and topics and clients
+/// The earliest time of the first failure. By then the brokers have started, and topics and clients
 /// exist.
 const FIRST_LOSS_AT: Duration = Duration::from_secs(20);
-/// The same if some brokers never start, because the setup waits for them.
+/// Replaces [`FIRST_LOSS_AT`] if some brokers never start, because the setup waits for them.
 const LATE_FIRST_LOSS_AT: Duration = Duration::from_secs(50);
-/// Each seed draws the moment of the first loss from this much time. It is longer than the
-/// intervals of ticks, heartbeats and fetches, so that the loss meets them in any phase.
+/// The window in which each seed picks the time of the first failure. It is longer than the tick,
+/// heartbeat and fetch intervals, so the failure can occur in any phase of them.
 pub(super) const LOSS_WINDOW: Duration = Duration::from_secs(10);
-/// How long a broker may take to start. It only matters if nodes come back.
+/// The maximum broker startup time. Only relevant if nodes return.
 const START_TIME_MAX: Duration = Duration::from_secs(18);
 /// The minimum and maximum default observation time.
 const OBSERVATION_SECONDS: (u64, u64) = (40, 300);
-/// The minimum observation time. Clients do not notice a failure in less time.
+/// The minimum observation time. Clients need at least this much time to notice a failure.
 const OBSERVATION_MIN: Duration = Duration::from_secs(5);
-/// How long after each loss an admin command starts, and how long before the end it gives up.
+/// The delay between each failure and its admin command. It is also the margin between the
+/// command's timeout and the end of the run.
 pub(super) const ADMIN_DELAY: Duration = Duration::from_secs(1);
-/// How long the restart of one node may take in a rolling restart. A controlled shutdown without a
-/// controller alone takes 15 s.
+/// The time allowed for each node in a rolling restart. Without a controller, the controlled
+/// shutdown alone takes 15 s.
 const RESTART_TIME: Duration = Duration::from_secs(45);
-/// The maximum number of partitions of an assumed topic: more would show the same.
+/// The maximum partition count of an assumed topic. More partitions would not change the result.
 const PARTITIONS_MAX: i32 = 12;
-/// How long nodes that are down in the files get to stop, and clients then to start.
+/// The time allowed for stopping the nodes that the input files show as down.
 const STOP_TIME: Duration = Duration::from_secs(20);
+/// The time allowed for clients to start after those nodes have stopped.
 const CLIENT_START_TIME: Duration = Duration::from_secs(10);
-/// The number of records per second for all topics together, and the minimum for each.
+/// The total produce rate across all topics and the minimum per topic, in records per second.
 const RATES: (usize, usize) = (50, 3);
 
-/// The part of an experiment that does not depend on the seed. Times count from the first loss.
+/// The seed-independent part of an experiment. Times are relative to the first failure.
 #[derive(Clone, Debug)]
 pub struct Experiment {
     /// Empty if the cluster has no brokers.
     pub topics: Vec<TestTopic>,
-    /// When the first loss may strike at the earliest, from the start of the run.
+    /// The earliest time of the first failure, relative to the start of the run.
     pub first_loss_at: Duration,
-    /// Contains at least one loss.
+    /// The planned failures. Never empty.
     pub losses: Vec<PlannedLoss>,
 
     pub returns_after: Option<Duration>,
@@ -58,23 +60,24 @@ pub struct Experiment {
     /// How long to observe after the last event.
     pub observed_for: Duration,
     pub duration: Duration,
-    /// A ZooKeeper client that writes; `None` with KRaft.
+    /// The name of the ZooKeeper client that writes during the run; `None` in KRaft mode.
     pub session: Option<String>,
-    /// The records per second of each producer.
+    /// The rate of each producer, in records per second.
     pub rate: usize,
-    /// The nodes that are down before the loss, and when they are stopped.
+    /// The nodes that are down before the first failure, and when they are stopped.
     pub down: Option<(Vec<String>, Duration)>,
     pub clients_start_at: Duration,
     pub coordinated: Vec<CoordinatedClient>,
 }
 
-/// A member of a group, or a transactional producer, whose coordinator leads a certain partition.
+/// A consumer group member or transactional producer whose coordinator is the leader of a chosen
+/// partition of the internal topic.
 #[derive(Clone, Debug)]
 pub struct CoordinatedClient {
-    /// Also the id of its group or of its transactions.
+    /// The client name, which is also its group id or transactional id.
     pub name: String,
     pub is_transactional: bool,
-    /// The topic that it reads or writes.
+    /// The topic that the client consumes from or produces to.
     pub topic: String,
     pub starts_at: Duration,
 }
@@ -86,23 +89,23 @@ impl CoordinatedClient {
         let mut names = (1..).map(|number| format!("{prefix}-{number}"));
         names
             .find(|name| partition_for(name, partitions) == partition)
-            .expect("the numbers do not end")
+            .expect("some name hashes to every partition")
     }
 }
 
-/// A topic, and the names of its clients. They differ from the names of all nodes.
+/// A tested topic and the names of its clients. Client names never collide with node names.
 #[derive(Clone, Debug)]
 pub struct TestTopic {
     pub topic: Topic,
     /// Whether the topic is added by the scenario.
     pub is_added: bool,
     pub producer: String,
-    /// Consumes the topic from its beginning.
+    /// The consumer, which starts from the earliest offset.
     pub consumer: String,
 }
 
 impl TestTopic {
-    /// The replication factor and `min.insync.replicas`, which decide how a topic behaves.
+    /// The replication factor and `min.insync.replicas`, which determine the topic's availability.
     pub fn replication(&self) -> (i16, Option<&String>) {
         (self.topic.replication_factor, self.topic.config.get(MIN_IN_SYNC))
     }
@@ -110,14 +113,14 @@ impl TestTopic {
 
 #[derive(Clone, Debug)]
 pub enum LostNodes {
-    /// The text of an option, and its meaning.
+    /// A command-line argument and the selector parsed from it.
     Written(String, ParsedSelector),
-    /// May be empty.
+    /// Explicit node names. The list may be empty.
     Named(Vec<String>),
 }
 
 impl LostNodes {
-    /// `option` names the origin of `text` in errors.
+    /// Parses a selector. Errors refer to the command-line option `option`.
     fn parse(text: &str, option: &str) -> Result<Self, ScenarioError> {
         Ok(match text.trim() {
             "" => Self::Named(Vec::new()),
@@ -125,7 +128,7 @@ impl LostNodes {
         })
     }
 
-    /// `None` if nothing is lost.
+    /// Returns `None` if no node fails.
     pub fn selector(&self) -> Option<Selector> {
         match self {
             Self::Written(_, parsed) => Some(parsed.selector.clone()),
@@ -133,7 +136,7 @@ impl LostNodes {
         }
     }
 
-    /// Empty for a selector of the user, which only a run resolves.
+    /// The explicit node names. Empty for a user-supplied selector, which is resolved at run time.
     pub fn names(&self) -> &[String] {
         match self {
             Self::Written(..) => &[],
@@ -153,18 +156,19 @@ impl fmt::Display for LostNodes {
 
 #[derive(Clone, Debug)]
 pub struct PlannedLoss {
-    /// The id of the step.
+    /// The id of the scenario step that injects the failure.
     pub id: String,
     pub nodes: LostNodes,
     pub after: Duration,
-    /// In a rolling restart, the id of the step that starts the node again. The next node follows
-    /// when this one is back.
+    /// In a rolling restart, the id of the step that starts the node again. The next node is
+    /// stopped once this node has rejoined.
     pub restart_step: Option<String>,
     /// Whether the node is a broker. Only used in a rolling restart.
     pub is_broker: bool,
 }
 
-/// An admin command that creates a topic. There is one after each loss; it waits until it succeeds.
+/// An admin command that creates a topic. One runs after each failure and retries until it succeeds
+/// or times out.
 #[derive(Clone, Debug)]
 pub struct AdminStep {
     pub id: String,
@@ -174,8 +178,8 @@ pub struct AdminStep {
 }
 
 impl Experiment {
-    /// `restarted` are the nodes of a rolling restart, in order. `is_late` delays the first loss,
-    /// for clusters in which some brokers never start.
+    /// Plans an experiment. `restarted` lists the nodes of a rolling restart, in order. `is_late`
+    /// delays the first failure, for clusters in which some brokers never start.
     ///
     /// # Errors
     /// The question is invalid for this cluster.
@@ -188,11 +192,12 @@ impl Experiment {
         if question.lose.iter().all(|selector| selector.trim().is_empty()) {
             let help =
                 "name nodes, as in --lose \"kafka-2, kafka-3\" or --lose \"leader(orders-0)\"";
-            return Err(ScenarioError::new("", "no node is lost", help));
+            return Err(ScenarioError::new("", "no node was selected to fail", help));
         }
         if cluster.is_kraft() && cluster.brokers.is_empty() {
-            let message = "there are only controllers, and the question is what clients notice";
-            return Err(ScenarioError::new("", message, "give the files of the brokers too"));
+            let message =
+                "the cluster has only controllers, so there is no client impact to measure";
+            return Err(ScenarioError::new("", message, "pass the broker files as well"));
         }
         let free = |name: &str, number| free_name(&numbered(name, number), cluster);
         let topic = |(number, (topic, is_added)): (u64, (Topic, bool))| TestTopic {
@@ -205,8 +210,8 @@ impl Experiment {
         let (gap, observed_for) = observation_times(cluster);
         let observed_for = question.observe_for.unwrap_or(observed_for);
         if observed_for < OBSERVATION_MIN {
-            let help = format!("give --for at least {OBSERVATION_MIN}");
-            return Err(ScenarioError::new("", "the time to observe is too short", &help));
+            let help = format!("set --for to at least {OBSERVATION_MIN}");
+            return Err(ScenarioError::new("", "the observation period is too short", &help));
         }
         let loss = |(number, text): (u64, &String)| {
             Ok::<_, ScenarioError>(PlannedLoss {
@@ -231,8 +236,12 @@ impl Experiment {
         let last = losses.last().map_or(Duration::ZERO, |loss| loss.after);
         let returns_after = question.returns_after();
         if returns_after.is_some_and(|after| after <= last) {
-            let help = format!("give --back more than {last}");
-            return Err(ScenarioError::new("", "they come back before the last loss", &help));
+            let help = format!("set --back to more than {last}");
+            return Err(ScenarioError::new(
+                "",
+                "the nodes would return before the last failure",
+                &help,
+            ));
         }
         let session = free("session", 1);
         check_no_client_lost(&question.lose, &topics, &session)?;
@@ -286,7 +295,8 @@ impl Experiment {
         self.duration = self.duration + by;
     }
 
-    /// The ids of the steps to which times are relative: the losses, and the return.
+    /// The ids of the steps that reported times are relative to: the failures and the nodes'
+    /// return.
     pub fn anchor_steps(&self) -> impl Iterator<Item = &str> {
         let losses = self.losses.iter().map(|loss| loss.id.as_str());
         losses.chain(self.returns_after.map(|_| self.return_step.as_str()))
@@ -296,13 +306,13 @@ impl Experiment {
         self.session.is_none()
     }
 
-    /// Whether nodes are restarted one after another.
+    /// Whether the experiment is a rolling restart.
     pub fn is_restart(&self) -> bool {
         self.losses[0].restart_step.is_some()
     }
 }
 
-/// The nodes that are down, and the brokers of which no replica is in sync.
+/// The nodes that are down, plus the brokers that have no in-sync replica.
 pub fn absent_nodes(cluster: &Cluster) -> Vec<String> {
     let mut assigned = SortedSet::new();
     let mut in_sync = SortedSet::new();
@@ -314,23 +324,24 @@ pub fn absent_nodes(cluster: &Cluster) -> Vec<String> {
             in_sync.extend(state.map_or(replicas, |state| &state.isr).iter().copied());
         }
     }
-    // A voter may well be up, however far its replicas are behind.
-    let is_behind = |one: &&Broker| {
-        !one.is_controller()
-            && one.id().is_some_and(|id| assigned.contains(&id) && !in_sync.contains(&id))
+    // A voter may be up even if all its replicas lag.
+    let is_behind = |broker: &&Broker| {
+        !broker.is_controller()
+            && broker.id().is_some_and(|id| assigned.contains(&id) && !in_sync.contains(&id))
     };
     let mut nodes = cluster.state.down.clone();
-    nodes.extend(cluster.brokers.iter().filter(is_behind).map(|one| one.name.clone()));
+    nodes.extend(cluster.brokers.iter().filter(is_behind).map(|broker| broker.name.clone()));
     nodes.into_iter().collect()
 }
 
-/// Whether stopping some nodes of a healthy cluster gives the state in the files.
+/// Whether the state in the input files can be reproduced by stopping some nodes of a healthy
+/// cluster.
 pub fn is_state_reproducible(cluster: &Cluster) -> bool {
     let absent = absent_nodes(cluster);
-    let brokers = cluster.brokers.iter().filter(|one| absent.contains(&one.name));
-    let absent: Vec<i32> = brokers.filter_map(|one| one.id()).collect();
+    let brokers = cluster.brokers.iter().filter(|broker| absent.contains(&broker.name));
+    let absent: Vec<i32> = brokers.filter_map(|broker| broker.id()).collect();
     cluster.topics.iter().all(|topic| {
-        // Only a reassignment gives the partitions of a topic different numbers of replicas.
+        // Replica counts differ within a topic only during a reassignment.
         let sizes: SortedSet<usize> = topic.assignment.values().map(Vec::len).collect();
         let mut states = cluster.state.partitions.get(&topic.name).into_iter().flatten();
         sizes.len() <= 1
@@ -342,7 +353,7 @@ pub fn is_state_reproducible(cluster: &Cluster) -> bool {
     })
 }
 
-/// Clients cannot be lost, because the question is how a failure affects them.
+/// Rejects selectors that name a client, because clients are what measures the impact.
 fn check_no_client_lost(
     lose: &[String],
     topics: &[TestTopic],
@@ -351,12 +362,12 @@ fn check_no_client_lost(
     let is_name = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
     let mut words = lose.iter().flat_map(|selector| selector.split(|letter| !is_name(letter)));
     let is_client = |word: &&str| {
-        let mut names = topics.iter().flat_map(|one| [&one.producer, &one.consumer]);
+        let mut names = topics.iter().flat_map(|topic| [&topic.producer, &topic.consumer]);
         *word == "clients" || word == session || names.any(|name| name == word)
     };
     words.find(is_client).map_or(Ok(()), |word| {
-        let message = format!("`{word}` is a client, and the question is what clients notice");
-        Err(ScenarioError::new("", message, "lose nodes of the cluster"))
+        let message = format!("`{word}` is a client, and only cluster nodes can fail");
+        Err(ScenarioError::new("", message, "select brokers, controllers or ZooKeeper servers"))
     })
 }
 
@@ -364,18 +375,18 @@ fn numbered(name: &str, number: u64) -> String {
     if number == 1 { name.to_owned() } else { format!("{name}-{number}") }
 }
 
-/// A name based on this one that no node, host or topic has.
+/// Derives from `name` a name that no node, host or topic uses.
 pub fn free_name(name: &str, cluster: &Cluster) -> String {
     let is_taken = |name: &str| {
-        cluster.zookeepers.iter().any(|one| one.name == name)
-            || cluster.kafka_nodes().any(|one| one.name == name)
-            || cluster.hosts.iter().any(|one| one.name == name)
-            || cluster.topics.iter().any(|one| one.name == name)
+        cluster.zookeepers.iter().any(|server| server.name == name)
+            || cluster.kafka_nodes().any(|node| node.name == name)
+            || cluster.hosts.iter().any(|host| host.name == name)
+            || cluster.topics.iter().any(|topic| topic.name == name)
     };
     if is_taken(name) { free_name(&format!("the-{name}"), cluster) } else { name.to_owned() }
 }
 
-/// The time between two losses, and the observation time. Both are long enough for sessions to
+/// The time between two failures, and the observation time. Both are long enough for sessions to
 /// expire and for unresponsive replicas to leave the ISR, given the settings of the brokers that
 /// start.
 fn observation_times(cluster: &Cluster) -> (Duration, Duration) {
@@ -397,8 +408,8 @@ fn observation_times(cluster: &Cluster) -> (Duration, Duration) {
     (Duration::from_secs(gap), Duration::from_secs(observed))
 }
 
-/// The topics that clients use: the requested one, those of the cluster, or a new one. The flag
-/// tells whether it is new.
+/// Chooses the topics to test: the requested topic, the cluster's topics, or an assumed topic. The
+/// flag is true for a topic that the scenario has to create.
 pub fn choose_topics(
     question: &Question,
     cluster: &Cluster,
@@ -407,31 +418,32 @@ pub fn choose_topics(
     let spec = match &question.topic {
         None if cluster.brokers.is_empty() => return Ok(Vec::new()),
         Some(spec) if cluster.brokers.is_empty() => {
-            let message = format!("there is no broker that could have a topic `{}`", spec.name);
-            let help = "leave --topic out to ask about ZooKeeper alone";
+            let message = format!("the cluster has no broker to host the topic `{}`", spec.name);
+            let help = "remove --topic to analyse only ZooKeeper";
             return Err(ScenarioError::new("", message, help));
         }
         None if !existing.is_empty() => return Ok(existing),
-        None => "orders".parse().expect("it is a name"),
+        None => "orders".parse().expect("the topic name is valid"),
         Some(spec) => spec.clone(),
     };
     match cluster.topics.iter().find(|topic| topic.name == spec.name) {
         Some(topic) if spec.partitions.is_none() => return Ok(vec![(topic.clone(), false)]),
         Some(_) => {
             let message = format!("the cluster already has a topic `{}`", spec.name);
-            let help = format!("ask with --topic {}, without numbers", spec.name);
+            let help = format!("use --topic {} without partition or replica counts", spec.name);
             return Err(ScenarioError::new("", message, &help));
         }
         None => {}
     }
-    // What the cluster itself would create: `default.replication.factor`, `num.partitions`.
-    let mut configs = cluster.brokers.iter().map(|one| one.config(Mechanisms::of(one.release)));
+    // Use the cluster's defaults: `default.replication.factor` and `num.partitions`.
+    let mut configs =
+        cluster.brokers.iter().map(|broker| broker.config(Mechanisms::of(broker.release)));
     let config = configs.find_map(Result::ok).map(|(config, _)| config);
     let default =
         config.map_or((1, 1), |config| (config.num_partitions, config.replication_factor));
     let replication_factor = spec.replication_factor.unwrap_or(default.1);
-    // Chance decides which brokers get the replicas. Unless the question follows a partition,
-    // every broker needs one: otherwise its loss may look harmless.
+    // Replica placement is random. Unless the question selects nodes by partition, every broker
+    // needs a replica, or its failure could look harmless.
     let brokers = cluster.brokers.len() as i32;
     let of_partition = format!("({}-", spec.name);
     let follows_partition = question.lose.iter().any(|selector| selector.contains(&of_partition));

@@ -1,4 +1,4 @@
-//! Generates the scenario that answers a question.
+//! Generates the scenario for a what-if question.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use explore::diagnosis::rules::MIN_IN_SYNC;
 use machine::{Duration, SortedMap};
 use scenario::build::{
     self, Builder, Consumer, Expectation, Producer, Window, allowed_loss, client, create_topic,
-    cut, heal_all, produce, stop, time_of, write,
+    heal_all, partition, produce, stop, time_of, write,
 };
 use scenario::client::{ConsumerWorkload, ProducerWorkload};
 use scenario::condition::NumericExpr;
@@ -20,10 +20,10 @@ use super::experiment::{ADMIN_DELAY, Experiment, LOSS_WINDOW, PlannedLoss, TestT
 use super::question::{FailureMode, Question};
 use super::source::SourceCluster;
 
-/// The step after which followers fall behind.
+/// The id of the step after which followers fall behind.
 pub const BEHIND_STEP: &str = "behind";
 
-/// How long processes take to start on ordinary machines.
+/// Typical process startup times.
 const ZOOKEEPER_START_TIME: DurationRange = seconds(2, 3);
 const BROKER_START_TIME: DurationRange = seconds(2, 18);
 
@@ -35,15 +35,15 @@ const fn seconds(min: u64, max: u64) -> DurationRange {
 #[derive(Clone, Debug, Default)]
 pub struct Expected {
     /// The description of the scenario.
-    pub about: String,
+    pub description: String,
     pub entries: Vec<Expectation>,
     /// The exit code of each admin command; `None` if it differs between runs.
     pub exits: Vec<Option<i32>>,
 }
 
 impl Expected {
-    /// Allows every loss that Kafka's rules permit, so that losses are counted but not reported as
-    /// violations.
+    /// Allows all data loss that Kafka's guarantees permit, so that lost records are counted but
+    /// not reported as violations.
     pub fn every_loss(experiment: &Experiment) -> Self {
         let topics = experiment.topics.iter();
         let losses = topics.flat_map(|TestTopic { topic, .. }| {
@@ -53,30 +53,31 @@ impl Expected {
     }
 }
 
-/// Generates the scenario for a question. It will be stored in `folder`.
+/// Generates the scenario for a question. It will be stored in `directory`.
 ///
 /// # Errors
-/// The settings of the clients in the cluster's files are invalid.
+/// The client settings in the cluster's files are invalid.
 pub fn generate(
     name: &str,
-    folder: &Path,
+    directory: &Path,
     question: &Question,
     source: &SourceCluster,
     experiment: &Experiment,
     expected: &Expected,
 ) -> Result<Scenario, ScenarioError> {
-    let mut base = source.scenario(name, folder);
+    let mut base = source.scenario(name, directory);
     let section = &mut base.cluster_section;
     let added = experiment.topics.iter().filter(|tested| tested.is_added);
     section.topics.extend(added.map(|tested| added_topic(&tested.topic).into()));
     if question.nodes_return() {
-        // Controllers have the default of the language.
+        // KRaft controllers keep the scenario language's default startup time.
         if !experiment.is_kraft() {
             section.zookeeper_start_time.get_or_insert(ZOOKEEPER_START_TIME);
         }
         section.broker_start_time.get_or_insert(BROKER_START_TIME);
     }
-    let scenario = Builder::from(base).about(&expected.about).duration(experiment.duration);
+    let scenario =
+        Builder::from(base).description(&expected.description).duration(experiment.duration);
     let scenario = add_clients(scenario, question, experiment, &source.cluster.clients)?;
     let scenario = add_steps(scenario, question, experiment, expected);
     expected.entries.iter().cloned().fold(scenario, Builder::expect).try_into()
@@ -92,7 +93,7 @@ fn added_topic(topic: &Topic) -> Topic {
     added.into()
 }
 
-/// The settings of clients that decide what they notice of a failure.
+/// The client settings that determine how a failure affects clients.
 const PRODUCER_KEYS: [&str; 8] = [
     "delivery.timeout.ms",
     "enable.idempotence",
@@ -107,13 +108,14 @@ const CONSUMER_KEYS: [&str; 4] =
     ["client.rack", "isolation.level", "metadata.max.age.ms", "request.timeout.ms"];
 const MEMBER_KEYS: [&str; 3] = ["group.protocol", "heartbeat.interval.ms", "session.timeout.ms"];
 
-/// With more topics, records are small. Their size decides nothing, and they stay in memory.
+/// Above this number of topics, producers send small records to save memory. Record size does not
+/// affect the result.
 const MANY_TOPICS: usize = 100;
 
-/// How often a member of a group commits, if the question is whether it can.
+/// The commit interval of the group members that test whether offset commits work.
 pub const COMMIT_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The settings that have one of these keys.
+/// Returns the settings with the given keys.
 fn select(keys: &[&str], settings: &SortedMap<String, Property>) -> ClientProperties {
     let line = |key: &&str| Some(((*key).to_owned(), settings.get(*key)?.value.clone()));
     keys.iter().filter_map(line).collect()
@@ -139,7 +141,8 @@ fn add_clients(
         let writes = Producer::from(ProducerWorkload::with_properties(&topic.name, &lines)?);
         let writes = writes.rate(rate).acks(question.acks);
         let writes = if experiment.topics.len() > MANY_TOPICS { writes.bytes(10) } else { writes };
-        // A simulated group reads one topic.
+        // A simulated group can read only one topic, so only the first topic's consumer joins the
+        // group.
         let group = settings.consumer.get("group.id").filter(|_| index == 0).map(|id| &id.value);
         let reads = consumer_with(&topic.name, select(&CONSUMER_KEYS, &settings.consumer), group)?;
         scenario = scenario
@@ -171,19 +174,19 @@ fn add_steps(
     if let Some((nodes, at)) = &experiment.down {
         scenario = scenario.step(stop(Selector::nodes(nodes)).id("already-down").at(*at));
     }
-    // Each seed chooses its moment.
+    // Each seed picks a different time in the window.
     let around = |at: Duration| Window::from(at..=at + LOSS_WINDOW);
     let mut first_at = around(experiment.first_loss_at);
     if let Some(behind) = question.followers_behind {
         let at = around(experiment.first_loss_at.saturating_sub(behind));
-        // A single broker has no followers.
-        let cut = cut(Selector::Brokers, Selector::Brokers).id(BEHIND_STEP).best_effort(true);
-        scenario = scenario.step(cut.at(at).lasting(behind + Duration::from_secs(1)));
+        // Best effort, because a single broker has no followers.
+        let lag = partition(Selector::Brokers, Selector::Brokers).id(BEHIND_STEP).best_effort(true);
+        scenario = scenario.step(lag.at(at).lasting(behind + Duration::from_secs(1)));
         first_at = (time_of(BEHIND_STEP) + behind).into();
     }
     let mut previous: Option<&PlannedLoss> = None;
     for loss in &experiment.losses {
-        // Without nodes, the step changes nothing, and times can be relative to it.
+        // If no node fails, use a no-op step so that other times can still be relative to it.
         let step = loss.nodes.selector().map(|nodes| how.fail(nodes));
         let step = step.unwrap_or_else(|| heal_all().best_effort(true)).id(&loss.id);
         scenario = scenario.step(match previous {

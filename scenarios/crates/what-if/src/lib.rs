@@ -1,40 +1,41 @@
-//! Answers questions about a cluster ("what if I lose zk-2 and zk-3?") by generating and running a
-//! scenario.
+//! Answers what-if questions about a cluster ("what if I lose zk-2 and zk-3?") by generating and
+//! running a scenario.
 //!
 //! ```text
 //! Question, SourceCluster ──► Experiment ──► scenario ──► runs ──► Measurement
 //! Measurement ─┬─► Answer
-//!              └─► expectations ──► the scenario to keep
+//!              └─► expectations ──► the saved scenario
 //! ```
 //!
-//! The scenario first runs without expectations, with several seeds. The measurements become the
-//! answer, and the expectations of the generated scenario. This scenario is then run once more, to
-//! verify that it passes.
+//! The scenario first runs without expectations, with several seeds. The measurements provide both
+//! the answer and the expectations of the generated scenario. This scenario is then run once more,
+//! to verify that it passes.
 //!
-//! Questions about many losses or a large cluster are answered by a [`Surveyor`], which runs such
-//! experiments on a reduced cluster.
+//! Questions about many failures or a large cluster go to a [`ToleranceAnalyzer`], which runs such
+//! experiments on a scaled-down cluster. In this crate, a *loss* is a set of nodes that fail
+//! together.
 //!
-//! It groups equivalent nodes, losses and partitions (`survey/kinds.rs`), simulates a reduced
-//! cluster for each group of losses (`survey/reduced.rs`), and multiplies the results
-//! (`survey/tally.rs`). The number of runs therefore does not grow with the cluster. The result is
-//! plain data ([`matrix`]), from which the verdict, the page and the CI gate are derived. A fix
-//! changes the cluster, which is then analysed again.
+//! The analyzer groups equivalent nodes, failures and partitions (`tolerance/kinds.rs`), simulates
+//! a scaled-down cluster for each group of failures (`tolerance/reduced.rs`), and scales the
+//! results up (`tolerance/tally.rs`). The number of runs therefore does not grow with the cluster.
+//! The result is plain data ([`matrix`]), from which the verdict, the HTML report and the CI gate
+//! are derived. Fixes are verified by applying them to the cluster and analysing it again.
 
 mod answer;
 
 mod expected_bounds;
 mod experiment;
 mod generator;
-mod interruptions;
 pub mod matrix;
 mod measurement;
+mod outages;
 mod question;
 
 mod source;
-mod survey;
 #[cfg(test)]
 mod tests;
 mod text;
+mod tolerance;
 
 use std::path::Path;
 
@@ -46,40 +47,40 @@ use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, Instant, SortedMap};
 use report::diagnosis::{Diagnosis, Subject};
 use report::run::{Run, Verdict};
-use runner::check_list::PANIC;
+use runner::invariant_list::PANIC;
 use runner::{RunObserver, add_cluster_errors};
 use scenario::selector::Selector;
 use scenario::{Scenario, ScenarioError, ScenarioNames, plan};
 
 pub use answer::{Answer, CoordinatorEffect, NodeLoss, RecordCounts};
-pub use interruptions::{AffectedPartitions, ClientWork, Interruption};
+pub use outages::{AffectedPartitions, ClientWork, OperationOutage};
 pub use question::{FailureMode, Question, TopicSpec, parse_acks, parse_duration};
 pub use report::diagnosis::DecidingSetting;
 pub use source::{SourceCluster, read_source, source_of_files, source_of_toml};
-pub use survey::{Progress, SurveyOptions, Surveyor, needs_survey};
+pub use tolerance::{Progress, ToleranceAnalyzer, ToleranceOptions, needs_tolerance};
 
 use experiment::{Experiment, LostNodes, TestTopic};
 use generator::Expected;
 use measurement::Measurement;
 
-/// The seeds of a table of losses, unless others are asked for.
-pub const SURVEY_SEEDS: std::ops::RangeInclusive<u64> = 1..=2;
+/// The default seeds for a fault-tolerance analysis.
+pub const TOLERANCE_SEEDS: std::ops::RangeInclusive<u64> = 1..=2;
 
 /// The replication lag used to measure how many records acks=1 may lose.
 pub const FOLLOWERS_BEHIND: Duration = Duration::from_secs(5);
 
 /// Answers a question about a cluster. The generated scenario is called `name` and will be stored
-/// in `folder`.
+/// in `directory`.
 ///
 /// # Errors
 /// The question is invalid for this cluster.
 pub fn answer(
     question: &Question,
     source: &SourceCluster,
-    folder: &Path,
+    directory: &Path,
     name: &str,
 ) -> Result<Answer, ScenarioError> {
-    let runner = QuestionRunner { source, folder, name };
+    let runner = QuestionRunner { source, directory, name };
     let first = *question.seeds.start();
     let (experiment, runs) = runner.run_all(question)?;
     let mut answer = Answer::new(question, &source.cluster, &experiment, &runs);
@@ -92,44 +93,49 @@ pub fn answer(
     runner.add_coordinators(question, &mut answer)?;
     runner.add_restart_of_pods(question, &experiment, &mut answer)?;
     let mut expected = expected_bounds::expected(question, &experiment, &runs);
-    expected.about = answer.question_text();
-    let (mut script, cluster) = runner.scenario(question, &experiment, &expected)?;
-    script.seed = Some(first).filter(|seed| *seed != 1);
-    answer.script = script.clone();
+    expected.description = answer.question_text();
+    let (mut scenario, cluster) = runner.scenario(question, &experiment, &expected)?;
+    scenario.seed = Some(first).filter(|seed| *seed != 1);
+    answer.parsed = scenario.clone();
     let partitions: i32 = experiment.topics.iter().map(|tested| tested.topic.partitions).sum();
-    if partitions > survey::FULL_PARTITIONS_MAX {
-        // It takes too long to run such a scenario again, and once more for each remedy.
+    if partitions > tolerance::FULL_PARTITIONS_MAX {
+        // A scenario this large would take too long to rerun for verification and for each
+        // mitigation.
         let has_failed = runs.iter().any(|run| !run.violations.is_empty());
         answer.verdict = if has_failed { Verdict::Fail } else { Verdict::Pass };
         answer.scenario =
-            format!("{}{}", answer.as_comment(&question.command_line), script.to_toml());
+            format!("{}{}", answer.as_comment(&question.command_line), scenario.to_toml());
         return Ok(answer);
     }
 
-    let plan = plan::make_plan(&script, &cluster, first);
+    let plan = plan::make_plan(&scenario, &cluster, first);
     let mut run = diagnosis::run(&plan, &cluster, &mut RunObserver::default());
     add_cluster_errors(&mut run, &cluster);
-    // A run that an assertion has ended has measured nothing.
-    let has_panicked =
-        runs.iter().flat_map(|run| &run.violations).any(|one| one.check == PANIC.name);
+    // A run that ended in a panic has no valid measurements.
+    let has_panicked = runs
+        .iter()
+        .flat_map(|run| &run.violations)
+        .any(|violation| violation.invariant == PANIC.name);
     answer.verdict = if has_panicked { Verdict::Fail } else { run.verdict };
     remove_refuted_settings(&mut answer, &run.diagnoses);
     let main = run.main_subject().and_then(|subject| run.diagnosis(subject));
-    if let Some(Diagnosis { subject: Subject::Outage(index), remedies, .. }) = main {
-        answer.remedies.clone_from(remedies);
-        answer.remedied_topic.clone_from(&run.impact.outages[*index].topic);
+    if let Some(Diagnosis { subject: Subject::Outage(index), mitigations, .. }) = main {
+        answer.mitigations.clone_from(mitigations);
+        answer.mitigated_topic.clone_from(&run.impact.outages[*index].topic);
     }
-    // A replay then notices if the files give another cluster.
-    let script = Scenario { seed: Some(first), fingerprint: Some(run.fingerprint), ..script };
-    answer.scenario = format!("{}{}", answer.as_comment(&question.command_line), script.to_toml());
+    // The fingerprint lets a replay detect that the files now describe a different cluster.
+    let scenario = Scenario { seed: Some(first), fingerprint: Some(run.fingerprint), ..scenario };
+    answer.scenario =
+        format!("{}{}", answer.as_comment(&question.command_line), scenario.to_toml());
     Ok(answer)
 }
 
-/// Removes the settings whose change has left every outage as it was.
+/// Removes the settings that a rerun ruled out: changing them did not affect any outage.
 fn remove_refuted_settings(answer: &mut Answer, diagnoses: &[Diagnosis]) {
-    let rules = || diagnoses.iter().flat_map(|it| &it.reasons).map(|reason| &reason.rule);
+    let rules =
+        || diagnoses.iter().flat_map(|diagnosis| &diagnosis.reasons).map(|reason| &reason.rule);
     let removed = answer.deciding_settings.extract_if(.., |named| {
-        diagnoses.iter().any(|it| it.refuted_settings.contains(&named.setting))
+        diagnoses.iter().any(|diagnosis| diagnosis.refuted_settings.contains(&named.setting))
             && rules().all(|rule| rule.setting != named.setting)
     });
     if removed.count() > 0 && answer.deciding_settings.is_empty() {
@@ -137,10 +143,10 @@ fn remove_refuted_settings(answer: &mut Answer, diagnoses: &[Diagnosis]) {
     }
 }
 
-/// A question with its context.
+/// Generates and runs the scenarios for a question.
 struct QuestionRunner<'q> {
     source: &'q SourceCluster,
-    folder: &'q Path,
+    directory: &'q Path,
     name: &'q str,
 }
 
@@ -156,8 +162,8 @@ impl QuestionRunner<'_> {
         let mut runs = vec![self.measure(question, &experiment, first)?];
         let has_started = |topic: &TestTopic| runs[0].started_clients.contains(&topic.producer);
         if !experiment.topics.is_empty() && !experiment.topics.iter().any(has_started) {
-            // Some brokers did not start, and the setup waited for them: repeat with a later first
-            // loss.
+            // Some brokers did not start, and the setup waited for them. Retry with a later first
+            // failure.
             experiment = self.experiment(question, true)?;
             runs = vec![self.measure(question, &experiment, first)?];
         }
@@ -167,8 +173,8 @@ impl QuestionRunner<'_> {
         Ok((experiment, runs))
     }
 
-    /// Adds what the loss does to consumer groups and transactions. All nodes are lost at once,
-    /// except in a rolling restart.
+    /// Adds the impact on consumer groups and transactions. All nodes fail simultaneously, except
+    /// in a rolling restart.
     fn add_coordinators(
         &self,
         question: &Question,
@@ -185,17 +191,17 @@ impl QuestionRunner<'_> {
             return Ok(());
         }
         let topics = vec![CONSUMER_OFFSETS.to_owned(), TRANSACTION_STATE.to_owned()];
-        let options = SurveyOptions { topics, ..SurveyOptions::default() };
+        let options = ToleranceOptions { topics, ..ToleranceOptions::default() };
         let first = *question.seeds.start();
         let question = Question { seeds: first..=first, ..question.clone() };
-        let survey =
-            Surveyor::new(&question, &options, &|_, _| {}).survey_nodes(self.source, &choices)?;
+        let tolerance = ToleranceAnalyzer::new(&question, &options, &|_, _| {})
+            .tolerance_nodes(self.source, &choices)?;
         answer.coordinators =
-            survey.rows.iter().map(|row| CoordinatorEffect::of(row, &survey)).collect();
+            tolerance.rows.iter().map(|row| CoordinatorEffect::of(row, &tolerance)).collect();
         Ok(())
     }
 
-    /// Kubernetes starts a pod again whose process was killed, so that is measured too.
+    /// If the killed nodes are pods, also measures the outcome when Kubernetes restarts them.
     fn add_restart_of_pods(
         &self,
         question: &Question,
@@ -221,8 +227,8 @@ impl QuestionRunner<'_> {
         let summary = Answer::new(&question, cluster, &experiment, &runs).summary();
         let disk = if keep_data { "with its disk" } else { "without its data" };
         answer.with_restart_of_pods = Some(format!(
-            "as long as its machine is there, Kubernetes starts a pod again after about {}, \
-             {disk}. Then: {summary}",
+            "if its machine is still up, Kubernetes restarts the pod after about {}, {disk}. In \
+             that case: {summary}",
             question::POD_RESTART_AFTER
         ));
         Ok(())
@@ -234,14 +240,16 @@ impl QuestionRunner<'_> {
             return Experiment::new(question, cluster, &[], is_late);
         }
         if question.return_after.is_some() {
-            let message = "restarted nodes come back by themselves";
-            return Err(ScenarioError::new("--back", message, "leave --back out"));
+            let message =
+                "--back does not apply to a rolling restart, which starts each node again";
+            return Err(ScenarioError::new("--back", message, "remove --back"));
         }
         let (names, selectors) = self.selectors(question)?;
         let mut restarted = Vec::new();
         for (selector, text) in selectors.iter().zip(&question.lose) {
             let Some(nodes) = names.static_nodes(selector) else {
-                let message = format!("`{text}` may change while nodes are restarted");
+                let message =
+                    format!("the nodes that `{text}` selects may change during a rolling restart");
                 let help = "name the nodes, as in --lose brokers or --lose \"kafka-1, kafka-2\"";
                 return Err(ScenarioError::new("--lose", message, help));
             };
@@ -253,37 +261,39 @@ impl QuestionRunner<'_> {
         Experiment::new(question, cluster, &restarted, is_late)
     }
 
-    /// The parsed selectors of the lost nodes, and the names that they may refer to.
+    /// The parsed selectors of the failing nodes, and the names that they may refer to.
     fn selectors(
         &self,
         question: &Question,
     ) -> Result<(ScenarioNames, Vec<Selector>), ScenarioError> {
         let question = Question { how: FailureMode::Stop, return_after: None, ..question.clone() };
         let experiment = Experiment::new(&question, &self.source.cluster, &[], false)?;
-        let (script, cluster) = self.scenario(&question, &experiment, &Expected::default())?;
+        let (scenario, cluster) = self.scenario(&question, &experiment, &Expected::default())?;
         let selectors = experiment.losses.iter().map(|loss| loss.nodes.selector());
         let selectors = selectors.map(|nodes| nodes.unwrap_or(Selector::NOBODY));
-        Ok((ScenarioNames::new(&script, &cluster), selectors.collect()))
+        Ok((ScenarioNames::new(&scenario, &cluster), selectors.collect()))
     }
 
-    /// The checked scenario and its cluster. Errors in selectors refer to their options.
+    /// Generates and validates the scenario, and returns it with its cluster. Selector errors point
+    /// to the command-line option.
     fn scenario(
         &self,
         question: &Question,
         experiment: &Experiment,
         expected: &Expected,
     ) -> Result<(Scenario, Cluster), ScenarioError> {
-        let Self { name, folder, source } = *self;
-        let script = generator::generate(name, folder, question, source, experiment, expected)?;
-        let cluster = script.build_cluster(source.imported.clone());
-        let cluster = cluster.expect("a cluster without files is written in the scenario itself");
-        let problems = script.check(&cluster);
+        let Self { name, directory, source } = *self;
+        let scenario =
+            generator::generate(name, directory, question, source, experiment, expected)?;
+        let cluster = scenario.build_cluster(source.imported.clone());
+        let cluster = cluster.expect("a cluster without files is defined inline in the scenario");
+        let problems = scenario.check(&cluster);
         if problems.is_empty() {
-            return Ok((script, cluster));
+            return Ok((scenario, cluster));
         }
         for loss in &experiment.losses {
             if let LostNodes::Written(_, selector) = &loss.nodes {
-                selector.check(&script, &cluster)?;
+                selector.check(&scenario, &cluster)?;
             }
         }
         Err(problems.into())
@@ -296,9 +306,9 @@ impl QuestionRunner<'_> {
         experiment: &Experiment,
         seed: u64,
     ) -> Result<Measurement, ScenarioError> {
-        let (script, cluster) =
+        let (scenario, cluster) =
             self.scenario(question, experiment, &Expected::every_loss(experiment))?;
-        let plan = plan::make_plan(&script, &cluster, seed);
+        let plan = plan::make_plan(&scenario, &cluster, seed);
         let mut commits: SortedMap<String, Vec<Instant>> = SortedMap::new();
         let mut on_event = |client: &str, event: &NodeEvent, history: &History| {
             if let NodeEvent::KafkaClient(
@@ -314,19 +324,19 @@ impl QuestionRunner<'_> {
     }
 }
 
-/// Repeats a run behind an answer, for a report about it.
+/// Replays the scenario of an answer with the given seed, to build a report.
 pub fn run_answer(
     answer: &Answer,
     source: &SourceCluster,
     seed: u64,
     observer: &mut RunObserver<'_>,
 ) -> Run {
-    let cluster = answer.script.build_cluster(source.imported.clone());
-    let cluster = cluster.expect("a cluster without files is written in the scenario itself");
-    diagnosis::run(&plan::make_plan(&answer.script, &cluster, seed), &cluster, observer)
+    let cluster = answer.parsed.build_cluster(source.imported.clone());
+    let cluster = cluster.expect("a cluster without files is defined inline in the scenario");
+    diagnosis::run(&plan::make_plan(&answer.parsed, &cluster, seed), &cluster, observer)
 }
 
-/// The default name of the scenario for a question: `lose-zk-2-zk-3`.
+/// The default scenario name for a question, such as `lose-zk-2-zk-3`.
 pub fn scenario_name(question: &Question) -> String {
     let words = format!("lose {}", question.lose.join(" then ")).to_lowercase();
     let words = words.split(|letter: char| !letter.is_ascii_alphanumeric());

@@ -1,7 +1,7 @@
-//! What one run of an experiment has shown, as its history tells it.
+//! Extracts the measurements of one experiment run from its history.
 
 use cluster::Cluster;
-use explore::diagnosis::rules::{self, Hindrance};
+use explore::diagnosis::rules::{self, DecidingBlocker};
 use history::{MetadataOwner, Service, waits};
 use kafka_client::event::AdminCommandResult;
 use kafka_wire::id::{BrokerId, TopicPartition};
@@ -11,41 +11,43 @@ use report::not_simulated::NotSimulated;
 use report::run::{Outage, Run, Symptom, Violation};
 use report::time::Micros;
 use runner::SimWorldQuery;
-use runner::check_list::EXPECT;
 use runner::deploy::Deployment;
+use runner::invariant_list::EXPECT;
 use scenario::expect::LossCause;
 use world::NodeId;
 
 use super::experiment::Experiment;
 
-/// The rule by which records are lost that a producer only sends.
+/// The loss cause for records sent with acks=0 that never reached the log.
 pub const NEVER_ARRIVED: &str = "acks=0";
-/// The same for records that no replica has any more, while no leader shows that.
+/// The loss cause for records that no replica holds any more, although no leader has exposed the
+/// loss yet.
 pub const NO_COPY_LEFT: &str = "no-copy-left";
 
-/// A client must have worked at least this long before the first loss to count as working.
+/// A client counts as working only if it succeeded at least this long before the first failure.
 const STARTED_BEFORE_LOSS: Duration = Duration::from_secs(2);
 
-/// A time after the first loss in which a client waited.
+/// A period after the first failure during which a client was blocked.
 #[derive(Clone, Debug)]
 pub struct Wait {
     pub from: Instant,
-    /// `None` if it lasted to the end of the run.
+    /// The end of the wait; `None` if it lasted to the end of the run.
     pub to: Option<Instant>,
-    /// Whether it is an interruption. Only those have hindrances.
-    pub is_interruption: bool,
-    pub hindrances: Vec<Hindrance>,
+    /// Whether the wait counts as an outage. Only outages have `deciding_blockers`.
+    pub is_outage: bool,
+    pub deciding_blockers: Vec<DecidingBlocker>,
     /// Whether fetches still failed at the end, rather than finding nothing new.
     pub cannot_read: bool,
 }
 
-/// The measurements of one run. Partitions are those of the tested topics.
+/// The measurements of one run. Per-partition data covers only the tested topics.
 #[derive(Clone, Debug, Default)]
 pub struct Measurement {
     pub seed: u64,
-    /// Failed checks. Interruptions and losses are measured separately.
+    /// Invariant violations. Outages and data loss are measured separately.
     pub violations: Vec<Violation>,
-    /// How the run differs from the question: steps without effect, topics that were not created.
+    /// Ways in which the run deviated from the question, such as steps that had no effect or topics
+    /// that were not created.
     pub inconclusive_reasons: Vec<String>,
     pub not_simulated: Vec<NotSimulated>,
     /// Why more records may be lost than were counted.
@@ -54,13 +56,13 @@ pub struct Measurement {
     pub steps: SortedMap<String, (Instant, Vec<String>)>,
     pub first_loss_at: Instant,
 
-    /// Clients that worked before the first loss.
+    /// Clients that worked before the first failure.
     pub started_clients: SortedSet<String>,
-    /// How long producers waited for partitions after the first loss.
+    /// Producer waits after the first failure, by partition.
     pub produce_waits: SortedMap<TopicPartition, Vec<Wait>>,
-    /// The same for consumers.
+    /// Consumer waits after the first failure, by partition.
     pub consume_waits: SortedMap<TopicPartition, Vec<Wait>>,
-    /// The same for the client of ZooKeeper.
+    /// The ZooKeeper client's waits after the first failure.
     pub session_waits: Vec<Wait>,
     /// Whether the quorum has ever elected a controller.
     pub had_controller: bool,
@@ -68,17 +70,17 @@ pub struct Measurement {
     pub acknowledged: u64,
     /// The number of records that the producers failed to deliver.
     pub given_up: u64,
-    /// The producers that have given up any, as `produce(NAME)`.
+    /// The producers that failed to deliver at least one record, as `produce(NAME)`.
     pub giving_up: SortedSet<String>,
-    /// By member of a group or transactional producer: when it has committed.
+    /// Commit times, keyed by group member or transactional producer.
     pub commits: SortedMap<String, Vec<Instant>>,
     pub outages: Vec<Outage>,
-    /// The admin commands by step id, each with its result if it has ended.
+    /// The admin commands by step id, each with its result if it finished.
     pub admins: SortedMap<String, (Wait, Option<AdminCommandResult>)>,
-    /// The number of lost records by topic and by the rule that allows the loss (`acks=1`, `E2`);
-    /// the rule is empty if there is none.
+    /// The number of lost records by topic and by the rule that allows the loss (`acks=1`,
+    /// `disk-loss`); the rule is empty if there is none.
     pub lost: SortedMap<(String, &'static str), u64>,
-    /// Nodes whose last process refused to start, each with the reason.
+    /// Nodes whose last startup attempt failed, each with the reason.
     pub refused_starts: Vec<(String, String)>,
     pub final_state: FinalState,
 }
@@ -87,13 +89,13 @@ pub struct Measurement {
 #[derive(Clone, Debug, Default)]
 pub struct FinalState {
     pub at: Instant,
-    /// Whether the ensemble used by the brokers, or their controllers, have a leader with a quorum.
+    /// Whether the brokers' ZooKeeper ensemble or KRaft controllers have a leader with a quorum.
     pub quorum: bool,
     pub voters: usize,
     pub owner: MetadataOwner,
-    /// ZooKeeper servers or KRaft voters.
+    /// The running ZooKeeper servers or KRaft voters.
     pub servers_up: Vec<String>,
-    /// More than one if the servers are not configured as one ensemble.
+    /// The number of ZooKeeper ensembles. More than one indicates a misconfiguration.
     pub ensembles: usize,
     /// Brokers that are running and serving.
     pub brokers_up: Vec<String>,
@@ -104,7 +106,7 @@ pub struct FinalState {
     /// The number of partitions whose leader is not registered, except those that admin steps
     /// create.
     pub offline_partitions: usize,
-    /// Whether a broker is not registered.
+    /// Whether any broker is unregistered.
     pub lacks_broker: bool,
     /// Whether a dead broker is still registered, so that the metadata is out of date.
     pub lists_dead_broker: bool,
@@ -125,8 +127,9 @@ impl Measurement {
         let steps: SortedMap<_, _> = steps.collect();
         let first_loss = steps.get(&experiment.losses[0].id);
         let first_loss_at = first_loss.map_or(history.now, |(at, _)| *at);
-        let failed =
-            run.violations.iter().filter(|it| !it.is_about_outages() && it.check != EXPECT.name);
+        let failed = run.violations.iter().filter(|violation| {
+            !violation.is_about_outages() && violation.invariant != EXPECT.name
+        });
         let producers = || run.clients.iter().filter(|client| client.counts_records);
         let mut measurement = Self {
             seed: run.seed,
@@ -138,7 +141,7 @@ impl Measurement {
                 .iter()
                 .any(|broker| kafka.is_id_registered(broker.id) || kafka.is_fenced(broker.id)),
             acknowledged: producers().map(|client| client.acknowledged).sum(),
-            given_up: producers().map(|client| client.given_up + client.refused).sum(),
+            given_up: producers().map(|client| client.given_up + client.rejected).sum(),
             giving_up: producers()
                 .filter(|client| client.given_up > 0)
                 .map(|client| client.id.clone())
@@ -165,14 +168,15 @@ impl Measurement {
         for (topic, records) in &run.impact.never_stored {
             *measurement.lost.entry((topic.clone(), NEVER_ARRIVED)).or_default() += records;
         }
-        let servers = history.servers.values().map(|it| (&it.name, &it.startup_failure));
-        for (name, why) in
-            servers.chain(kafka.brokers.iter().map(|it| (&it.name, &it.startup_failure)))
+        let servers =
+            history.servers.values().map(|server| (&server.name, &server.startup_failure));
+        for (name, why) in servers
+            .chain(kafka.brokers.iter().map(|broker| (&broker.name, &broker.startup_failure)))
         {
             measurement.refused_starts.extend(why.clone().map(|why| (name.clone(), why)));
         }
         if experiment.returns_after.is_none() && !experiment.is_restart() {
-            // Paused and isolated servers still have their processes.
+            // Paused and isolated servers are still running, but must not count as up.
             let losses =
                 experiment.losses.iter().filter_map(|loss| measurement.steps.get(&loss.id));
             let victims: SortedSet<_> = losses.flat_map(|(_, nodes)| nodes).collect();
@@ -208,9 +212,8 @@ impl Measurement {
             let to = history
                 .waits(node, Service::Operations)
                 .last()
-                .map_or(Some(*from), |it| it.to.map(|to| to.at));
-            self.admins
-                .insert(admin.id.clone(), (reader.interruption(node, None, *from, to), result));
+                .map_or(Some(*from), |wait| wait.to.map(|to| to.at));
+            self.admins.insert(admin.id.clone(), (reader.outage(node, None, *from, to), result));
         }
     }
 }
@@ -222,8 +225,8 @@ struct WaitReader<'a> {
 }
 
 impl WaitReader<'_> {
-    /// The waits of a client for each partition of its topic. While `send` blocks, it waits for
-    /// those partitions that have filled the buffer, so that adds nothing.
+    /// A client's waits for each partition of its topic. A blocked `send` is ignored, because it
+    /// only waits for the partitions that filled the buffer.
     fn by_partition(&self, client: NodeId) -> SortedMap<TopicPartition, Vec<Wait>> {
         let history = &self.deployment.history;
         let mut by_partition: SortedMap<usize, Vec<waits::Wait>> = SortedMap::new();
@@ -238,7 +241,7 @@ impl WaitReader<'_> {
         by_partition.into_iter().map(named).collect()
     }
 
-    /// The interruptions that these waits amount to, and the shorter ones.
+    /// Merges the waits into outages, and also returns the waits too short to count as outages.
     fn waits(
         &self,
         client: NodeId,
@@ -250,24 +253,24 @@ impl WaitReader<'_> {
         let short = all.iter().filter(|wait| !wait.is_overdue(history.now)).map(|wait| Wait {
             from: wait.from.max(self.since),
             to: wait.to.map(|to| to.at),
-            is_interruption: false,
-            hindrances: Vec::new(),
+            is_outage: false,
+            deciding_blockers: Vec::new(),
             cannot_read: false,
         });
         let mut found: Vec<_> = short.collect();
-        for one in waits::interruptions(all, &history.faults, history.now) {
-            let to = one.to.map(|to| to.at);
-            let wait = self.interruption(client, partition, one.from.max(self.since), to);
-            let mut open = one.waits.iter().filter(|wait| wait.to.is_none());
+        for outage in waits::outages(all, &history.faults, history.now) {
+            let to = outage.to.map(|to| to.at);
+            let wait = self.outage(client, partition, outage.from.max(self.since), to);
+            let mut open = outage.waits.iter().filter(|wait| wait.to.is_none());
             found.push(Wait {
-                cannot_read: open.any(|it| it.symptom == Symptom::CannotRead),
+                cannot_read: open.any(|wait| wait.symptom == Symptom::CannotRead),
                 ..wait
             });
         }
         found
     }
 
-    fn interruption(
+    fn outage(
         &self,
         client: NodeId,
         partition: Option<usize>,
@@ -275,8 +278,8 @@ impl WaitReader<'_> {
         to: Option<Instant>,
     ) -> Wait {
         let wait = rules::Wait { client, partition, from, to };
-        let hindrances = rules::hindrances(&wait, self.deployment, self.cluster);
-        Wait { from, to, is_interruption: true, hindrances, cannot_read: false }
+        let deciding_blockers = rules::deciding_blockers(&wait, self.deployment, self.cluster);
+        Wait { from, to, is_outage: true, deciding_blockers, cannot_read: false }
     }
 }
 
@@ -293,7 +296,8 @@ impl FinalState {
             let leader = history.leader(kafka.ensemble, &SimWorldQuery(world));
             (leader, history.voters(kafka.ensemble).len(), members.collect())
         };
-        let serving = kafka.brokers.iter().filter(|one| is_up(&one.node) && one.is_serving);
+        let serving =
+            kafka.brokers.iter().filter(|broker| is_up(&broker.node) && broker.is_serving);
         let names: SortedMap<_, _> =
             kafka.brokers.iter().map(|broker| (broker.id, broker.name.clone())).collect();
         let names_of = |ids: &[BrokerId]| -> Vec<String> {
@@ -310,7 +314,7 @@ impl FinalState {
             lists_dead_broker: kafka
                 .brokers
                 .iter()
-                .any(|it| !it.is_alive && kafka.is_id_registered(it.id)),
+                .any(|broker| !broker.is_alive && kafka.is_id_registered(broker.id)),
             lacks_broker: kafka.brokers.iter().any(|broker| !kafka.is_id_registered(broker.id)),
             ..Self::default()
         };

@@ -1,8 +1,8 @@
-//! The interruptions of all runs, grouped by the interrupted operation, by topics that behave
-//! alike, and by the step after which they began.
+//! Groups the outages of all runs by operation, by topics that behave alike, and by the step that
+//! preceded them.
 
-use explore::diagnosis::rules::Hindrance;
-use history::waits::INTERRUPTION_MIN;
+use explore::diagnosis::rules::DecidingBlocker;
+use history::waits::OUTAGE_MIN;
 use kafka_client::event::AdminCommandResult;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, SortedMap, SortedSet};
@@ -13,64 +13,66 @@ use serde::Serialize;
 use super::experiment::Experiment;
 use super::measurement::{Measurement, Wait};
 
-/// An interruption that begins later than this after its step is reported with its beginning.
-const AT_ONCE: Duration = Duration::from_secs(3);
-/// Later interruptions that are shorter are not reported beside others.
+/// An outage that starts later than this after its step is reported with its start time.
+const IMMEDIATE_MAX: Duration = Duration::from_secs(3);
+/// A late outage shorter than this is omitted if the operation also has an immediate outage.
 const SHORT_PAUSE_MS: u64 = 2_000;
-/// More topics are counted instead of listed.
+/// Above this number, topics are counted instead of listed.
 const LISTED_TOPICS_MAX: usize = 4;
 
-/// An interrupted operation of clients.
+/// An outage of one client operation, aggregated over all runs.
 #[derive(Clone, Debug, Serialize)]
-pub struct Interruption {
+pub struct OperationOutage {
     /// The kind of operation.
     pub work: ClientWork,
-    /// The operation in words (`produce to orders (acks=all)`).
+    /// A description of the operation, such as `produce to orders (acks=all)`.
     pub operation: String,
-    /// The interrupted topics; empty if the operation does not concern topics.
+    /// The affected topics; empty if the operation does not involve topics.
     pub topics: Vec<String>,
-    /// `None` if the operation does not concern partitions.
+    /// The affected partitions; `None` if the operation does not involve partitions.
     pub partitions: Option<AffectedPartitions>,
-    /// The id of the last step before the interruption.
+    /// The id of the last step before the outage.
     pub after_step: String,
-    /// The minimum and maximum time from that step to the beginning, in ms.
+    /// The minimum and maximum time from `after_step` to the start of the outage, in ms.
+    #[serde(rename = "begins", serialize_with = "report::time::millis_as_seconds")]
     pub begins_ms: (u64, u64),
     /// The minimum and maximum duration in ms; `None` if it lasted until the end.
+    #[serde(rename = "duration", serialize_with = "report::time::millis_as_seconds")]
     pub duration_ms: Option<(u64, u64)>,
-    /// Whether the interruption would have ended by itself after the end of the run.
+    /// Whether clients would have recovered automatically after the end of the run.
     pub would_recover: bool,
-    /// The number of runs in which the interruption occurred.
+    /// The number of runs in which the outage occurred.
     pub runs: usize,
-    /// The number of all runs.
+    /// The total number of runs.
     pub total_runs: usize,
     /// The error printed by an admin command.
     pub error: Option<String>,
 
-    /// The settings that decide this interruption (`min.insync.replicas=2`).
+    /// The settings that determine this outage, such as `min.insync.replicas=2`.
     pub decided_by: Vec<String>,
 }
 
-impl Interruption {
-    /// Whether it begins later than the step itself.
+impl OperationOutage {
+    /// Whether the outage starts noticeably later than its step.
     pub fn is_late(&self) -> bool {
-        self.begins_ms.0 > AT_ONCE.as_millis()
+        self.begins_ms.0 > IMMEDIATE_MAX.as_millis()
     }
 }
 
-/// The number of affected partitions of the interrupted topics.
+/// The partitions affected by an outage.
 #[derive(Clone, Debug, Serialize)]
 pub struct AffectedPartitions {
-    /// The lowest number in any run.
+    /// The lowest number of affected partitions in any run.
     pub min: usize,
-    /// The highest number in any run.
+    /// The highest number of affected partitions in any run.
     pub max: usize,
-    /// The number of partitions of these topics.
+    /// The total number of partitions in the affected topics.
     pub total: usize,
     /// The affected partitions (`orders-0`), if they are the same in all runs.
     pub names: Vec<String>,
 }
 
-/// The operations of clients.
+/// A type of client operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientWork {
@@ -85,20 +87,20 @@ pub enum ClientWork {
 }
 
 impl ClientWork {
-    /// The operation in words.
+    /// Describes the operation for the report.
     pub fn description(self, acks: Acks, topics: &[&str]) -> String {
         let acks = super::question::acks_name(acks);
         let topics = list_topics(topics);
         match self {
             Self::Produce => format!("produce to {topics} (acks={acks})"),
-            Self::Consume => format!("consume {topics}"),
+            Self::Consume => format!("consume from {topics}"),
             Self::Admin => "admin commands".to_owned(),
-            Self::Session => "ZooKeeper for its own clients".to_owned(),
+            Self::Session => "ZooKeeper operations".to_owned(),
         }
     }
 }
 
-/// `orders, payments`, or `orders and 11 others`.
+/// Formats `orders, payments` or `orders and 11 other topics`.
 pub fn list_topics(names: &[&str]) -> String {
     match names {
         [first, others @ ..] if names.len() > LISTED_TOPICS_MAX => {
@@ -112,7 +114,7 @@ pub fn list_topics(names: &[&str]) -> String {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Operation {
     pub work: ClientWork,
-    /// An index of [`Experiment::topics`].
+    /// An index into [`Experiment::topics`].
     pub topic: Option<usize>,
 }
 
@@ -130,8 +132,8 @@ impl Operation {
         all
     }
 
-    /// Whether the operation succeeded in every run before the loss. Admin commands only run
-    /// afterwards.
+    /// Whether the operation succeeded before the failure in every run. Admin commands run only
+    /// after the failure.
     pub fn had_started(self, experiment: &Experiment, runs: &[Measurement]) -> bool {
         let client = match (self.work, self.topic) {
             (ClientWork::Produce, Some(topic)) => &experiment.topics[topic].producer,
@@ -144,7 +146,7 @@ impl Operation {
         runs.iter().all(|run| run.started_clients.contains(client))
     }
 
-    /// The longest time that this operation waited after the first loss, in ms.
+    /// The longest wait of this operation after the first failure, in ms.
     pub fn longest_wait_ms(self, experiment: &Experiment, runs: &[Measurement]) -> u64 {
         let Some(topic) = self.topic else { return 0 };
         let waits = runs.iter().flat_map(|run| {
@@ -155,38 +157,38 @@ impl Operation {
     }
 }
 
-/// Adds a setting, unless it is known.
+/// Adds a setting unless it is already listed.
 fn add_setting(settings: &mut Vec<DecidingSetting>, new: &DecidingSetting) {
     if settings.iter().all(|known| known.setting != new.setting) {
         settings.push(new.clone());
     }
 }
 
-/// One interruption in one run.
-struct ObservedInterruption {
+/// One outage in one run.
+struct RunOutage {
     run: usize,
     operation: Operation,
     partition: Option<TopicPartition>,
     from: Instant,
     to: Option<Instant>,
-    hindrances: Vec<Hindrance>,
+    deciding_blockers: Vec<DecidingBlocker>,
     /// The error of an admin command.
     error: Option<String>,
-    kind: InterruptionKind,
+    kind: OutageKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct InterruptionKind {
-    /// The index of the last step before it.
+struct OutageKind {
+    /// The index of the last step before the outage.
     step: usize,
     work: ClientWork,
     is_late: bool,
     is_open: bool,
 }
 
-/// All interruptions of one kind.
+/// All outages of one [`OutageKind`].
 #[derive(Default)]
-struct InterruptionGroup {
+struct OutageGroup {
     would_recover: bool,
     /// The affected partitions by run.
     partitions: SortedMap<usize, SortedSet<TopicPartition>>,
@@ -196,53 +198,54 @@ struct InterruptionGroup {
     settings: Vec<DecidingSetting>,
 }
 
-/// Groups the interruptions of these runs, and lists the settings that decide them.
-pub fn find_interruptions(
+/// Groups the outages of the runs, and lists the settings that determine them.
+pub fn find_outages(
     acks: Acks,
     experiment: &Experiment,
     runs: &[Measurement],
-) -> (Vec<Interruption>, Vec<DecidingSetting>) {
+) -> (Vec<OperationOutage>, Vec<DecidingSetting>) {
     let mut settings = Vec::new();
     let all: Vec<_> =
-        (0..runs.len()).flat_map(|run| interruptions_of_run(experiment, runs, run)).collect();
-    // Topics with the same settings and the same kinds of interruptions behave alike, and are
-    // reported together. A rolling restart hits all partitions in turn.
+        (0..runs.len()).flat_map(|run| outages_of_run(experiment, runs, run)).collect();
+    // Topics with the same settings and the same kinds of outages are reported together. A rolling
+    // restart affects all partitions in turn.
     let kinds_of = |topic| {
-        let of_topic = all.iter().filter(|one| one.operation.topic == Some(topic));
+        let of_topic = all.iter().filter(|outage| outage.operation.topic == Some(topic));
         let kinds: SortedSet<_> = if experiment.is_restart() {
             SortedSet::new()
         } else {
-            of_topic.map(|one| one.kind).collect()
+            of_topic.map(|outage| outage.kind).collect()
         };
         (experiment.topics[topic].replication(), kinds)
     };
     let kinds: Vec<_> = (0..experiment.topics.len()).map(kinds_of).collect();
     let alike = |topic: usize| kinds.iter().position(|other| *other == kinds[topic]);
-    let mut groups: SortedMap<(InterruptionKind, Option<usize>), InterruptionGroup> =
-        SortedMap::new();
-    for one in all {
-        let run = &runs[one.run];
-        let group = groups.entry((one.kind, one.operation.topic.and_then(alike))).or_default();
-        group.partitions.entry(one.run).or_default().extend(one.partition);
-        let (_, since) = step_before(experiment, run, one.from);
-        group.begins_ms.push(one.from.duration_since(since).as_millis());
-        group.lengths_ms.extend(one.to.map(|to| to.duration_since(one.from).as_millis()));
-        group.error = group.error.take().or(one.error);
-        let passes = !one.hindrances.is_empty() && one.hindrances.iter().all(Hindrance::passes);
-        group.would_recover |= one.to.is_none() && passes;
-        for hindrance in &one.hindrances {
-            add_setting(&mut group.settings, &hindrance.rule);
-            add_setting(&mut settings, &hindrance.rule);
+    let mut groups: SortedMap<(OutageKind, Option<usize>), OutageGroup> = SortedMap::new();
+    for outage in all {
+        let run = &runs[outage.run];
+        let group =
+            groups.entry((outage.kind, outage.operation.topic.and_then(alike))).or_default();
+        group.partitions.entry(outage.run).or_default().extend(outage.partition);
+        let (_, since) = step_before(experiment, run, outage.from);
+        group.begins_ms.push(outage.from.duration_since(since).as_millis());
+        group.lengths_ms.extend(outage.to.map(|to| to.duration_since(outage.from).as_millis()));
+        group.error = group.error.take().or(outage.error);
+        let passes = !outage.deciding_blockers.is_empty()
+            && outage.deciding_blockers.iter().all(DecidingBlocker::passes);
+        group.would_recover |= outage.to.is_none() && passes;
+        for deciding_blocker in &outage.deciding_blockers {
+            add_setting(&mut group.settings, &deciding_blocker.rule);
+            add_setting(&mut settings, &deciding_blocker.rule);
         }
     }
     let steps: Vec<_> = experiment.anchor_steps().collect();
-    let interruption = |((kind, group), found): ((_, Option<usize>), InterruptionGroup)| {
-        let InterruptionKind { step, work, is_open, .. } = kind;
+    let outage = |((kind, group), found): ((_, Option<usize>), OutageGroup)| {
+        let OutageKind { step, work, is_open, .. } = kind;
         let of_group = (0..kinds.len()).filter(|topic| group.is_some() && alike(*topic) == group);
         let topics: Vec<_> = of_group.map(|topic| &experiment.topics[topic].topic).collect();
         let names: Vec<_> = topics.iter().map(|topic| topic.name.as_str()).collect();
         let total = topics.iter().map(|topic| topic.partitions as usize).sum();
-        Interruption {
+        OperationOutage {
             work,
             operation: work.description(acks, &names),
             topics: names.iter().map(|name| (*name).to_owned()).collect(),
@@ -257,13 +260,14 @@ pub fn find_interruptions(
             decided_by: found.settings.iter().map(|rule| rule.setting.clone()).collect(),
         }
     };
-    let mut found: Vec<Interruption> = groups.into_iter().map(interruption).collect();
-    // A short pause when leaders change is not worth a line beside a long interruption.
-    let longer: Vec<_> = found.iter().filter(|one| !one.is_late()).cloned().collect();
-    found.retain(|one| {
-        let is_same = |other: &Interruption| other.work == one.work && other.topics == one.topics;
-        let is_short = one.duration_ms.is_some_and(|(_, longest)| longest < SHORT_PAUSE_MS);
-        !(one.is_late() && is_short && longer.iter().any(is_same))
+    let mut found: Vec<OperationOutage> = groups.into_iter().map(outage).collect();
+    // Omit a short, late outage from a leader change if the operation has an immediate one.
+    let longer: Vec<_> = found.iter().filter(|outage| !outage.is_late()).cloned().collect();
+    found.retain(|outage| {
+        let is_same =
+            |other: &OperationOutage| other.work == outage.work && other.topics == outage.topics;
+        let is_short = outage.duration_ms.is_some_and(|(_, longest)| longest < SHORT_PAUSE_MS);
+        !(outage.is_late() && is_short && longer.iter().any(is_same))
     });
     (found, settings)
 }
@@ -272,7 +276,7 @@ fn range(values: &[u64]) -> Option<(u64, u64)> {
     values.iter().min().copied().zip(values.iter().max().copied())
 }
 
-fn affected_partitions(group: &InterruptionGroup, total: usize) -> Option<AffectedPartitions> {
+fn affected_partitions(group: &OutageGroup, total: usize) -> Option<AffectedPartitions> {
     let counts =
         || group.partitions.values().map(|partitions| partitions.len()).filter(|count| *count > 0);
     let mut all = group.partitions.values();
@@ -290,7 +294,7 @@ fn affected_partitions(group: &InterruptionGroup, total: usize) -> Option<Affect
 fn step_before(experiment: &Experiment, run: &Measurement, at: Instant) -> (usize, Instant) {
     let times = experiment.anchor_steps().enumerate().filter_map(|(index, id)| {
         let (when, _) = run.steps.get(id)?;
-        (*when <= at + INTERRUPTION_MIN).then_some((index, *when))
+        (*when <= at + OUTAGE_MIN).then_some((index, *when))
     });
     match times.last() {
         Some((_, when)) if experiment.is_restart() => (0, when),
@@ -314,41 +318,29 @@ fn waits_for<'r>(
     of_topic.flat_map(|(partition, waits)| waits.iter().map(move |wait| (partition, wait)))
 }
 
-/// All interruptions of a run after the first loss.
-fn interruptions_of_run(
-    experiment: &Experiment,
-    runs: &[Measurement],
-    index: usize,
-) -> Vec<ObservedInterruption> {
+/// All outages of a run after the first failure.
+fn outages_of_run(experiment: &Experiment, runs: &[Measurement], index: usize) -> Vec<RunOutage> {
     let run = &runs[index];
     let mut all = Vec::new();
     let mut add = |operation: Operation, partition, wait: &Wait, error| {
-        let Wait { from, to, hindrances, .. } = wait.clone();
+        let Wait { from, to, deciding_blockers, .. } = wait.clone();
         let (step, since) = step_before(experiment, run, from);
-        let is_late = from.duration_since(since) > AT_ONCE && !experiment.is_restart();
-        let kind = InterruptionKind { step, work: operation.work, is_late, is_open: to.is_none() };
+        let is_late = from.duration_since(since) > IMMEDIATE_MAX && !experiment.is_restart();
+        let kind = OutageKind { step, work: operation.work, is_late, is_open: to.is_none() };
         let run = index;
-        all.push(ObservedInterruption {
-            run,
-            operation,
-            partition,
-            from,
-            to,
-            hindrances,
-            error,
-            kind,
-        });
+        all.push(RunOutage { run, operation, partition, from, to, deciding_blockers, error, kind });
     };
-    // A client of ZooKeeper that moves to another server loses an operation, and goes on at once.
+    // A ZooKeeper client that switches servers loses one operation but continues immediately.
     let is_long = |wait: &Wait| {
-        wait.is_interruption
-            && wait.to.is_none_or(|to| to.duration_since(wait.from) > INTERRUPTION_MIN)
+        wait.is_outage && wait.to.is_none_or(|to| to.duration_since(wait.from) > OUTAGE_MIN)
     };
     let operations = Operation::all(experiment);
-    for operation in operations.into_iter().filter(|one| one.had_started(experiment, runs)) {
+    for operation in
+        operations.into_iter().filter(|operation| operation.had_started(experiment, runs))
+    {
         if let Some(topic) = operation.topic {
             let waits = waits_for(operation.work, topic, experiment, run);
-            for (partition, wait) in waits.filter(|(_, wait)| wait.is_interruption) {
+            for (partition, wait) in waits.filter(|(_, wait)| wait.is_outage) {
                 add(operation, Some(partition.clone()), wait, None);
             }
         } else if operation.work == ClientWork::Session {
@@ -366,8 +358,8 @@ fn interruptions_of_run(
     all
 }
 
-/// The admin commands that had to wait or failed. If a later one would succeed, the interruption
-/// ended when the command gave up.
+/// The admin commands that had to wait or failed. If a later command would succeed, the outage is
+/// taken to end when the command timed out.
 pub fn waits_of_admin_commands(
     experiment: &Experiment,
     run: &Measurement,
@@ -380,7 +372,7 @@ pub fn waits_of_admin_commands(
         let has_succeeded = result.as_ref().is_some_and(|result| result.exit_code == 0);
         let to = if works_at_end || has_succeeded { wait.to } else { None };
         let error =
-            (!has_succeeded).then(|| result.as_ref().map_or("no answer", error_name).to_owned());
+            (!has_succeeded).then(|| result.as_ref().map_or("no response", error_name).to_owned());
         waits.push((Wait { to, ..wait.clone() }, error));
         if to.is_none() {
             break;

@@ -1,4 +1,4 @@
-//! A question: which nodes are lost and how, and what clients do in the meantime.
+//! A what-if question: which nodes fail, how they fail, and the client workload.
 
 use std::ops::RangeInclusive;
 
@@ -12,52 +12,52 @@ use serde::Serialize;
 /// More partitions would only slow the simulation down.
 const PARTITIONS_MAX: i32 = 1_000;
 
-/// When a node that has lost its disk is started again, unless the question tells.
+/// The default delay before a node that lost its disk is restarted.
 const NEW_DISK_AFTER: Duration = Duration::from_secs(30);
-/// When Kubernetes starts a container again that has exited (the first delay of its back-off).
+/// The delay before Kubernetes restarts an exited container (its initial back-off).
 pub(super) const POD_RESTART_AFTER: Duration = Duration::from_secs(10);
 
-/// A question about a cluster.
+/// A what-if question about a cluster.
 #[derive(Clone, Debug)]
 pub struct Question {
-    /// The lost nodes, as selectors of the scenario language. Several selectors are lost one after
-    /// the other.
+    /// The failing nodes, as scenario language selectors. Multiple selectors fail in sequence.
     pub lose: Vec<String>,
     /// How the nodes fail.
     pub how: FailureMode,
-    /// When the nodes come back, counted from the first loss; `None` for never.
+    /// When the nodes return, relative to the first failure; `None` for never.
     pub return_after: Option<Duration>,
-    /// How long replication between brokers has been stopped when the first loss occurs.
+    /// The follower lag at the first failure, simulated by blocking replication for this duration.
     pub followers_behind: Option<Duration>,
     /// How long to observe the cluster after the last event; `None` to derive it from the timeouts
     /// of the cluster.
     pub observe_for: Option<Duration>,
     /// The topic that clients use; `None` for all topics of the cluster.
     pub topic: Option<TopicSpec>,
-    /// `acks` of the producer.
+    /// The producer's `acks` setting.
     pub acks: Acks,
     /// The seeds to run.
     pub seeds: RangeInclusive<u64>,
-    /// The command line of the question, for the header of the scenario.
+    /// The command line that asked the question, for the header of the generated scenario.
     pub command_line: String,
 }
 
 impl Question {
-    /// Whether the lost nodes are started again.
+    /// Whether the failed nodes are restarted.
     pub(super) fn nodes_return(&self) -> bool {
         self.how == FailureMode::Restart || self.returns_after().is_some()
     }
 
-    /// When the nodes come back. The loss of a disk only shows when they do.
+    /// When the nodes return. Nodes that lose their disks always return, because the empty disk has
+    /// no effect until they do.
     pub(super) fn returns_after(&self) -> Option<Duration> {
         self.return_after.or((self.how == FailureMode::Wipe).then_some(NEW_DISK_AFTER))
     }
 }
 
-/// Reads `acks` as Kafka's producer does.
+/// Parses `acks` as Kafka's producer does.
 ///
 /// # Errors
-/// What to write instead.
+/// A hint that lists the valid values.
 pub fn parse_acks(text: &str) -> Result<Acks, String> {
     match text {
         "all" | "-1" => Ok(Acks::All),
@@ -75,9 +75,9 @@ pub(super) fn acks_name(acks: Acks) -> &'static str {
     }
 }
 
-/// What every answer about a lost disk leaves out.
-pub(super) const COPYING_TIME: &str = "the time to fill a new disk: topics hold only a few records \
-                                       here, so a real replica is away much longer";
+/// A limitation that is reported with every disk loss result.
+pub(super) const COPYING_TIME: &str = "the time to re-replicate data to a new disk (simulated \
+     topics hold only a few records, so a real replica is out of sync for much longer)";
 
 impl Default for Question {
     fn default() -> Self {
@@ -104,16 +104,16 @@ pub enum FailureMode {
     Kill,
     /// The process is stopped (SIGTERM) and shuts down cleanly.
     Stop,
-    /// A rolling restart: one node after another is stopped (SIGTERM) and started again, each as
-    /// soon as the one before it is back and all replicas are in sync.
+    /// A rolling restart: each node is stopped (SIGTERM) and restarted once the previous node has
+    /// rejoined and all replicas are in sync.
     Restart,
     /// The machine loses power: no connection is reset, and unsynced data is lost.
     PowerLoss,
     /// The process is paused and keeps all its connections.
     Pause,
-    /// The process is running but disconnected from all others.
+    /// The process keeps running but is partitioned from all other nodes.
     Isolate,
-    /// The disk is lost: the process is killed, and comes back with an empty one.
+    /// The process is killed and restarts with an empty disk.
     Wipe,
 }
 
@@ -134,11 +134,11 @@ impl FailureMode {
         match self {
             Self::Kill => ["kill", "killed"],
             Self::Stop => ["stop", "stopped"],
-            Self::Restart => ["restart", "restarted one after another"],
-            Self::PowerLoss => ["power-loss", "without power"],
+            Self::Restart => ["restart", "restarted one at a time"],
+            Self::PowerLoss => ["power-loss", "hit by a power failure"],
             Self::Pause => ["pause", "paused"],
-            Self::Isolate => ["isolate", "disconnected from all others"],
-            Self::Wipe => ["wipe", "left with an empty disk"],
+            Self::Isolate => ["isolate", "isolated from the network"],
+            Self::Wipe => ["wipe", "hit by a disk failure"],
         }
     }
 
@@ -163,8 +163,8 @@ impl FailureMode {
     pub(super) fn undo(self, nodes: Selector) -> Step {
         match self {
             Self::Pause => build::resume(nodes),
-            Self::Isolate => build::rejoin(nodes),
-            _ => build::restart(nodes).general(),
+            Self::Isolate => build::reconnect(nodes),
+            _ => build::start(nodes).general(),
         }
     }
 
@@ -196,20 +196,22 @@ impl std::str::FromStr for TopicSpec {
         let name = parts.next().unwrap_or_default().trim().to_owned();
         let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
         if name.is_empty() || !name.chars().all(is_allowed) {
-            return Err(format!("`{name}` is not the name of a topic"));
+            return Err(format!("`{name}` is not a valid topic name"));
         }
         let mut number = |what: &str, max: i32| match parts.next() {
             None => Ok(None),
             Some(part) => match part.trim().parse::<i32>() {
                 Ok(number) if (1..=max).contains(&number) => Ok(Some(number)),
-                _ => Err(format!("`{part}`: {what} is a number from 1 to {max}")),
+                _ => Err(format!("`{part}`: {what} must be a number from 1 to {max}")),
             },
         };
         let partitions = number("the number of partitions", PARTITIONS_MAX)?;
         let replication_factor = number("the replication factor", 99)?.map(|number| number as i16);
         let min_in_sync = number("min.insync.replicas", 99)?.map(|number| number as i16);
         match parts.next() {
-            Some(_) => Err(format!("`{text}`: write NAME:PARTITIONS:REPLICATION-FACTOR:MIN-ISR")),
+            Some(_) => {
+                Err(format!("`{text}`: expected NAME:PARTITIONS:REPLICATION-FACTOR:MIN-ISR"))
+            }
             None => Ok(Self { name, partitions, replication_factor, min_in_sync }),
         }
     }
@@ -221,6 +223,7 @@ impl std::str::FromStr for TopicSpec {
 /// A description of the valid syntax.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let span = time::parse_duration(text.trim());
-    span.filter(|span| *span > Duration::ZERO && *span <= Duration::from_secs(86_400))
-        .ok_or_else(|| format!("`{text}` is not a duration; write `40s`, `1500ms` or `2m`"))
+    span.filter(|span| *span > Duration::ZERO && *span <= Duration::from_secs(86_400)).ok_or_else(
+        || format!("`{text}` is not a duration; use a value such as `40s`, `1500ms` or `2m`"),
+    )
 }

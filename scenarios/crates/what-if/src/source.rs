@@ -1,5 +1,5 @@
-//! The cluster of a question: imported from the user's files, or the `[cluster]` table of a TOML
-//! file. Also determines how the generated scenario refers to it.
+//! Loads the cluster to analyse from the user's files or from the `[cluster]` table of a TOML file.
+//! Also determines how the generated scenario refers to that cluster.
 
 use std::path::{Component, Path, PathBuf, absolute};
 
@@ -8,8 +8,11 @@ use cluster::secrets::mask_value;
 use cluster::{Cluster, did_you_mean};
 use import::{ImportOptions, Source, import_files_with, import_sources_with};
 
+use kafka_wire::release::KafkaRelease;
+use report::not_simulated::NotSimulated;
 use scenario::client::Acks;
 use scenario::cluster_section::{ClusterSection, nodes_matching, share_zone};
+use scenario::kafka_variant::KafkaVariant;
 use scenario::target_cluster::{cluster_files, import_options, no_files};
 use scenario::{Located, Scenario, ScenarioError, ScenarioNames};
 
@@ -20,16 +23,16 @@ use super::question::parse_acks;
 pub struct SourceCluster {
     /// The cluster to simulate.
     pub cluster: Cluster,
-    /// The cluster as imported, without the changes of the `[cluster]` table.
+    /// The cluster as imported, before the overrides in the `[cluster]` table.
     pub imported: Option<Cluster>,
     /// The files from which the cluster was imported.
     files: Vec<PathBuf>,
-    /// Only has `[cluster]` and `[hosts]`.
+    /// A scenario with only the `[cluster]` and `[hosts]` tables.
     base: Scenario,
 }
 
-/// Reads the files of a question: a TOML file with a `[cluster]` table, or files that are imported
-/// together.
+/// Reads a cluster from a TOML file with a `[cluster]` table, or from a set of files that are
+/// imported together.
 ///
 /// # Errors
 /// The files are invalid, or describe several Kafka clusters and the options choose none. Errors
@@ -45,8 +48,13 @@ pub fn read_source(
     };
     let name = toml.display().to_string();
     if files.len() > 1 {
-        let message = format!("`{name}` has a cluster of its own, and other files are given too");
-        return Err(ScenarioError::new(&name, message, "name those files in its `from = [...]`"));
+        let message =
+            format!("`{name}` defines its own cluster and cannot be combined with other files");
+        return Err(ScenarioError::new(
+            &name,
+            message,
+            "list the other files in its `from = [...]`",
+        ));
     }
     let text = std::fs::read_to_string(toml)
         .map_err(|error| ScenarioError::new(&name, format!("cannot read `{name}`: {error}"), ""))?;
@@ -100,7 +108,9 @@ fn source_with(
         [] => None,
         files => Some(import(files, &options)?),
     };
-    if let Some([first, second, ..]) = imported.as_ref().map(|one| one.kafka_clusters.as_slice()) {
+    if let Some([first, second, ..]) =
+        imported.as_ref().map(|cluster| cluster.kafka_clusters.as_slice())
+    {
         let message = "these files describe several Kafka clusters";
         let help = format!("choose one: `--only {}` or `--only {}`", first[0], second[0]);
         return Err(ScenarioError::new(file, message, &help));
@@ -114,12 +124,31 @@ fn source_with(
 }
 
 impl SourceCluster {
-    /// The `acks` in the settings of its producers.
+    /// Runs the cluster on another Kafka version and mode, as `run-on` does in a scenario.
+    pub fn move_to(&mut self, variant: KafkaVariant) {
+        let section = &mut self.base.cluster_section;
+        section.kafka_variant = Some(variant);
+        self.cluster = section.build_cluster(self.imported.clone()).expect("it was built before");
+        self.share_zones();
+    }
+
+    /// Records the version number that was requested instead of the cluster's own, so that reports
+    /// can say if `model` only approximates it.
+    pub fn request_kafka(&mut self, version: &str, model: &KafkaRelease) {
+        self.base.source.request_kafka(version, model);
+    }
+
+    /// The versions in the cluster definition that are simulated as other versions.
+    pub(crate) fn approximations(&self) -> impl Iterator<Item = &NotSimulated> {
+        self.base.source.approximations()
+    }
+
+    /// The `acks` value in the imported producer settings, if any.
     pub fn written_acks(&self) -> Option<Acks> {
         parse_acks(&self.cluster.clients.producer.get("acks")?.value).ok()
     }
 
-    /// The machines of the `[hosts]` table, each with its nodes.
+    /// The machines declared in the `[hosts]` table, each with its nodes.
     pub(super) fn declared_hosts(&self) -> Vec<(String, Vec<String>)> {
         let host = |(name, patterns): (&String, &Vec<Located<String>>)| {
             let patterns = patterns.iter().map(|pattern| pattern.as_str());
@@ -128,7 +157,7 @@ impl SourceCluster {
         self.base.hosts.iter().map(host).collect()
     }
 
-    /// Tells that nodes share a machine. `nodes` are names or patterns, with commas.
+    /// Declares that nodes share a machine. `nodes` is a comma-separated list of names or patterns.
     ///
     /// # Errors
     /// The cluster has no such node.
@@ -139,7 +168,7 @@ impl SourceCluster {
         Ok(())
     }
 
-    /// Tells that nodes are in a zone, as [`SourceCluster::add_host`] does for a machine.
+    /// Assigns nodes to a zone. `nodes` is as for [`SourceCluster::add_host`].
     ///
     /// # Errors
     /// The cluster has no such node.
@@ -158,7 +187,8 @@ impl SourceCluster {
         }
     }
 
-    /// Also takes the aliases `zk-n`, `controller-n` and `kafka-n`.
+    /// Resolves a comma-separated node list, including the aliases `zk-n`, `controller-n` and
+    /// `kafka-n`.
     fn named_nodes(&self, option: &str, list: &str) -> Result<Vec<String>, ScenarioError> {
         let names = ScenarioNames::of_cluster(&self.cluster);
         let mut all = Vec::new();
@@ -178,10 +208,10 @@ impl SourceCluster {
         Ok(all)
     }
 
-    /// Another cluster that runs with the mechanisms and on the hardware of this one.
+    /// Wraps a different cluster, keeping the mechanisms and hardware timings of this source.
     pub(super) fn with_cluster(&self, cluster: Cluster) -> Self {
         let own = &self.base.cluster_section;
-        // The other keys have done their work once a cluster is built.
+        // The other keys are used only to build the cluster.
         let cluster_section = ClusterSection {
             zookeeper_mechanisms: own.zookeeper_mechanisms.clone(),
             kraft_mechanisms: own.kraft_mechanisms.clone(),
@@ -198,18 +228,18 @@ impl SourceCluster {
         Self { cluster, imported, files: vec![PathBuf::from("a part of the cluster")], base }
     }
 
-    /// A scenario in `folder` that has this cluster and its hosts, and nothing else yet.
-    pub fn scenario(&self, name: &str, folder: &Path) -> Scenario {
+    /// Creates a scenario in `directory` that contains only this cluster and its hosts.
+    pub fn scenario(&self, name: &str, directory: &Path) -> Scenario {
         let mut scenario = Scenario { name: name.to_owned().into(), ..self.base.clone() };
         if !self.files.is_empty() {
-            let files = self.files.iter().map(|file| relative_path(folder, file));
+            let files = self.files.iter().map(|file| relative_path(directory, file));
             scenario.cluster_section.import_from(files);
         }
         scenario
     }
 }
 
-/// The scenario may be saved.
+/// Masks secrets in settings, because the scenario may be saved to a file.
 fn mask_secrets(section: &mut ClusterSection) {
     for (key, line) in section.settings_mut().into_iter().flatten() {
         line.value = mask_value(key, &line.value);
@@ -219,22 +249,22 @@ fn mask_secrets(section: &mut ClusterSection) {
     }
 }
 
-/// The path of a file relative to a folder. Returns an absolute path if `file` is absolute or
-/// `folder` contains `..` or a symbolic link.
-pub(super) fn relative_path(folder: &Path, file: &Path) -> String {
+/// The path of `file` relative to `directory`. Returns an absolute path if `file` is absolute or
+/// `directory` contains `..` or a symbolic link.
+pub(super) fn relative_path(directory: &Path, file: &Path) -> String {
     let parts = |path: &Path| -> Vec<_> {
         let path = absolute(path).unwrap_or_else(|_| path.to_path_buf());
         path.components().map(|part| part.as_os_str().to_owned()).collect()
     };
-    let goes_up = folder.components().any(|part| part == Component::ParentDir);
-    let folder = Path::new(".").join(folder);
-    let has_link = folder.canonicalize().is_ok_and(|real| parts(&real) != parts(&folder));
-    let folder = parts(&folder);
+    let goes_up = directory.components().any(|part| part == Component::ParentDir);
+    let directory = Path::new(".").join(directory);
+    let has_link = directory.canonicalize().is_ok_and(|real| parts(&real) != parts(&directory));
+    let directory = parts(&directory);
     let whole = parts(file);
     if file.is_absolute() || goes_up || has_link {
         return whole.iter().collect::<PathBuf>().display().to_string();
     }
-    let common = folder.iter().zip(&whole).take_while(|(a, b)| a == b).count();
-    let up = folder[common..].iter().map(|_| "..".into());
+    let common = directory.iter().zip(&whole).take_while(|(a, b)| a == b).count();
+    let up = directory[common..].iter().map(|_| "..".into());
     up.chain(whole[common..].iter().cloned()).collect::<PathBuf>().display().to_string()
 }

@@ -1,4 +1,4 @@
-//! Answers to questions. The generated scenarios must pass.
+//! Tests what-if results and checks that the generated scenarios pass.
 
 use std::path::Path;
 
@@ -12,12 +12,12 @@ use scenario::client::Acks;
 
 use super::source::relative_path;
 use super::{
-    Answer, FailureMode, Question, SurveyOptions, Surveyor, answer, needs_survey, scenario_name,
-    source_of_toml,
+    Answer, FailureMode, Question, ToleranceAnalyzer, ToleranceOptions, answer, needs_tolerance,
+    scenario_name, source_of_toml,
 };
-use crate::matrix::{SubjectKind, Survey};
+use crate::matrix::{SubjectKind, ToleranceMatrix};
 
-/// Three brokers and three servers on three hosts.
+/// Three brokers and three ZooKeeper servers on three hosts.
 const THREE: &str = r#"
 [cluster]
 zookeeper     = 3
@@ -48,7 +48,7 @@ kafka-version = "2.3"
 topics        = [{ name = "orders", partitions = 3, replication-factor = 1 }]
 "#;
 
-/// No topics, and the offsets topic of the `server.properties` that Kafka is shipped with.
+/// No topics, and the offsets topic replication factor from Kafka's sample `server.properties`.
 const AS_SHIPPED: &str = r#"
 [cluster]
 zookeeper    = 1
@@ -68,22 +68,25 @@ fn ask(cluster: &str, question: &Question) -> Result<Answer, ScenarioError> {
     answer(question, &source, Path::new(""), &scenario_name(question))
 }
 
-fn survey(cluster: &str, question: &Question) -> Survey {
+fn tolerance(cluster: &str, question: &Question) -> ToleranceMatrix {
     let source = source_of_toml(cluster, "cluster.toml").expect("the cluster can be read");
-    assert!(needs_survey(question, &source).expect("it can be asked"), "{question:?}");
-    let options = SurveyOptions::default();
-    let mut surveyor = Surveyor::new(question, &options, &|_, _| {});
-    let mut survey = surveyor.survey(&source).expect("it can be asked");
-    surveyor.add_fixes(&source, &mut survey).expect("it can be asked");
-    survey
+    assert!(needs_tolerance(question, &source).expect("the question is valid"), "{question:?}");
+    let options = ToleranceOptions::default();
+    let mut analyzer = ToleranceAnalyzer::new(question, &options, &|_, _| {});
+    let mut tolerance = analyzer.tolerance(&source).expect("the question is valid");
+    analyzer.add_fixes(&source, &mut tolerance).expect("the question is valid");
+    tolerance
 }
 
 /// Asserts that the answer contains these parts in this order, and that the generated scenario
 /// passes with this seed and with another one.
 fn assert_answer(cluster: &str, question: Question, parts: &[&str]) {
-    let answer = ask(cluster, &question).expect("it can be asked");
+    let answer = ask(cluster, &question).expect("the question is valid");
     assert_eq!(answer.verdict, Verdict::Pass, "{}", answer.scenario);
-    rehearsal::Scenario::parse(&answer.scenario).expect("it is a scenario").seed(9).assert_holds();
+    rehearsal::Scenario::parse(&answer.scenario)
+        .expect("the scenario parses")
+        .seed(9)
+        .assert_holds();
     let text = answer.render(&Style { colour: false, width: 500 });
     let mut rest = text.as_str();
     for part in parts {
@@ -94,7 +97,7 @@ fn assert_answer(cluster: &str, question: Question, parts: &[&str]) {
 }
 
 #[test]
-fn what_lasts_comes_before_what_passes() {
+fn lasting_outages_are_listed_before_temporary_ones() {
     let cluster = r#"
 [cluster]
 controllers  = 3
@@ -106,11 +109,11 @@ topics       = [{ name = "orders", replicas = [[1, 2, 3]] }, { name = "single", 
         cluster,
         Question { seeds: 1..=3, ..lose(&["kafka-1"]) },
         &[
-            "?\nStill interrupted at the end: clients of single; interrupted for up to ",
-            " s: clients of orders.\n",
-            "interrupted    consume single",
-            "interrupted    produce to orders",
-            "not simulated  several `log.dirs`",
+            "?\nStill unavailable at the end of the run: topic single. Unavailable for up to ",
+            " s: topic orders.\n",
+            "unavailable    consume from single",
+            "unavailable    produce to orders",
+            "not simulated  multiple `log.dirs`",
         ],
     );
 }
@@ -122,13 +125,14 @@ fn lost_zookeepers() {
         THREE,
         lose(&["zk-2, zk-3"]),
         &[
-            "What if zk-2, zk-3 are killed?\nStill interrupted at the end: admin commands, and ",
-            "\n3 ZooKeepers, 3 brokers of Kafka 2.5; orders: 3 partitions",
-            "interrupted    admin commands: from the loss on (TimeoutException)",
-            "interrupted    ZooKeeper for its own clients: from the loss on, until somebody repairs it",
-            "keeps working  produce to orders (acks=all); consume orders\n",
-            "records lost   none of ",
-            "decided by     server.1 to server.3",
+            "What if zk-2, zk-3 are killed?\nStill unavailable at the end of the run: admin \
+             commands and ",
+            "\n3 ZooKeeper servers, 3 brokers (Kafka 2.5); orders: 3 partitions",
+            "unavailable    admin commands: from the failure onwards (TimeoutException)",
+            "unavailable    ZooKeeper operations: from the failure until an operator intervenes",
+            "available      produce to orders (acks=all); consume from orders\n",
+            "records lost   0 of ",
+            "setting        server.1 to server.3",
             "warning        without a quorum",
         ],
     );
@@ -136,42 +140,44 @@ fn lost_zookeepers() {
         THREE,
         lose(&["zk-2, zk-3", "leader(orders-0)"]),
         &[
-            ", and leader(orders-0) (",
+            ", followed by leader(orders-0) (",
             ") 30 s later?",
-            "produce to orders (acks=all), all partitions: from the second loss on, until somebody",
-            "consume orders, all partitions: from the second loss on",
-            "but 1 of the partitions cannot be read",
+            "produce to orders (acks=all), all partitions: from the second failure until an \
+             operator",
+            "consume from orders, all partitions: from the second failure until",
+            "; 1 partition offline and unreadable",
         ],
     );
-    // The other leaders wait for ZooKeeper when they want to remove the dead follower from the ISR.
+    // The other leaders block on ZooKeeper when they try to remove the dead follower from the ISR.
     let question = lose(&["zk-2, zk-3", "leader(orders-0)"]);
     assert_answer(
         THREE,
         Question { acks: Acks::Leader, ..question },
         &[
-            "produce to orders (acks=1), partition 0 of 3: from the second loss on, until somebody",
-            "produce to orders (acks=1), partitions 1, 2 of 3: beginning 3",
-            " s after the second loss, until somebody repairs it",
+            "produce to orders (acks=1), partition 0 (1 of 3): from the second failure until an \
+             operator",
+            "produce to orders (acks=1), partitions 1, 2 (2 of 3): from 3",
+            " s after the second failure until an operator intervenes",
         ],
     );
     assert_answer(
         THREE,
         lose(&["zk-1"]),
-        &["keeps working  produce", "ZooKeeper for its own", "one more ZooKeeper"],
+        &["available      produce", "ZooKeeper operations", "one more ZooKeeper"],
     );
     assert_answer(
         ONE_ZOOKEEPER,
         lose(&["zk-1"]),
-        &["interrupted", "keeps working  produce", "decided by"],
+        &["unavailable", "available      produce", "\n  setting  "],
     );
     let question = Question { how: FailureMode::Isolate, ..lose(&["zk.leader"]) };
     assert_answer(
         ZOOKEEPER_ALONE,
         question,
         &[
-            "What if zk.leader (zk-5) is disconnected from all others?\n",
-            "\n5 ZooKeepers\n",
-            "interrupted    ZooKeeper for its own clients: for 11.",
+            "What if zk.leader (zk-5) is isolated from the network?\n",
+            "\n5 ZooKeeper servers\n",
+            "unavailable    ZooKeeper operations: for 11.",
             "syncLimit=5 × tickTime=2000",
         ],
     );
@@ -187,11 +193,11 @@ fn lost_leaders() {
         &[
             "What if leader(orders-0) (kafka-",
             "produce to orders (acks=all), all partitions: for 1",
-            " s after the loss",
-            "consume orders, all partitions: for 1",
-            "keeps working  ZooKeeper for its own clients",
+            " s after the failure",
+            "consume from orders, all partitions: for 1",
+            "available      ZooKeeper operations",
             "zookeeper.session.timeout.ms=18000",
-            "only min.insync.replicas=2 replicas are in sync",
+            "the ISR is at the minimum (min.insync.replicas=2)",
         ],
     );
     let acks_1 = || Question { acks: Acks::Leader, ..leader() };
@@ -199,24 +205,25 @@ fn lost_leaders() {
         THREE,
         acks_1(),
         &[
-            "produce to orders (acks=1), partition 0 of 3: for 1",
-            "records lost   none of",
-            "if followers are 5 s behind: 8",
-            "decided by     acks=1",
+            "produce to orders (acks=1), partition 0 (1 of 3): for 1",
+            "records lost   0 of",
+            "with a follower lag of 5 s (--behind 5s): 8",
+            "setting        acks=1",
         ],
     );
     let behind = Some(Duration::from_secs(5));
     assert_answer(
         THREE,
         Question { followers_behind: behind, ..acks_1() },
-        &["records lost   8", " per run, allowed by acks=1"],
+        &["records lost   8", " per run (allowed by acks=1"],
     );
     assert_answer(
         ONE_REPLICA,
         leader(),
         &[
-            "produce to orders (acks=all), partition 0 of 3: from the loss on, until somebody repairs it",
-            "but 1 of the partitions cannot be read",
+            "produce to orders (acks=all), partition 0 (1 of 3): from the failure until an \
+             operator intervenes",
+            "; 1 partition offline and unreadable",
             "replication-factor=1",
         ],
     );
@@ -229,7 +236,7 @@ fn an_assumed_topic_is_also_on_the_lost_broker() {
         lose(&["kafka-1"]),
         &[
             "orders: 3 partitions, replication factor 1 (assumed",
-            ": from the loss on, until somebody repairs it\n",
+            ": from the failure until an operator intervenes\n",
             "replication-factor=1",
         ],
     );
@@ -239,16 +246,16 @@ fn an_assumed_topic_is_also_on_the_lost_broker() {
 fn groups_depend_on_the_offsets_topic() {
     for (selector, stop) in [("kafka-1", true), ("zk-1", false)] {
         let question = Question { seeds: 1..=1, ..lose(&[selector]) };
-        let groups = &ask(AS_SHIPPED, &question).expect("it can be asked").coordinators[0];
+        let groups = &ask(AS_SHIPPED, &question).expect("the question is valid").coordinators[0];
         assert_eq!((&*groups.subject, groups.stops.is_some()), ("consumer groups", stop));
     }
-    let table = survey(AS_SHIPPED, &lose(&["any 1 of brokers"])).to_markdown(None);
+    let table = tolerance(AS_SHIPPED, &lose(&["any 1 of brokers"])).to_markdown(None);
     assert!(table.contains("raise offsets.topic.replication.factor to 2"), "{table}");
 }
 
 #[test]
 #[ignore = "full suite"]
-fn planned_stops() {
+fn controlled_shutdowns_and_rolling_restarts() {
     assert_answer(
         THREE,
         Question { how: FailureMode::Stop, ..lose(&["leader(orders-0)"]) },
@@ -259,26 +266,26 @@ fn planned_stops() {
         THREE,
         restart("brokers"),
         &[
-            "What if brokers (kafka-1, kafka-2, kafka-3) are restarted one after another?",
-            "records lost   none of",
+            "What if brokers (kafka-1, kafka-2, kafka-3) are restarted one at a time?",
+            "records lost   0 of",
         ],
     );
-    // Nobody else has the records while a broker starts.
+    // With one replica, a partition is unavailable while its broker restarts.
     assert_answer(
         ONE_REPLICA,
         restart("kafka-2"),
         &[
             "What if kafka-2 is restarted?",
             "produce to orders (acks=all), partition",
-            " s at a restart",
-            "consume orders, partition",
+            " s during a restart",
+            "consume from orders, partition",
             "replication-factor=1",
         ],
     );
     let error = ask(THREE, &restart("leader(orders-0)")).expect_err("the leader changes");
     assert_eq!(
         error.diagnostics()[0].message,
-        "`leader(orders-0)` may change while nodes are restarted"
+        "the nodes that `leader(orders-0)` selects may change during a rolling restart"
     );
 }
 
@@ -290,9 +297,9 @@ fn lost_brokers_and_hosts() {
         lose(&["brokers"]),
         &[
             "What if brokers (kafka-1, kafka-2, kafka-3) are killed?",
-            "produce to orders (acks=all), all partitions: from the loss on, until",
-            "keeps working  ZooKeeper for its own clients",
-            "but 3 of the partitions",
+            "produce to orders (acks=all), all partitions: from the failure until",
+            "available      ZooKeeper operations",
+            "; 3 partitions offline",
         ],
     );
     let return_after = Some(Duration::from_secs(30));
@@ -300,9 +307,9 @@ fn lost_brokers_and_hosts() {
         THREE,
         Question { how: FailureMode::PowerLoss, return_after, ..lose(&["brokers"]) },
         &[
-            "are without power, and back 30 s later?",
-            "produce to orders (acks=all), all partitions: from the loss to the end",
-            "ZooKeeper for its own clients: for 3",
+            "are hit by a power failure, and brought back 30 s later?",
+            "produce to orders (acks=all), all partitions: from the failure to the end",
+            "ZooKeeper operations: for 3",
             "zookeeper.session.timeout.ms=18000",
         ],
     );
@@ -312,7 +319,7 @@ fn lost_brokers_and_hosts() {
         Question { return_after, ..lose(&["kafka-1, kafka-2"]) },
         &[
             "produce to orders (acks=all), all partitions: for ",
-            "consume orders, all partitions: for 1",
+            "consume from orders, all partitions: for 1",
             "min.insync.replicas=2",
         ],
     );
@@ -321,18 +328,20 @@ fn lost_brokers_and_hosts() {
         lose(&["host(h2), host(h3)"]),
         &[
             "(zk-2, kafka-2, zk-3, kafka-3)",
-            "consume orders, all partitions: from the loss on",
+            "consume from orders, all partitions: from the failure until",
             "admin commands",
-            "but 2 of the partitions",
+            "; 2 partitions offline",
         ],
     );
 }
 
 #[test]
-fn the_scenario_to_keep_reads_as_if_somebody_had_written_it() {
-    let answer = ask(THREE, &lose(&["zk-2, zk-3"])).expect("it can be asked");
+fn the_generated_scenario_is_readable() {
+    let answer = ask(THREE, &lose(&["zk-2, zk-3"])).expect("the question is valid");
     assert!(
-        answer.scenario.starts_with("# Written by `rehearsal what-if`.\n# What if zk-2, zk-3 are")
+        answer
+            .scenario
+            .starts_with("# Generated by `rehearsal what-if`.\n# What if zk-2, zk-3 are")
     );
     let (_, steps) = answer.scenario.split_once("[timeline]\n").expect("nodes are lost");
     insta::assert_snapshot!(steps, @r#"
@@ -353,15 +362,15 @@ fn the_scenario_to_keep_reads_as_if_somebody_had_written_it() {
 }
 
 #[test]
-fn errors_are_shown_in_the_options_they_come_from() {
+fn errors_point_to_the_offending_option() {
     let errors = [
         ("zk-4", None, "--lose:1:1: no node `zk-4` in this scenario"),
         ("leader(orders", None, "--lose:1:8: `orders` is not a partition"),
         ("leader(payments-0)", None, "--lose:1:8: no topic `payments` in this scenario"),
         ("host(h9)", None, "--lose:1:6: no host `h9` in this scenario"),
-        ("zone(a)", None, "--lose:1:6: there is no `zone(a)`"),
-        ("any 4 of hosts", None, "--lose:1:10: there are only 3 of `host(*)`, not 4"),
-        ("", None, ":1:1: no node is lost"),
+        ("zone(a)", None, "--lose:1:6: `zone(a)` matches no zone"),
+        ("any 4 of hosts", None, "--lose:1:10: cannot choose 4 of `host(*)`, which matches only 3"),
+        ("", None, ":1:1: no node was selected to fail"),
         ("zk-1", Some("orders:6"), ":1:1: the cluster already has a topic `orders`"),
         ("zk-1, producer", None, ":1:1: `producer` is a client"),
     ];
@@ -376,8 +385,8 @@ fn errors_are_shown_in_the_options_they_come_from() {
 }
 
 #[test]
-fn a_kept_scenario_finds_its_files() {
-    let path = |folder: &str, file: &str| relative_path(Path::new(folder), Path::new(file));
+fn a_saved_scenario_has_valid_paths_to_its_cluster_files() {
+    let path = |directory: &str, file: &str| relative_path(Path::new(directory), Path::new(file));
     assert_eq!(path("", "docker-compose.yml"), "docker-compose.yml");
     assert_eq!(path("kept", "a/docker-compose.yml"), "../a/docker-compose.yml");
     assert_eq!(path("a/kept", "a/docker-compose.yml"), "../docker-compose.yml");
@@ -392,20 +401,20 @@ fn without_a_question_all_losses_are_tried() {
   { name = "sales", partitions = 1, replication-factor = 3, min-insync-replicas = 2 },
   { name = "logs", replicas = [[1], [2]] },
 ]"#;
-    let (before, rest) = THREE.split_once("topics").expect("it has topics");
-    let (_, after) = rest.split_once('\n').expect("it has hosts");
+    let (before, rest) = THREE.split_once("topics").expect("the cluster has topics");
+    let (_, after) = rest.split_once('\n').expect("the cluster has hosts");
     let cluster = format!("{before}{topics}\n{after}");
-    let found = survey(&cluster, &Question { seeds: 1..=2, ..Question::default() });
+    let found = tolerance(&cluster, &Question { seeds: 1..=2, ..Question::default() });
     insta::assert_snapshot!(found.render(false, &Style { colour: false, width: 100 }));
 }
 
-/// What a question with a choice tells about each of its losses. All of these were once wrong.
+/// Regression test for the per-failure results of `any N of ...` questions.
 #[test]
 #[ignore = "full suite"]
 fn every_choice_is_tried() {
-    // The number of losses, and how many of them stop writing and reading.
+    // The number of failure cases, and how many of them block writes and reads.
     let cases = [
-        // A machine carries a ZooKeeper and a broker; the machines of clients are not lost.
+        // Each machine hosts a ZooKeeper server and a broker. Client machines do not fail.
         (THREE, "any 1 of host(*)", [3, 0, 0]),
         (THREE, "any 2 of hosts", [3, 3, 3]),
         (THREE, "any 1 of brokers", [3, 0, 0]),
@@ -416,7 +425,7 @@ fn every_choice_is_tried() {
         (ZOOKEEPER_ALONE, "any 4 of zk-*", [5, 5, 0]),
     ];
     for (cluster, selector, expected) in cases {
-        let found = survey(cluster, &Question { seeds: 1..=1, ..lose(&[selector]) });
+        let found = tolerance(cluster, &Question { seeds: 1..=1, ..lose(&[selector]) });
         let has_topic = found.subjects[found.rows[0].subjects[0]].kind == SubjectKind::Topic;
         assert_eq!(has_topic, cluster != ZOOKEEPER_ALONE);
         let cell = &found.rows[0].cells[1];
@@ -425,25 +434,25 @@ fn every_choice_is_tried() {
     }
 }
 
-/// A scenario's `[cluster]` for a folder of `scenarios/clusters`.
-fn example(folder: &str) -> String {
+/// Builds a `[cluster]` table that imports a directory in `scenarios/clusters`.
+fn example(directory: &str) -> String {
     let clusters = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clusters");
-    format!("[cluster]\nfrom = ['{clusters}/{folder}/docker-compose.yml']\n")
+    format!("[cluster]\nfrom = ['{clusters}/{directory}/docker-compose.yml']\n")
 }
 
 #[test]
 #[ignore = "full suite"]
-fn kraft_files_of_five_families() {
-    let no_quorum = "interrupted    admin commands: from the loss on (TimeoutException)";
-    let stops = "from the loss on, until somebody repairs it";
+fn kraft_compose_files_for_five_images() {
+    let no_quorum = "unavailable    admin commands: from the failure onwards (TimeoutException)";
+    let stops = "from the failure until an operator intervenes";
     assert_answer(
         &example("kraft-apache-dedicated"),
         lose(&["controller.followers"]),
         &[
-            "3 controllers, 3 brokers of Kafka 4.1",
+            "3 controllers, 3 brokers (Kafka 4.1)",
             no_quorum,
-            "keeps working  produce to orders (acks=all); consume orders\n",
-            "controller.quorum.voters (docker-compose.yml:8): 2 of 3 controllers are a quorum",
+            "available      produce to orders (acks=all); consume from orders\n",
+            "controller.quorum.voters (docker-compose.yml:8): a quorum needs 2 of 3 controllers",
         ],
     );
     assert_answer(
@@ -451,17 +460,17 @@ fn kraft_files_of_five_families() {
         lose(&["controller"]),
         &[
             "produce to orders (acks=all): for 1",
-            "decided by     controller.quorum.fetch.timeout.ms=2000",
-            "decided by     broker.session.timeout.ms=9000",
-            "one more controller lost, and there is no quorum",
+            "setting        controller.quorum.fetch.timeout.ms=2000",
+            "setting        broker.session.timeout.ms=9000",
+            "the quorum is lost if one more controller fails",
         ],
     );
-    for (folder, node, cause) in [
-        ("kraft-bitnami-two", "kafka-1", "2 of 2 controllers are a quorum, only kafka-0 is left"),
-        ("kraft-debezium-one-voter", "kafka-1", "a single voter"),
-        ("kraft-strimzi-single", "kafka", "brokers=1: none is left"),
+    for (directory, node, cause) in [
+        ("kraft-bitnami-two", "kafka-1", "needs 2 of 2 controllers; only kafka-0 is available"),
+        ("kraft-debezium-one-voter", "kafka-1", "single voter"),
+        ("kraft-strimzi-single", "kafka", "no broker is available"),
     ] {
-        assert_answer(&example(folder), lose(&[node]), &[stops, no_quorum, cause]);
+        assert_answer(&example(directory), lose(&[node]), &[stops, no_quorum, cause]);
     }
 }
 
@@ -470,7 +479,7 @@ fn consumers_stop_below_min_insync_replicas_since_3_7() {
     assert_answer(
         &THREE.replace("2.5", "3.9"),
         Question { acks: Acks::Leader, ..lose(&["kafka-1, kafka-2"]) },
-        &["until somebody repairs it", "since Kafka 3.7, consumers get no new records"],
+        &["until an operator intervenes", "consumers get no new records (since Kafka 3.7)"],
     );
 }
 
@@ -480,8 +489,9 @@ fn clients_reach_a_broker_that_only_binds_localhost() {
                 controller.quorum.voters=1@localhost:9093\n\
                 listeners=PLAINTEXT://localhost:9092,C://localhost:9093\n";
     let file = Source { name: "server.properties".to_owned(), text: text.to_owned() };
-    let mut source = source_of_toml(&example("kraft-strimzi-single"), "").expect("it can be read");
-    source.cluster = import_sources(&[file]).expect("it can be imported");
+    let mut source =
+        source_of_toml(&example("kraft-strimzi-single"), "").expect("the cluster can be read");
+    source.cluster = import_sources(&[file]).expect("the file can be imported");
     source.imported = Some(source.cluster.clone());
     let answer = answer(&lose(&["brokers"]), &source, Path::new(""), "local").expect("an answer");
     assert!(answer.never_started.is_empty(), "{:?}", answer.never_started);
@@ -491,21 +501,21 @@ const KRAFT: &str = "[cluster]\ncontrollers = 1\nbrokers = 3\ntopics = [\
     { name = 'orders', partitions = 1, replication-factor = 3, min-insync-replicas = 2 }]";
 
 #[test]
-fn replicas_that_return_are_not_called_lost() {
+fn replicas_that_return_are_not_reported_as_lost() {
     let question = Question {
         how: FailureMode::PowerLoss,
         return_after: Some(Duration::from_secs(30)),
         seeds: 1..=1,
         ..lose(&["brokers"])
     };
-    let text = ask(KRAFT, &question).expect("it can be asked").render(&Style::default());
+    let text = ask(KRAFT, &question).expect("the question is valid").render(&Style::default());
     assert!(text.contains("unflushed") && !text.contains("replicas are lost"), "{text}");
 }
 
 #[test]
-fn a_setting_that_a_rerun_has_refuted_is_not_named() {
+fn a_setting_ruled_out_by_a_rerun_is_not_reported() {
     let question = Question { how: FailureMode::Isolate, seeds: 1..=1, ..lose(&["kafka-1"]) };
-    let mut answer = ask(KRAFT, &question).expect("it can be asked");
+    let mut answer = ask(KRAFT, &question).expect("the question is valid");
     let before = answer.deciding_settings.clone();
     let mut diagnosis = Diagnosis::new(Subject::Outage(0), Cause::NotTried);
     diagnosis.refuted_settings.push(before[0].setting.clone());

@@ -1,4 +1,5 @@
-//! Whether a cluster survives what it must, apart from the weaknesses that are known.
+//! The CI gate: checks that a cluster survives the required failures, apart from the weaknesses
+//! accepted in a baseline.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,41 +9,42 @@ use serde::{Deserialize, Serialize};
 
 use super::text::lines;
 use super::verdict::seconds;
-use super::{Column, Damage, Harm, Prominence, SubjectKind, Survey, Unit};
+use super::{Column, Damage, ImpactLevel, Prominence, SubjectKind, ToleranceMatrix, Unit};
 
-/// More failing losses are counted, and so are more topics of each.
+/// The maximum number of failures to list, and of topics per failure. The rest are counted.
 const LISTED_LOSSES_MAX: usize = 3;
 const LISTED_DAMAGE_MAX: usize = 5;
 
-/// What a class of losses does to one subject. The numbers count partitions without naming them, so
-/// that moving a weakness from one broker to another changes nothing.
+/// The impact of one failure type on one subject. Partitions are counted but not identified, so
+/// moving a weakness to another broker does not change the baseline.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Weakness {
-    /// `any zone`
+    /// The failure type, such as `any zone`.
     pub losses: String,
     pub subject: String,
-    /// Those that suffer in any way, in any of the losses.
-    pub harmed: usize,
-    /// This and the others are summed over the losses.
-    pub refuse_writes: usize,
+    /// The number of distinct partitions affected in any way by any of the failures.
+    pub affected: usize,
+    /// This count and the following ones are summed over all failures of the type.
+    pub reject_writes: usize,
     pub unreadable: usize,
     pub lose_records: usize,
     pub give_up_records: usize,
-    pub pause_too_long: usize,
+    pub outage_too_long: usize,
 }
 
 impl Weakness {
     fn is_within(&self, known: &Self) -> bool {
-        // What stopped before may be a long pause now.
-        let mended = known.refuse_writes.saturating_sub(self.refuse_writes);
+        // A partition that rejected writes in the baseline may now recover after a long outage or
+        // after failed deliveries. That is an improvement, so it must not count as a new weakness.
+        let fixed = known.reject_writes.saturating_sub(self.reject_writes);
         (&self.losses, &self.subject) == (&known.losses, &known.subject)
-            && self.harmed <= known.harmed
-            && self.refuse_writes <= known.refuse_writes
+            && self.affected <= known.affected
+            && self.reject_writes <= known.reject_writes
             && self.unreadable <= known.unreadable
             && self.lose_records <= known.lose_records
-            && self.give_up_records <= known.give_up_records + mended
-            && self.pause_too_long <= known.pause_too_long + mended
+            && self.give_up_records <= known.give_up_records + fixed
+            && self.outage_too_long <= known.outage_too_long + fixed
     }
 }
 
@@ -52,38 +54,39 @@ pub struct Gate {
     /// The weaknesses that the baseline does not allow.
     pub new: Vec<Weakness>,
     pub known: Vec<Weakness>,
-    /// Those of the baseline that are gone.
-    pub mended: Vec<Weakness>,
-    /// Why nobody can say that it passes.
-    pub doubts: Vec<String>,
+    /// Baseline weaknesses that no longer exist.
+    pub fixed: Vec<Weakness>,
+    /// Reasons why a pass cannot be confirmed.
+    pub inconclusive_reasons: Vec<String>,
     pub assumptions: Vec<String>,
 }
 
-impl Survey {
-    /// Leaves out transactions, if nobody uses them. A listing that has one internal topic would
-    /// have the other one too.
+impl ToleranceMatrix {
+    /// Ignores transactions if the cluster does not use them. A topic listing that includes
+    /// `__consumer_offsets` would also include `__transaction_state` if it existed.
     pub fn subtract_unused(&mut self) {
-        let of_kind = |kind| self.subjects.iter().find(|one| one.kind == kind);
-        let lists_internal = of_kind(SubjectKind::Groups).is_some_and(|one| !one.is_assumed);
+        let of_kind = |kind| self.subjects.iter().find(|subject| subject.kind == kind);
+        let lists_internal = of_kind(SubjectKind::Groups).is_some_and(|groups| !groups.is_assumed);
         let Some(transactions) = of_kind(SubjectKind::Transactions) else { return };
         if lists_internal && transactions.is_assumed {
             for loss in self.columns.iter_mut().flat_map(|column| &mut column.losses) {
-                loss.damage.retain(|one| one.subject != transactions.name);
+                loss.damage.retain(|damage| damage.subject != transactions.name);
             }
         }
     }
 
     fn weaknesses(&self, column: &Column) -> Vec<Weakness> {
         let mut all: BTreeMap<&str, Weakness> = BTreeMap::new();
-        let mut harmed: BTreeMap<&str, BTreeSet<Option<i32>>> = BTreeMap::new();
+        let mut affected: BTreeMap<&str, BTreeSet<Option<i32>>> = BTreeMap::new();
         for damage in column.losses.iter().flat_map(|loss| &loss.damage) {
             let weakness = all.entry(&damage.subject).or_default();
-            let partitions = harmed.entry(&damage.subject).or_default();
-            partitions.extend(Harm::ALL.iter().flat_map(|harm| damage.partitions(*harm)));
-            weakness.harmed = partitions.len();
+            let partitions = affected.entry(&damage.subject).or_default();
+            partitions
+                .extend(ImpactLevel::ALL.iter().flat_map(|impact| damage.partitions(*impact)));
+            weakness.affected = partitions.len();
             weakness.give_up_records += damage.give_up_records.len();
-            weakness.pause_too_long += damage.pause_too_long.len();
-            weakness.refuse_writes += damage.refuse_writes.len();
+            weakness.outage_too_long += damage.outage_too_long.len();
+            weakness.reject_writes += damage.reject_writes.len();
             weakness.unreadable += damage.unreadable.len();
             weakness.lose_records += damage.lose_records.len();
         }
@@ -98,62 +101,82 @@ impl Survey {
 }
 
 impl Gate {
-    /// Requires that no loss of the survey does more harm than the baseline has.
-    pub fn new(survey: &Survey, baseline: &[Weakness], has_file_errors: bool) -> Self {
-        let is_known = |one: &Weakness| baseline.iter().any(|known| one.is_within(known));
-        let all: Vec<Weakness> =
-            survey.certain_columns().flat_map(|(_, column)| survey.weaknesses(column)).collect();
+    /// Evaluates the gate. It fails if any analysed failure has more impact than the baseline
+    /// accepts.
+    pub fn new(tolerance: &ToleranceMatrix, baseline: &[Weakness], has_file_errors: bool) -> Self {
+        let is_known = |weakness: &Weakness| baseline.iter().any(|known| weakness.is_within(known));
+        let all: Vec<Weakness> = tolerance
+            .certain_columns()
+            .flat_map(|(_, column)| tolerance.weaknesses(column))
+            .collect();
         let is_gone = |known: &&Weakness| {
-            survey.certain_columns().any(|(_, column)| column.class.all == known.losses)
-                && survey.subjects.iter().any(|subject| *subject.name == known.subject)
-                && all
-                    .iter()
-                    .all(|one| (&one.losses, &one.subject) != (&known.losses, &known.subject))
+            tolerance.certain_columns().any(|(_, column)| column.class.all == known.losses)
+                && tolerance.subjects.iter().any(|subject| *subject.name == known.subject)
+                && all.iter().all(|current| {
+                    (&current.losses, &current.subject) != (&known.losses, &known.subject)
+                })
         };
-        let mended = baseline.iter().filter(is_gone).cloned().collect();
+        let fixed = baseline.iter().filter(is_gone).cloned().collect();
         let (known, new): (Vec<_>, Vec<_>) = all.into_iter().partition(is_known);
-        let mut doubts = survey.doubts.clone();
-        let mut at_worst =
-            survey.columns.iter().filter(|one| one.class.prominence == Prominence::WorstCase);
-        if at_worst.any(|column| !survey.weaknesses(column).iter().all(is_known)) {
-            doubts.extend(survey.worst_case());
+        let mut inconclusive_reasons = tolerance.inconclusive_reasons.clone();
+        let mut at_worst = tolerance
+            .columns
+            .iter()
+            .filter(|column| column.class.prominence == Prominence::WorstCase);
+        if at_worst.any(|column| !tolerance.weaknesses(column).iter().all(is_known)) {
+            inconclusive_reasons.extend(tolerance.worst_case());
         }
-        let pods: Vec<&str> = survey
+        let pods: Vec<&str> = tolerance
             .nodes
             .iter()
             .filter(|node| node.may_share_machine)
             .map(|node| &*node.name)
             .collect();
         if pods.len() > 1
-            && survey.columns.iter().any(|column| column.class.units.contains(&Unit::Machine))
+            && tolerance.columns.iter().any(|column| column.class.units.contains(&Unit::Machine))
         {
-            doubts.push(format!("nothing keeps {} from sharing a machine", first_names(&pods, 3)));
+            inconclusive_reasons.push(format!(
+                "nothing prevents {} from being scheduled on the same machine",
+                first_names(&pods, 3)
+            ));
         }
         if has_file_errors {
-            doubts.push("the files have errors: see `rehearsal check`".to_owned());
+            inconclusive_reasons
+                .push("the configuration files have errors; run `rehearsal check`".to_owned());
         }
-        let verdict = match (new.is_empty(), doubts.is_empty()) {
+        let verdict = match (new.is_empty(), inconclusive_reasons.is_empty()) {
             (false, _) => Verdict::Fail,
             (true, false) => Verdict::Inconclusive,
             (true, true) => Verdict::Pass,
         };
-        Self { verdict, new, known, mended, doubts, assumptions: survey.assumptions.clone() }
+        Self {
+            verdict,
+            new,
+            known,
+            fixed,
+            inconclusive_reasons,
+            assumptions: tolerance.assumptions.clone(),
+        }
     }
 
-    /// All weaknesses as a baseline: JSON with one on each line.
+    /// Serializes all weaknesses as a baseline: a JSON array with one weakness per line.
     pub fn to_baseline(&self) -> String {
         let mut all: Vec<&Weakness> = self.known.iter().chain(&self.new).collect();
-        all.sort_by_key(|one| (&one.losses, &one.subject));
-        let line = |one: &&Weakness| {
-            format!("\n  {}", serde_json::to_string(one).expect("it is plain data"))
+        all.sort_by_key(|weakness| (&weakness.losses, &weakness.subject));
+        let line = |weakness: &&Weakness| {
+            format!(
+                "\n  {}",
+                serde_json::to_string(weakness).expect("a weakness serializes to JSON")
+            )
         };
         format!("[{}\n]\n", all.iter().map(line).collect::<Vec<_>>().join(","))
     }
 
-    /// `words` are what to say for a pass, for a failure, and if it is not certain.
+    /// Formats the result for the terminal. `words` holds the labels for pass, fail and
+    /// inconclusive.
     pub fn render(
         &self,
-        survey: &Survey,
+        tolerance: &ToleranceMatrix,
         words: [&str; 3],
         shows_all: bool,
         style: &Style,
@@ -164,47 +187,54 @@ impl Gate {
             Verdict::Inconclusive => (words[2], Paint::Warning),
         };
         let mut text = String::new();
-        for (_, column) in survey.certain_columns() {
-            let new = self.new.iter().filter(|one| one.losses == column.class.all);
-            let new: BTreeSet<&str> = new.map(|one| &*one.subject).collect();
+        for (_, column) in tolerance.certain_columns() {
+            let new = self.new.iter().filter(|weakness| weakness.losses == column.class.all);
+            let new: BTreeSet<&str> = new.map(|weakness| &*weakness.subject).collect();
             let counts = |name: &str| new.contains(name);
-            let Some(which) = column.which(|loss| loss.harms(&counts)) else {
-                let pause = match column.losses.iter().map(|loss| loss.longest_pause_ms).max() {
-                    Some(ms @ 1..) => format!("clients wait for up to {}", seconds(ms)),
-                    _ => "no client waits".to_owned(),
+            let Some(which) = column.which(|loss| loss.impacts(&counts)) else {
+                let pause = match column.losses.iter().map(|loss| loss.longest_outage_ms).max() {
+                    Some(ms @ 1..) => format!("outages last up to {}", seconds(ms)),
+                    _ => "no client sees an outage".to_owned(),
                 };
-                let has_known = self.known.iter().any(|one| one.losses == column.class.all);
-                let fate =
-                    if has_known { "does no more harm than is known" } else { "is survived" };
-                let sentence = format!("the loss of {} {fate}: {pause}", column.class.all);
+                let has_known =
+                    self.known.iter().any(|weakness| weakness.losses == column.class.all);
+                let baseline = if has_known { ", apart from baseline weaknesses" } else { "" };
+                let sentence =
+                    format!("survives the loss of {}{baseline}: {pause}", column.class.all);
                 text += &style.wrap_after("  ", &sentence);
                 continue;
             };
-            let subjects = survey.describe_subjects(new.iter().copied());
-            text += &style
-                .wrap_after("  ", &format!("the loss of {which} is not survived by {subjects}"));
-            let failing: Vec<_> = column.losses.iter().filter(|loss| loss.harms(&counts)).collect();
+            let subjects = tolerance.describe_subjects(new.iter().copied());
+            text +=
+                &style.wrap_after("  ", &format!("{subjects} cannot survive the loss of {which}"));
+            let failing: Vec<_> =
+                column.losses.iter().filter(|loss| loss.impacts(&counts)).collect();
             let listed = if shows_all { failing.len() } else { LISTED_LOSSES_MAX };
             for loss in failing.iter().take(listed) {
                 let damage: Vec<Damage> =
-                    loss.damage.iter().filter(|one| counts(&one.subject)).cloned().collect();
+                    loss.damage.iter().filter(|damage| counts(&damage.subject)).cloned().collect();
                 if column.losses.len() > 1 {
                     text += &format!("  {}\n", style.paint(Paint::Bold, &loss.name));
                 }
-                text += &survey.damage_lines(
+                text += &tolerance.damage_lines(
                     &super::LossOutcome { damage, ..(*loss).clone() },
                     if shows_all { usize::MAX } else { LISTED_DAMAGE_MAX },
                     style,
                 );
             }
             if failing.len() > listed {
-                text += &format!("  and {} more (--all)\n", failing.len() - listed);
+                text +=
+                    &format!("  and {} more (use --all to list them)\n", failing.len() - listed);
             }
         }
-        let mut notes: Vec<_> = self.doubts.iter().map(|doubt| ("doubt", doubt.clone())).collect();
+        let mut notes: Vec<_> = self
+            .inconclusive_reasons
+            .iter()
+            .map(|reason| ("inconclusive", reason.clone()))
+            .collect();
         for (label, weaknesses, what) in [
-            ("known", &self.known, "as in the baseline"),
-            ("better", &self.mended, "of the baseline gone"),
+            ("known", &self.known, "accepted by the baseline"),
+            ("better", &self.fixed, "listed in the baseline but no longer found"),
         ] {
             if !weaknesses.is_empty() {
                 notes.push((
@@ -216,11 +246,11 @@ impl Gate {
                 ));
             }
         }
-        notes.extend(survey.notes().into_iter().filter(|(label, _)| *label != "doubt"));
+        notes.extend(tolerance.notes().into_iter().filter(|(label, _)| *label != "inconclusive"));
         format!(
             "{}  {}\n{text}{}",
             style.paint(paint, word),
-            survey.inventory(),
+            tolerance.inventory(),
             lines(&notes, style)
         )
     }

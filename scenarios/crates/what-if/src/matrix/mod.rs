@@ -1,5 +1,6 @@
-//! What a cluster survives: many losses against all its topics. [`Survey`] is the data; its methods
-//! give the verdict in words, the text, the page, and what a [`gate::Gate`] decides.
+//! The result of a fault-tolerance analysis: the impact of many failures on every topic.
+//! [`ToleranceMatrix`] holds the data. Its methods produce the verdict, the text and HTML reports,
+//! and the input to a [`gate::Gate`].
 
 pub mod gate;
 mod page;
@@ -11,58 +12,61 @@ use std::sync::Arc;
 use serde::Serialize;
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Survey {
-    /// A short description: `3 controllers, 6 brokers of Kafka 4.1`.
+pub struct ToleranceMatrix {
+    /// A short description, such as `3 controllers, 6 brokers (Kafka 4.1)`.
     pub cluster: String,
-    /// What happens to lost nodes: `killed`.
+    /// How the nodes fail, such as `killed`.
     pub how: String,
-    /// That of the producers: `all`, `1` or `0`.
+    /// The producers' `acks` setting: `all`, `1` or `0`.
     pub acks: String,
-    /// When they come back; `None` for never.
+    /// When the failed nodes return; `None` for never.
     pub return_after_seconds: Option<u64>,
-    pub nodes: Vec<SurveyNode>,
+    pub nodes: Vec<MatrixNode>,
     pub subjects: Vec<Subject>,
-    /// The first one is the cluster as it is, without a loss.
+    /// One column per failure type. The first column is the current state, without a failure.
     pub columns: Vec<Column>,
-    /// The weakest topics first.
+    /// The rows, least fault-tolerant topics first.
     pub rows: Vec<Row>,
-    /// The most urgent first.
+    /// The recommended fixes, most urgent first.
     pub fixes: Vec<Fix>,
     pub warnings: Vec<String>,
-    /// Where real Kafka would behave differently.
+    /// Features of the cluster that are not simulated, so real Kafka may behave differently.
     pub not_simulated: Vec<String>,
     pub assumptions: Vec<String>,
-    /// What may make it wrong: guesses about the files, failed checks, steps without effect.
-    pub doubts: Vec<String>,
-    /// How many runs were simulated, and with how many seeds each kind of loss.
+    /// Reasons to doubt the result: guesses about the input files, invariant violations, and steps
+    /// that had no effect.
+    pub inconclusive_reasons: Vec<String>,
+    /// The number of simulated runs.
     pub runs: usize,
+    /// The number of seeds for each kind of failure.
     pub seeds: usize,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct SurveyNode {
+pub struct MatrixNode {
     pub name: String,
     pub is_broker: bool,
     pub is_voter: bool,
     pub zone: Option<String>,
     pub is_down: bool,
-    /// Whether it is a pod that may be on one machine with others.
+    /// Whether the node is a pod that may be scheduled on the same machine as other nodes.
     pub may_share_machine: bool,
 }
 
-/// Something that a loss can harm.
+/// A topic or service that a failure can affect.
 #[derive(Clone, Debug, Serialize)]
 pub struct Subject {
-    /// That of its topic, unless it is the metadata.
+    /// The topic name, or a description for [`SubjectKind::Metadata`].
     pub name: Arc<str>,
     pub kind: SubjectKind,
     pub partitions: i32,
     pub replication_factor: usize,
     pub min_insync_replicas: usize,
-    /// Whether it is known where its replicas are. If not, each placement counts that Kafka may
-    /// choose.
+    /// Whether the replica assignment is known. If not, the analysis considers every placement that
+    /// Kafka could choose.
     pub is_placed: bool,
-    /// Whether the files do not have it, and it is as the cluster would create it.
+    /// Whether the topic is missing from the input files and assumed to have the cluster's
+    /// defaults.
     pub is_assumed: bool,
 }
 
@@ -86,9 +90,9 @@ pub enum SubjectKind {
     Topic,
     /// `__consumer_offsets`: whether consumer groups can commit.
     Groups,
-    /// `__transaction_state`: whether transactions can.
+    /// `__transaction_state`: whether transactions can commit.
     Transactions,
-    /// Whether admin commands work, or the clients of a ZooKeeper without brokers.
+    /// Whether admin commands work or, in a cluster without brokers, ZooKeeper operations.
     Metadata,
 }
 
@@ -98,7 +102,7 @@ pub struct Column {
     pub losses: Vec<LossOutcome>,
 }
 
-/// A part of a cluster that fails as a whole.
+/// A failure domain: a part of the cluster that fails as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
     Broker,
@@ -107,36 +111,36 @@ pub enum Unit {
     /// A dedicated controller or a ZooKeeper server.
     Voter,
     Node,
-    /// A pod that is killed and started again.
+    /// A pod that is killed and restarted.
     Pod,
     Machine,
     Zone,
 }
 
-/// What the losses of a column have in common.
+/// The failure type of a column.
 #[derive(Clone, Debug, Serialize)]
 pub struct LossClass {
-    /// `2 brokers`
+    /// The column heading, such as `2 brokers`.
     pub heading: String,
-    /// `any 2 brokers`
+    /// A phrase for all failures of the type, such as `any 2 brokers`. Baselines store this text.
     pub all: String,
-    /// `pairs of brokers`
+    /// A plural noun phrase, such as `pairs of brokers`.
     pub plural: String,
-    /// The kinds of parts that are lost.
+    /// The types of unit that fail.
     #[serde(skip)]
     pub units: Vec<Unit>,
-    /// How many brokers, zones or other units are lost at once.
+    /// How many brokers, zones or other units fail together.
     pub size: usize,
     pub prominence: Prominence,
 }
 
 impl LossClass {
-    /// Whether each loss is that of a single unit of this kind.
+    /// Whether each failure affects exactly one unit of the given type.
     pub fn is_one(&self, unit: Unit) -> bool {
         self.size == 1 && self.units == [unit]
     }
 
-    /// The class of a single loss.
+    /// A class that contains only one specific failure.
     pub fn of_one(name: &str, units: Vec<Unit>, size: usize) -> Self {
         let name = name.to_owned();
         Self {
@@ -154,47 +158,49 @@ impl LossClass {
 #[serde(rename_all = "kebab-case")]
 pub enum Prominence {
     Usual,
-    /// It is only shown on request.
+    /// The column is shown only on request.
     Detail,
-    /// It is the column before it, if all nodes whose zone is not known are in the lost one.
+    /// The worst case of the preceding column, which assumes that all nodes with an unknown zone
+    /// are in the failed zone.
     WorstCase,
 }
 
 #[derive(Clone, Debug, Serialize)]
 pub struct LossOutcome {
-    /// As `--lose` takes it: `zone(a)`.
+    /// The failure in `--lose` syntax, such as `zone(a)`.
     pub name: String,
     pub nodes: Vec<String>,
-    /// The longest wait of a client that then goes on by itself.
-    pub longest_pause_ms: u64,
-    /// One for each subject that suffers more than a pause.
+    /// The longest outage from which clients recover automatically.
+    #[serde(rename = "longest_outage", serialize_with = "report::time::millis_as_seconds")]
+    pub longest_outage_ms: u64,
+    /// One entry for each subject with more impact than a tolerable outage.
     pub damage: Vec<Damage>,
 }
 
-/// The numbers of some partitions. `None` stands for any whose placement is not known.
+/// Partition numbers. `None` stands for any partition of a topic with unknown placement.
 pub type PartitionList = Vec<Option<i32>>;
 
-/// The partitions of a subject that suffer, until the lost nodes are back.
+/// The partitions of one subject that a failure affects, grouped by impact.
 #[derive(Clone, Debug, Serialize)]
 pub struct Damage {
     pub subject: Arc<str>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub refuse_writes: PartitionList,
+    pub reject_writes: PartitionList,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unreadable: PartitionList,
-    /// Acknowledged records are lost for good.
+    /// Partitions that permanently lose acknowledged records.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lose_records: PartitionList,
-    /// They work again, but later than the producer's `delivery.timeout.ms` or retries allow.
+    /// Partitions that recover only after the producer's `delivery.timeout.ms` or retries run out.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub give_up_records: PartitionList,
-    /// They work again, but later than was required.
+    /// Partitions that recover, but after a longer outage than the configured maximum.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub pause_too_long: PartitionList,
-    /// Why they stop.
+    pub outage_too_long: PartitionList,
+    /// Why the partitions are unavailable.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reasons: Vec<Reason>,
-    /// The known consumer groups that stop.
+    /// The known consumer groups that become unavailable.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<String>,
 }
@@ -203,30 +209,30 @@ impl Damage {
     pub fn new(subject: Arc<str>) -> Self {
         Self {
             subject,
-            refuse_writes: Vec::new(),
+            reject_writes: Vec::new(),
             unreadable: Vec::new(),
             lose_records: Vec::new(),
             give_up_records: Vec::new(),
-            pause_too_long: Vec::new(),
+            outage_too_long: Vec::new(),
             reasons: Vec::new(),
             groups: Vec::new(),
         }
     }
 
-    /// The partitions that suffer in one way.
-    pub fn partitions(&self, harm: Harm) -> &PartitionList {
-        match harm {
-            Harm::LosesRecords => &self.lose_records,
-            Harm::StopsWriting => &self.refuse_writes,
-            Harm::StopsReading => &self.unreadable,
-            Harm::GivesUpRecords => &self.give_up_records,
-            Harm::PausesTooLong => &self.pause_too_long,
+    /// The partitions with the given impact.
+    pub fn partitions(&self, impact: ImpactLevel) -> &PartitionList {
+        match impact {
+            ImpactLevel::LosesRecords => &self.lose_records,
+            ImpactLevel::StopsWriting => &self.reject_writes,
+            ImpactLevel::StopsReading => &self.unreadable,
+            ImpactLevel::GivesUpRecords => &self.give_up_records,
+            ImpactLevel::PausesTooLong => &self.outage_too_long,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Harm {
+pub enum ImpactLevel {
     StopsWriting,
     StopsReading,
     LosesRecords,
@@ -234,7 +240,7 @@ pub enum Harm {
     PausesTooLong,
 }
 
-impl Harm {
+impl ImpactLevel {
     pub const ALL: [Self; 5] = [
         Self::StopsWriting,
         Self::StopsReading,
@@ -245,11 +251,22 @@ impl Harm {
 
     pub fn words(self) -> &'static str {
         match self {
-            Self::StopsWriting => "writing stops",
-            Self::StopsReading => "reading stops",
-            Self::LosesRecords => "records are lost",
-            Self::GivesUpRecords => "producers give up records",
-            Self::PausesTooLong => "the pause is too long",
+            Self::StopsWriting => "writes are unavailable",
+            Self::StopsReading => "reads are unavailable",
+            Self::LosesRecords => "acknowledged records are lost",
+            Self::GivesUpRecords => "producer sends fail",
+            Self::PausesTooLong => "the outage exceeds --max-outage",
+        }
+    }
+
+    /// The impact as a noun phrase.
+    fn noun(self) -> &'static str {
+        match self {
+            Self::StopsWriting => "write unavailability",
+            Self::StopsReading => "read unavailability",
+            Self::LosesRecords => "data loss",
+            Self::GivesUpRecords => "failed sends",
+            Self::PausesTooLong => "outages longer than --max-outage",
         }
     }
 }
@@ -260,12 +277,12 @@ pub enum Reason {
     NoQuorum,
     OnlyReplica,
     NoInSyncReplica,
-    /// The same, and a replica that is behind may be elected.
+    /// All in-sync replicas are lost, and an out-of-sync replica may be elected.
     UncleanElection,
-    /// All replicas return after a power loss.
+    /// All replicas return after a power loss, without their unflushed records.
     UnflushedRecordsLost,
     TooFewInSync,
-    /// None was in sync before the loss, or the topic cannot be created.
+    /// No replica was in sync before the failure, or the topic cannot be created.
     NoReplica,
     Other,
 }
@@ -273,65 +290,70 @@ pub enum Reason {
 impl Reason {
     pub fn words(self) -> &'static str {
         match self {
-            Self::NoQuorum => "without a quorum, no leader is elected and no ISR shrinks",
+            Self::NoQuorum => "the quorum is lost, so leader elections and ISR changes are blocked",
             Self::OnlyReplica => "the only replica is lost",
             Self::NoInSyncReplica => "all in-sync replicas are lost",
             Self::UncleanElection => {
-                "all in-sync replicas are lost, unless one that is behind is elected"
+                "all in-sync replicas are lost, and only an unclean election can restore a leader"
             }
             Self::UnflushedRecordsLost => {
                 "the replicas return without their unflushed records, and clients do not recover"
             }
-            Self::TooFewInSync => "fewer than min.insync.replicas are left",
-            Self::NoReplica => "there is no replica in sync, or too few brokers to create it",
-            Self::Other => "`--lose` with `--full` tells why",
+            Self::TooFewInSync => "the ISR falls below min.insync.replicas",
+            Self::NoReplica => {
+                "no replica is in sync, or there are too few brokers to create the topic"
+            }
+            Self::Other => "run with `--lose` and `--full` to see the cause",
         }
     }
 }
 
-/// Subjects that share their fate.
+/// Subjects that have the same replication settings and are affected alike.
 #[derive(Clone, Debug, Serialize)]
 pub struct Row {
-    /// Indices into [`Survey::subjects`].
+    /// Indices into [`ToleranceMatrix::subjects`].
     pub subjects: Vec<usize>,
-    /// One for each column.
+    /// One cell per column.
     pub cells: Vec<Cell>,
 }
 
-/// The numbers count the losses of a column that do this to any subject of a row.
+/// The impact of a column's failures on a row. Each count is the number of failures that have that
+/// impact on at least one subject in the row.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Cell {
     pub stop_writing: usize,
     pub stop_reading: usize,
     pub lose_records: usize,
     pub give_up_records: usize,
-    /// The longest pauses of what does not stop.
+    /// The longest write outage among the partitions that recover automatically.
+    #[serde(rename = "write_outage", serialize_with = "report::time::millis_as_seconds")]
     pub write_pause_ms: u64,
+    #[serde(rename = "read_outage", serialize_with = "report::time::millis_as_seconds")]
     pub read_pause_ms: u64,
-    /// The worst case; `None` if nothing is noticed.
+    /// The worst case; `None` if clients are unaffected.
     #[serde(skip)]
     pub example: Option<Example>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Example {
-    /// An index into the losses of the column.
+    /// An index into [`Column::losses`].
     pub loss: usize,
     pub subject: usize,
     pub partition: Option<i32>,
 }
 
-/// A change that was tried together with all others of its survey.
+/// A recommended change. All fixes of an analysis are simulated together.
 #[derive(Clone, Debug, Serialize)]
 pub struct Fix {
-    /// What to do, in words.
+    /// A description of the change.
     pub change: String,
-    /// The subjects that it is for.
+    /// The subjects that the fix helps.
     pub subjects: Vec<Arc<str>>,
     pub moves: Vec<Move>,
-    /// For a shell, in which `BOOTSTRAP` is the address of a broker.
+    /// Shell commands that apply the fix. `BOOTSTRAP` must hold a broker address.
     pub commands: Vec<String>,
-    /// What single losses do to the subjects, in words.
+    /// The impact of single failures on the subjects before the fix.
     pub before: String,
     pub after: String,
 }
@@ -349,54 +371,58 @@ impl Fix {
     }
 }
 
-/// A partition with its new replicas.
+/// A partition reassignment.
 #[derive(Clone, Debug, Serialize)]
 pub struct Move {
     pub topic: String,
     pub partition: i32,
     pub replicas: Vec<i32>,
-    /// How many of them are new.
+    /// The number of replicas that must be copied to a new broker.
     pub copies: usize,
 }
 
-impl Survey {
-    /// The columns of one broker, one zone and so on, with their indices.
+impl ToleranceMatrix {
+    /// The single-failure columns (one broker, one zone and so on), with their indices.
     pub fn single_columns(&self) -> impl Iterator<Item = (usize, &Column)> {
         self.certain_columns().filter(|(_, column)| column.class.size == 1)
     }
 
-    /// The columns of losses that rest on no assumption about zones.
+    /// The failure columns with their indices, excluding worst cases for unknown zones.
     fn certain_columns(&self) -> impl Iterator<Item = (usize, &Column)> {
         let columns = self.columns.iter().enumerate().skip(1);
         columns.filter(|(_, column)| column.class.prominence != Prominence::WorstCase)
     }
 
-    /// Leaves out what is broken already, so that only what a loss adds is left.
-    pub fn subtract_present_damage(&mut self) {
+    /// Removes existing unavailability, leaving only the additional impact of each failure.
+    pub fn subtract_existing_impact(&mut self) {
         let (now, others) =
-            self.columns.split_first_mut().expect("the first column is the present");
-        // Without numbers, it may be other partitions than those that have stopped.
-        let is_new = |one: &Option<i32>, old: &PartitionList| one.is_none() || !old.contains(one);
+            self.columns.split_first_mut().expect("the first column is the current state");
+        // A partition without a number (its placement is unknown) always counts as new, because it
+        // may differ from those that are already unavailable.
+        let is_new =
+            |number: &Option<i32>, old: &PartitionList| number.is_none() || !old.contains(number);
         for loss in others.iter_mut().flat_map(|column| &mut column.losses) {
             for damage in &mut loss.damage {
                 let mut all = now.losses[0].damage.iter();
-                if let Some(present) = all.find(|one| one.subject == damage.subject) {
-                    damage.refuse_writes.retain(|one| is_new(one, &present.refuse_writes));
-                    damage.unreadable.retain(|one| is_new(one, &present.unreadable));
+                if let Some(present) = all.find(|present| present.subject == damage.subject) {
+                    damage.reject_writes.retain(|number| is_new(number, &present.reject_writes));
+                    damage.unreadable.retain(|number| is_new(number, &present.unreadable));
                 }
             }
-            loss.damage
-                .retain(|one| Harm::ALL.iter().any(|harm| !one.partitions(*harm).is_empty()));
+            loss.damage.retain(|damage| {
+                ImpactLevel::ALL.iter().any(|impact| !damage.partitions(*impact).is_empty())
+            });
         }
     }
 
-    /// Whether a single loss stops a row, or loses its records.
+    /// Whether a single failure makes the row unavailable or loses its records.
     pub fn is_weak(&self, row: &Row) -> bool {
         let mut cells = self.single_columns().map(|(index, _)| &row.cells[index]);
         cells.any(|cell| cell.stop_writing + cell.stop_reading + cell.lose_records > 0)
     }
 
-    /// All moves of the fixes, as `kafka-reassign-partitions --reassignment-json-file` takes them.
+    /// The reassignments of all fixes, in the format of `kafka-reassign-partitions
+    /// --reassignment-json-file`.
     pub fn reassignment(&self) -> Option<String> {
         let entry = |Move { topic, partition, replicas, .. }: &Move| {
             let topic = serde_json::Value::from(topic.as_str());
@@ -410,11 +436,11 @@ impl Survey {
             .then(|| format!("{{\"version\": 1, \"partitions\": [\n{}\n]}}\n", entries.join(",\n")))
     }
 
-    /// All commands of the fixes, as a script.
-    pub fn script(&self) -> Option<String> {
+    /// The commands of all fixes, as a shell script.
+    pub fn commands_script(&self) -> Option<String> {
         let commands: Vec<&str> =
             self.fixes.iter().flat_map(|fix| &fix.commands).map(String::as_str).collect();
-        let head = "#!/bin/sh\n# BOOTSTRAP is the address of a broker.\nset -eu";
+        let head = "#!/bin/sh\n# Set BOOTSTRAP to the address of a broker.\nset -eu";
         (!commands.is_empty()).then(|| format!("{head}\n{}\n", commands.join("\n")))
     }
 }

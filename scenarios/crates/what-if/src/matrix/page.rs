@@ -1,5 +1,5 @@
-//! A survey as one web page that needs nothing else: the verdict, the zones, the matrix and the
-//! fixes. A cell opens what stands behind it, and its run.
+//! Renders a fault-tolerance analysis as a self-contained HTML report: the verdict, the zones, the
+//! matrix and the fixes. Clicking a cell shows its details and its simulated run.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +7,14 @@ use render::html::escape;
 use report::style::pluralize;
 
 use super::verdict::seconds;
-use super::{Column, Damage, Row, SubjectKind, Survey, SurveyNode};
+use super::{Column, Damage, MatrixNode, Row, SubjectKind, ToleranceMatrix};
 
 const TEMPLATE: &str = include_str!("page.html");
-/// More losses behind a cell, and more topics of one loss, are counted.
+/// The maximum number of failures to list per cell, and of topics per failure. The rest are
+/// counted.
 const LISTED_MAX: usize = 8;
 
-/// Escapes a sentence, and marks what it has in backticks as code.
+/// Escapes text for HTML and turns backtick spans into `<code>` elements.
 fn sentence(text: &str) -> String {
     let part = |(index, part): (usize, &str)| {
         if index % 2 == 1 { format!("<code>{part}</code>") } else { part.to_owned() }
@@ -29,25 +30,24 @@ fn definitions(lines: &[(&str, String)]) -> String {
     format!("<dl>{}</dl>\n", lines.iter().map(line).collect::<String>())
 }
 
-impl Survey {
-    /// `runs` are the pages of the runs, each with the row and the column of its cell.
+impl ToleranceMatrix {
+    /// Renders the HTML report. `runs` holds the HTML report of each run, keyed by the row and
+    /// column of its cell.
     pub fn to_page(&self, runs: &[((usize, usize), String)]) -> String {
         let columns = self.shown_columns(true);
         let mut body =
-            format!("<h1>What can this cluster lose?</h1>\n<p>{}</p>\n", escape(&self.inventory()));
+            format!("<h1>Fault-tolerance analysis</h1>\n<p>{}</p>\n", escape(&self.inventory()));
         body += &format!("<section id=\"verdict\">{}</section>\n", definitions(&self.verdict()));
         body += &self.picture();
         body += &self.table(&columns);
         body += &self.fixes_section();
-        if !self.notes().is_empty() {
-            body += &format!("<h2>What this rests on</h2>\n{}", definitions(&self.notes()));
-        }
+        body += &format!("<h2>Notes</h2>\n{}", definitions(&self.notes_and_method()));
         for (row, cells) in self.rows.iter().enumerate() {
             for column in &columns {
-                body += &self.behind_cell(row, cells, *column);
+                body += &self.cell_details(row, cells, *column);
             }
         }
-        // The pages of the runs share most of their lines, which are stored once.
+        // The run reports share most of their lines, so each distinct line is stored once.
         let mut lines: BTreeMap<&str, usize> = BTreeMap::new();
         let mut pages: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for ((row, column), page) in runs {
@@ -67,62 +67,61 @@ impl Survey {
         format!("{head}{body}{}", rest.replacen("{runs}", &data, 1))
     }
 
-    /// `ok`, or how many topics the loss of this name stops.
-    fn cost_of(&self, loss: &str) -> (&'static str, String) {
+    /// The CSS class and a short impact summary for the named single failure.
+    fn impact_of(&self, loss: &str) -> (&'static str, String) {
         let mut losses = self.single_columns().flat_map(|(_, column)| &column.losses);
-        match losses.find(|one| one.name == loss) {
+        match losses.find(|outcome| outcome.name == loss) {
             None => ("", String::new()),
             Some(loss) if !loss.damage.is_empty() => (
                 "stop",
                 format!(
-                    "would stop {}",
-                    self.describe_subjects(loss.damage.iter().map(|one| &*one.subject))
+                    "affects {}",
+                    self.describe_subjects(loss.damage.iter().map(|damage| &*damage.subject))
                 ),
             ),
-            Some(loss) if loss.longest_pause_ms > 0 => {
-                ("pause", format!("pause of {}", seconds(loss.longest_pause_ms)))
+            Some(loss) if loss.longest_outage_ms > 0 => {
+                ("pause", format!("outage of up to {}", seconds(loss.longest_outage_ms)))
             }
-            Some(_) => ("ok", "no client waits".to_owned()),
+            Some(_) => ("ok", "no outage".to_owned()),
         }
     }
 
-    /// The zones with their nodes, each with what its loss costs.
+    /// Renders the zones and their nodes, each with the impact of its failure.
     fn picture(&self) -> String {
-        let mut zones: BTreeMap<(bool, Option<&str>), Vec<&SurveyNode>> = BTreeMap::new();
+        let mut zones: BTreeMap<(bool, Option<&str>), Vec<&MatrixNode>> = BTreeMap::new();
         for node in &self.nodes {
             zones.entry((node.zone.is_none(), node.zone.as_deref())).or_default().push(node);
         }
-        let mut html = String::from(
-            "<h2>What the loss of each node or zone would cost</h2>\n<div class=\"zones\">",
-        );
+        let mut html =
+            String::from("<h2>Impact of losing each node or zone</h2>\n<div class=\"zones\">");
         for ((_, zone), nodes) in &zones {
-            let (class, cost) = self.cost_of(&format!("zone({})", zone.unwrap_or_default()));
+            let (class, impact) = self.impact_of(&format!("zone({})", zone.unwrap_or_default()));
             let title = match zone {
                 Some(zone) => format!("zone {zone}"),
-                None if zones.len() > 1 => "zone not known".to_owned(),
+                None if zones.len() > 1 => "unknown zone".to_owned(),
                 None => "nodes".to_owned(),
             };
             html += &format!(
                 "<div class=\"zone\"><h3>{} <span class=\"{class}\">{}</span></h3><ul>",
                 escape(&title),
-                escape(&cost)
+                escape(&impact)
             );
             for node in nodes {
-                let (class, cost) = if node.is_down {
-                    ("stop", "down now".to_owned())
+                let (class, impact) = if node.is_down {
+                    ("stop", "already down".to_owned())
                 } else {
-                    self.cost_of(&node.name)
+                    self.impact_of(&node.name)
                 };
                 let role = if node.is_voter { " voter" } else { "" };
                 html += &format!(
                     "<li class=\"{class}{role}\"><b>{}</b>{}</li>",
                     escape(&node.name),
-                    escape(&cost)
+                    escape(&impact)
                 );
             }
             html += "</ul></div>";
         }
-        html + "</div>\n<p class=\"note\">Round boxes are the voters of the quorum.</p>\n"
+        html + "</div>\n<p class=\"note\">Rounded boxes are quorum voters.</p>\n"
     }
 
     fn table(&self, columns: &[usize]) -> String {
@@ -131,7 +130,7 @@ impl Survey {
         };
         let headings: String = columns.iter().map(heading).collect();
         let mut html = format!(
-            "<h2>Topics against losses</h2>\n<div class=\"wide\">\
+            "<h2>Impact by topic and failure type</h2>\n<div class=\"wide\">\
              <table><tr><th colspan=\"2\">if you lose →</th>{headings}</tr>\n"
         );
         for (number, row) in self.rows.iter().enumerate() {
@@ -160,9 +159,9 @@ impl Survey {
             html += "</tr>\n";
         }
         format!(
-            "{html}</table></div>\n<p class=\"note\">{} A cell opens its partitions and its \
-             run.</p>\n",
-            escape(&self.legend())
+            "{html}</table></div>\n<div class=\"note\"><p>Click a cell to see the affected \
+             partitions and the simulated run.</p>{}</div>\n",
+            definitions(&self.legend())
         )
     }
 
@@ -170,16 +169,17 @@ impl Survey {
         if self.fixes.is_empty() {
             return String::new();
         }
-        let mut html = String::from("<h2>Fixes, tried together</h2>\n<ol>");
+        let mut html = String::from("<h2>Recommended fixes (simulated together)</h2>\n<ol>");
         for fix in &self.fixes {
             let effect =
                 definitions(&[("before", fix.before.clone()), ("after", fix.after.clone())]);
             html += &format!("<li><b>{}</b>{effect}</li>", escape(&fix.describe()));
         }
         html += "</ol>\n";
-        for (title, text) in
-            [("For kafka-reassign-partitions", self.reassignment()), ("Commands", self.script())]
-        {
+        for (title, text) in [
+            ("Input for kafka-reassign-partitions", self.reassignment()),
+            ("Commands", self.commands_script()),
+        ] {
             if let Some(text) = text {
                 html += &format!(
                     "<details><summary>{title}</summary><pre>{}</pre></details>\n",
@@ -190,16 +190,16 @@ impl Survey {
         html
     }
 
-    /// The losses of a cell with what they do to its topics.
-    fn behind_cell(&self, number: usize, row: &Row, index: usize) -> String {
+    /// Renders the dialog for a cell: its failures and their impact on the row's topics.
+    fn cell_details(&self, number: usize, row: &Row, index: usize) -> String {
         let column: &Column = &self.columns[index];
         let is_of_row = |damage: &&Damage| {
-            row.subjects.iter().any(|one| self.subjects[*one].name == damage.subject)
+            row.subjects.iter().any(|subject| self.subjects[*subject].name == damage.subject)
         };
         let title = escape(&format!("{}: {}", self.title(row), column.class.heading));
         let mut html = format!("<template id=\"cell-{number}-{index}\"><h2>{title}</h2>");
         let cell = &row.cells[index];
-        let harmful = cell
+        let failing = cell
             .stop_writing
             .max(cell.stop_reading)
             .max(cell.lose_records)
@@ -209,31 +209,31 @@ impl Survey {
             .iter()
             .map(|loss| (loss, loss.damage.iter().filter(is_of_row).collect::<Vec<_>>()));
         for (loss, damage) in
-            losses.filter(|(_, damage)| !damage.is_empty()).take(harmful.min(LISTED_MAX))
+            losses.filter(|(_, damage)| !damage.is_empty()).take(failing.min(LISTED_MAX))
         {
             html += &format!("<h3>{}</h3><ul>", escape(&loss.name));
-            for one in damage.iter().take(LISTED_MAX) {
-                html += &format!("<li>{}</li>", sentence(&self.describe_damage(one)));
+            for entry in damage.iter().take(LISTED_MAX) {
+                html += &format!("<li>{}</li>", sentence(&self.describe_damage(entry)));
             }
             if damage.len() > LISTED_MAX {
                 html += &format!("<li>and {} more topics</li>", damage.len() - LISTED_MAX);
             }
             html += "</ul>";
         }
-        html += &match (harmful, cell.write_pause_ms.max(cell.read_pause_ms)) {
-            (0, 0) => "<p>No client is interrupted.</p>".to_owned(),
+        html += &match (failing, cell.write_pause_ms.max(cell.read_pause_ms)) {
+            (0, 0) => "<p>No client sees an outage.</p>".to_owned(),
             (0, ms) => {
-                format!("<p>Clients wait for up to {}, and go on by themselves.</p>", seconds(ms))
+                format!("<p>Clients recover automatically within {}.</p>", seconds(ms))
             }
             (..=LISTED_MAX, _) => String::new(),
             (all, _) => format!(
-                "<p>And {} like these.</p>",
-                pluralize((all - LISTED_MAX) as u64, "more loss", "more losses")
+                "<p>{} not shown.</p>",
+                pluralize((all - LISTED_MAX) as u64, "similar failure", "similar failures")
             ),
         };
         if self.subjects[row.subjects[0]].kind == SubjectKind::Topic {
             html += &format!(
-                "<p class=\"note\">Topics of this row: {}</p>",
+                "<p class=\"note\">Topics in this row: {}</p>",
                 escape(&self.names(row).join(", "))
             );
         }

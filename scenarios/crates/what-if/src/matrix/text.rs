@@ -1,23 +1,23 @@
-//! A survey for the terminal, and as Markdown.
+//! Renders a fault-tolerance analysis for the terminal and as Markdown.
 
 use report::style::{Paint, Style, first_names, pad_to};
 
 use super::verdict::seconds;
-use super::{Cell, Column, LossOutcome, Prominence, Row, SubjectKind, Survey};
+use super::{Cell, Column, LossOutcome, Prominence, Row, SubjectKind, ToleranceMatrix};
 
-/// More damaged topics of one loss are counted, unless everything is asked for.
+/// The maximum number of affected topics to list per failure, unless `--all` is given.
 const LISTED_DAMAGE_MAX: usize = 15;
-/// Longer names of rows are cut.
+/// Longer row labels are truncated.
 const LABEL_WIDTH_MAX: usize = 30;
 
-/// A line of the matrix: what it is about, and its cells.
+/// One line of the matrix: an operation and its cells.
 pub(super) struct MatrixLine {
     pub operation: &'static str,
     pub cells: Vec<String>,
 }
 
 pub(super) fn labelled(label: &str, paint: Paint, text: &str, style: &Style) -> String {
-    style.wrap_after(&format!("  {label:10}  "), text).replacen(
+    style.wrap_after(&format!("  {label:13}  "), text).replacen(
         label,
         &style.paint(paint, label),
         1,
@@ -26,10 +26,10 @@ pub(super) fn labelled(label: &str, paint: Paint, text: &str, style: &Style) -> 
 
 fn paint_of(label: &str) -> Paint {
     match label {
-        "Survives" | "after" | "better" => Paint::Success,
-        "Fails" | "Broken now" | "before" | "worse" | "doubt" => Paint::Failure,
-        "Not known" | "warning" => Paint::Warning,
-        "assumed" | "left out" | "pods" => Paint::Dim,
+        "Survives" | "By topic" | "after" | "better" => Paint::Success,
+        "At risk" | "Already down" | "before" | "worse" | "inconclusive" => Paint::Failure,
+        "Unknown" | "warning" => Paint::Warning,
+        "assumption" | "not simulated" | "pods" | "setup" | "method" => Paint::Dim,
         _ => Paint::Bold,
     }
 }
@@ -38,7 +38,7 @@ pub(super) fn lines(lines: &[(&str, String)], style: &Style) -> String {
     lines.iter().map(|(label, text)| labelled(label, paint_of(label), text, style)).collect()
 }
 
-impl Survey {
+impl ToleranceMatrix {
     /// The indices of the columns to show.
     pub(super) fn shown_columns(&self, shows_all: bool) -> Vec<usize> {
         let is_shown = |index: &usize| match (*index, self.columns[*index].class.prominence) {
@@ -60,23 +60,23 @@ impl Survey {
             SubjectKind::Metadata => "",
         };
         let mut lines = vec![line(operation, &|cell, of| {
-            Cell::text(cell.stop_writing, "STOP", cell.write_pause_ms, of)
+            Cell::text(cell.stop_writing, "DOWN", cell.write_pause_ms, of)
         })];
         if kind == SubjectKind::Topic {
             lines.push(line("read", &|cell, of| {
-                Cell::text(cell.stop_reading, "STOP", cell.read_pause_ms, of)
+                Cell::text(cell.stop_reading, "DOWN", cell.read_pause_ms, of)
             }));
         }
         if columns.iter().any(|index| row.cells[*index].lose_records > 0) {
-            lines.push(line("keep", &|cell, of| Cell::text(cell.lose_records, "LOST", 0, of)));
+            lines.push(line("data", &|cell, of| Cell::text(cell.lose_records, "LOST", 0, of)));
         }
         if columns.iter().any(|index| row.cells[*index].give_up_records > 0) {
-            lines.push(line("retry", &|cell, of| Cell::text(cell.give_up_records, "FAIL", 0, of)));
+            lines.push(line("sends", &|cell, of| Cell::text(cell.give_up_records, "FAIL", 0, of)));
         }
         lines
     }
 
-    /// One block of the matrix.
+    /// Renders the given columns, split into several tables if they exceed the terminal width.
     fn matrix(&self, columns: &[usize], style: &Style) -> String {
         let headings = columns.iter().map(|index| self.columns[*index].class.heading.clone());
         let mut table = vec![(
@@ -137,7 +137,7 @@ impl Survey {
         text
     }
 
-    /// The only loss, if there is just one besides its worst case.
+    /// Returns the failure if the analysis covers exactly one, not counting its worst case.
     fn only_loss(&self) -> Option<&LossOutcome> {
         match &self.certain_columns().collect::<Vec<_>>()[..] {
             [(_, Column { losses, class })] if losses.len() == 1 && class.all == losses[0].name => {
@@ -147,18 +147,24 @@ impl Survey {
         }
     }
 
-    /// One line for each subject that a loss harms.
+    /// Renders one line for each subject that the failure affects.
     pub(super) fn damage_lines(&self, loss: &LossOutcome, listed: usize, style: &Style) -> String {
         let mut damage: Vec<_> = loss.damage.iter().collect();
-        // Topics may be many.
-        damage.sort_by_key(|one| {
-            (self.subject(&one.subject).kind == SubjectKind::Topic, one.lose_records.is_empty())
+        // List topics last, because there may be many.
+        damage.sort_by_key(|damage| {
+            (
+                self.subject(&damage.subject).kind == SubjectKind::Topic,
+                damage.lose_records.is_empty(),
+            )
         });
         let line = |text: &str| style.wrap_after("  - ", text);
         let mut text: String =
-            damage.iter().take(listed).map(|one| line(&self.describe_damage(one))).collect();
+            damage.iter().take(listed).map(|damage| line(&self.describe_damage(damage))).collect();
         if damage.len() > listed {
-            text += &line(&format!("and {} more topics (--all)", damage.len() - listed));
+            text += &line(&format!(
+                "and {} more topics (use --all to list them)",
+                damage.len() - listed
+            ));
         }
         text
     }
@@ -172,18 +178,22 @@ impl Survey {
         };
         let verb = if loss.nodes.len() == 1 { "is" } else { "are" };
         let question = style.paint(Paint::Bold, &format!("What if {who} {verb} {}?", self.how));
-        let others = match (loss.longest_pause_ms, loss.damage.is_empty()) {
-            (0, true) => "No client is interrupted.".to_owned(),
-            (0, false) => "No other client is interrupted.".to_owned(),
-            (ms, true) => format!("Clients wait for up to {}, and go on.", seconds(ms)),
-            (ms, false) => format!("Other clients wait for up to {}, and go on.", seconds(ms)),
+        let others = match (loss.longest_outage_ms, loss.damage.is_empty()) {
+            (0, true) => "No client sees an outage.".to_owned(),
+            (0, false) => "No other client sees an outage.".to_owned(),
+            (ms, true) => format!("Clients recover automatically within {}.", seconds(ms)),
+            (ms, false) => format!("Other clients recover automatically within {}.", seconds(ms)),
         };
-        let summary = match self.describe_subjects(loss.damage.iter().map(|one| &*one.subject)) {
-            harmed if harmed.is_empty() => others,
-            harmed => format!("That is not survived by {harmed}. {others}"),
+        let subjects = self.describe_subjects(loss.damage.iter().map(|damage| &*damage.subject));
+        let summary = if subjects.is_empty() {
+            format!("{others} No data is lost.")
+        } else {
+            format!(
+                "Affected: {subjects}. {others} The outages listed below last until the failed \
+                 nodes return. No data is lost unless stated below."
+            )
         };
-        let unknown: Vec<_> =
-            self.worst_case().map(|text| ("Not known", text)).into_iter().collect();
+        let unknown: Vec<_> = self.worst_case().map(|text| ("Unknown", text)).into_iter().collect();
         let summary = style.wrap_after("", &summary) + &style.wrap_after("", &self.inventory());
         format!(
             "{question}\n{summary}{}{}",
@@ -192,14 +202,16 @@ impl Survey {
         )
     }
 
-    /// With `shows_all`, every topic is named, and what each single loss does.
+    /// Renders the terminal report. With `shows_all`, it also names every topic and the impact of
+    /// each single failure.
     pub fn render(&self, shows_all: bool, style: &Style) -> String {
         let mut text = match self.only_loss() {
             Some(loss) => self.render_loss(loss, shows_all, style),
             None => {
-                let title = style.paint(Paint::Bold, "What can this cluster lose?");
+                let title = style.paint(Paint::Bold, "Fault-tolerance analysis");
                 let head = style.wrap_after("", &self.inventory()) + &lines(&self.verdict(), style);
-                format!("{title}\n{head}\n{}", self.matrix(&self.shown_columns(shows_all), style))
+                let matrix = self.matrix(&self.shown_columns(shows_all), style);
+                format!("{title}\n{head}\n{matrix}\nLegend\n{}", lines(&self.legend(), style))
             }
         };
         if shows_all && self.only_loss().is_none() {
@@ -208,14 +220,17 @@ impl Survey {
         if !self.fixes.is_empty() {
             text += &format!(
                 "\n{}\n",
-                style.paint(Paint::Bold, "Fixes, tried together (--fix FOLDER writes them)")
+                style.paint(
+                    Paint::Bold,
+                    "Recommended fixes (simulated together; save them with --fix DIR)"
+                )
             );
         }
         for (number, fix) in (1..).zip(&self.fixes) {
             text += &style.wrap_after(&format!("{number}. "), &fix.describe());
             text += &lines(&[("before", fix.before.clone()), ("after", fix.after.clone())], style);
         }
-        format!("{text}\n{}{}", lines(&self.notes(), style), style.wrap_after("", &self.legend()))
+        format!("{text}\nNotes\n{}", lines(&self.notes_and_method(), style))
     }
 
     fn details(&self, style: &Style) -> String {
@@ -234,33 +249,34 @@ impl Survey {
         text
     }
 
-    /// The verdicts of two surveys, and what has become better or worse.
+    /// Renders the differences between two analyses, followed by both verdicts.
     pub fn render_comparison(&self, before: &Self, style: &Style) -> String {
-        let part = |title: &str, survey: &Self| {
+        let part = |title: &str, tolerance: &Self| {
             let title = style.paint(Paint::Bold, title);
-            let verdict: Vec<_> =
-                survey.verdict().into_iter().filter(|(label, _)| *label != "Mend first").collect();
-            format!("{title}: {}\n{}", survey.inventory(), lines(&verdict, style))
+            let verdict: Vec<_> = tolerance
+                .verdict()
+                .into_iter()
+                .filter(|(label, _)| *label != "Fix first")
+                .collect();
+            format!("{title}: {}\n{}", tolerance.inventory(), lines(&verdict, style))
         };
         let changes = match &self.changes_since(before)[..] {
-            [] => "The same classes of losses do the same kinds of harm to the same topics.\n"
+            [] => "No change: each failure type has the same kinds of impact on the same topics.\n"
                 .to_owned(),
-            changes => format!(
-                "{}\n{}",
-                style.paint(Paint::Bold, "What has changed"),
-                lines(changes, style)
-            ),
+            changes => {
+                format!("{}\n{}", style.paint(Paint::Bold, "Changes"), lines(changes, style))
+            }
         };
         format!("{changes}\n{}\n{}", part("Before", before), part("After", self))
     }
 
-    /// For a pull request or a job summary.
+    /// Renders the report as Markdown, for a pull request or a CI job summary.
     pub fn to_markdown(&self, before: Option<&Self>) -> String {
         let escape = |text: &str| text.replace("__", "\\_\\_");
         let list = |items: &[(&str, String)]| -> String {
-            items.iter().map(|(label, text)| format!("- **{label}** {}\n", escape(text))).collect()
+            items.iter().map(|(label, text)| format!("- **{label}:** {}\n", escape(text))).collect()
         };
-        let mut text = format!("### What can this cluster lose?\n\n{}\n\n", self.inventory());
+        let mut text = format!("### Fault-tolerance analysis\n\n{}\n\n", self.inventory());
         text += &list(&before.map(|before| self.changes_since(before)).unwrap_or_default());
         text += &list(&self.verdict());
         let columns = self.shown_columns(false);
@@ -281,11 +297,15 @@ impl Survey {
                 text += &format!("| {} | {operation} | {} |\n", escape(&label), cells.join(" | "));
             }
         }
+        text += &format!("\n#### Legend\n\n{}", list(&self.legend()));
+        if !self.fixes.is_empty() {
+            text += "\n#### Recommended fixes (simulated together)\n";
+        }
         for (number, fix) in (1..).zip(&self.fixes) {
             let [change, before, after] =
                 [&fix.describe(), &fix.before, &fix.after].map(|text| escape(text));
             text += &format!("\n{number}. {change}\n   - before: {before}\n   - after: {after}\n");
         }
-        format!("{text}\n{}\n{}\n", list(&self.notes()), self.legend())
+        format!("{text}\n#### Notes\n\n{}", list(&self.notes_and_method()))
     }
 }

@@ -1,4 +1,4 @@
-//! The sentences about a survey that the terminal, Markdown and the page share.
+//! The text of a fault-tolerance analysis that the terminal, Markdown and HTML reports share.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,56 +6,123 @@ use std::sync::Arc;
 use report::style::{first_names, group_digits, pluralize};
 
 use super::{
-    Cell, Column, Damage, Fix, Harm, LossOutcome, PartitionList, Prominence, Row, Subject,
-    SubjectKind, Survey, Unit,
+    Cell, Column, Damage, Fix, ImpactLevel, LossOutcome, PartitionList, Prominence, Row, Subject,
+    SubjectKind, ToleranceMatrix, Unit,
 };
 
-/// More partitions are counted instead of listed.
+/// Above this number, partitions are counted instead of listed.
 const LISTED_PARTITIONS_MAX: usize = 12;
+/// Above this number, single failures are counted instead of named.
+const NAMED_LOSSES_MAX: usize = 4;
 
-/// Whether a subject with this name counts.
+/// Selects subjects by name.
 pub(super) type Filter<'f> = &'f dyn Fn(&str) -> bool;
 
-/// Rounded up, so that nobody waits longer than is said.
+/// Formats a duration in whole seconds, rounded up so that an outage is never understated.
 pub(super) fn seconds(ms: u64) -> String {
     format!("{} s", ms.div_ceil(1_000))
 }
 
+/// Formats `a, b or c`.
+fn alternatives(names: &[&str]) -> String {
+    match names {
+        [others @ .., last] if !others.is_empty() => {
+            let comma = if last.contains(" and ") { "," } else { "" };
+            format!("{}{comma} or {last}", others.join(", "))
+        }
+        _ => names.concat(),
+    }
+}
+
+/// Joins results of [`Column::which`]. If the loss of a broker's disk follows the loss of that
+/// broker, it is shortened to "(or its disk)".
+fn join_losses(losses: &[String]) -> String {
+    let mut text = losses.first().cloned().unwrap_or_default();
+    for pair in losses.windows(2) {
+        if pair[1] == format!("the disk of {}", pair[0]) {
+            text += " (or its disk)";
+        } else {
+            text += &format!(", or {}", pair[1]);
+        }
+    }
+    text
+}
+
+/// The smallest failures that have a given impact on some subjects.
+#[derive(PartialEq)]
+struct SmallestLosses {
+    /// The number of brokers, zones or other units that fail together.
+    size: usize,
+    /// A line prefix such as `topic orders: `, or empty if the subjects are not named.
+    prefix: String,
+    /// The failures in words, such as `kafka-1, or any zone`.
+    losses: String,
+}
+
+impl SmallestLosses {
+    fn describe(&self, impact: &str) -> String {
+        format!("{}{impact} if you lose {}", self.prefix, self.losses)
+    }
+}
+
 impl Column {
-    /// The subjects to which any of its losses does this harm.
-    fn harmed(&self, harm: Harm) -> BTreeSet<&str> {
+    /// The subjects on which any failure in the column has this impact.
+    fn affected(&self, impact: ImpactLevel) -> BTreeSet<&str> {
         let damage = self.losses.iter().flat_map(|loss| &loss.damage);
-        damage.filter(|one| !one.partitions(harm).is_empty()).map(|one| &*one.subject).collect()
+        damage
+            .filter(|damage| !damage.partitions(impact).is_empty())
+            .map(|damage| &*damage.subject)
+            .collect()
     }
 
-    /// `any zone`, `zone(a) or zone(b)`, `some brokers (2 of 6)`. `None` if no loss is like
-    /// that.
-    pub(super) fn which(&self, is_like_that: impl Fn(&LossOutcome) -> bool) -> Option<String> {
+    /// Describes the failures that match a predicate: `any zone`, `either zone(a) or zone(b)`, or
+    /// `any one of 7 specific brokers (out of 30)`. Returns `None` if no failure matches.
+    pub(super) fn which(&self, is_match: impl Fn(&LossOutcome) -> bool) -> Option<String> {
         let found: Vec<&str> =
-            self.losses.iter().filter(|loss| is_like_that(loss)).map(|loss| &*loss.name).collect();
+            self.losses.iter().filter(|loss| is_match(loss)).map(|loss| &*loss.name).collect();
+        let unit = if self.class.is_one(Unit::Disk) {
+            "the disk of "
+        } else if self.class.is_one(Unit::Pod) {
+            "the pod of "
+        } else {
+            ""
+        };
         Some(match found[..] {
             [] => return None,
-            [only] if self.class.is_one(Unit::Disk) => format!("the disk of {only}"),
-            [only] if self.class.is_one(Unit::Pod) => format!("the pod {only}"),
-            [only] if self.losses.len() == 1 || self.class.size > 1 => only.replace(", ", " and "),
+            // A bare name such as `broker` would read as an ordinary word.
+            [only]
+                if only.chars().all(char::is_alphabetic)
+                    && !self.class.units.contains(&Unit::Node) =>
+            {
+                format!("{unit}node `{only}`")
+            }
+            [only] => format!("{unit}{}", only.replace(", ", " and ")),
             _ if found.len() == self.losses.len() => self.class.all.clone(),
-            [only] => only.to_owned(),
+            [first, second] => {
+                let [first, second] = [first, second].map(|name| name.replace(", ", " + "));
+                format!("{unit}either {first} or {second}")
+            }
+            _ if self.class.size == 1 && found.len() <= NAMED_LOSSES_MAX => {
+                format!("{unit}any one of {}", alternatives(&found))
+            }
             _ => {
                 let [some, all] =
                     [found.len(), self.losses.len()].map(|count| group_digits(count as u64));
-                format!("some {} ({some} of {all})", self.class.plural)
+                format!("any one of {some} specific {} (out of {all})", self.class.plural)
             }
         })
     }
 }
 
 impl LossOutcome {
-    pub(super) fn does(&self, harm: Harm, counts: Filter<'_>) -> bool {
-        self.damage.iter().any(|one| !one.partitions(harm).is_empty() && counts(&one.subject))
+    pub(super) fn does(&self, impact: ImpactLevel, counts: Filter<'_>) -> bool {
+        self.damage
+            .iter()
+            .any(|damage| !damage.partitions(impact).is_empty() && counts(&damage.subject))
     }
 
-    pub(super) fn harms(&self, counts: Filter<'_>) -> bool {
-        self.damage.iter().any(|one| counts(&one.subject))
+    pub(super) fn impacts(&self, counts: Filter<'_>) -> bool {
+        self.damage.iter().any(|damage| counts(&damage.subject))
     }
 }
 
@@ -68,18 +135,18 @@ impl Subject {
         }
     }
 
-    /// `partitions 0, 3 of 12`
+    /// Describes some of the subject's partitions, such as `partitions 0, 3 (2 of 12)`.
     fn describe(&self, partitions: &PartitionList) -> String {
         let numbers: Option<Vec<String>> =
-            partitions.iter().map(|one| Some((*one)?.to_string())).collect();
+            partitions.iter().map(|number| Some((*number)?.to_string())).collect();
         let all = self.partitions;
         match numbers.as_deref() {
             None => "some or all partitions".to_owned(),
             Some([_]) if all == 1 => "its only partition".to_owned(),
             Some(numbers) if numbers.len() == all as usize => format!("all {all} partitions"),
-            Some([only]) => format!("partition {only} of {all}"),
+            Some([only]) => format!("partition {only} (1 of {all})"),
             Some(numbers) if numbers.len() <= LISTED_PARTITIONS_MAX => {
-                format!("partitions {} of {all}", numbers.join(", "))
+                format!("partitions {} ({} of {all})", numbers.join(", "), numbers.len())
             }
             Some(numbers) => format!("{} of {all} partitions", numbers.len()),
         }
@@ -87,7 +154,7 @@ impl Subject {
 }
 
 impl Cell {
-    /// `STOP 4/6`, `11 s` or `ok`.
+    /// Formats a cell, such as `DOWN 4/6`, `11 s` or `ok`.
     pub(super) fn text(count: usize, word: &str, pause_ms: u64, column: &Column) -> String {
         match (count, column.losses.len()) {
             (0, _) if pause_ms == 0 => "ok".to_owned(),
@@ -100,32 +167,35 @@ impl Cell {
 }
 
 impl Fix {
-    /// The change with its cost.
+    /// Describes the change and the number of replicas that it copies.
     pub(super) fn describe(&self) -> String {
-        match self.moves.iter().map(|one| one.copies as u64).sum() {
+        match self.moves.iter().map(|entry| entry.copies as u64).sum() {
             0 => self.change.clone(),
             copies => {
-                format!("{} ({} to copy)", self.change, pluralize(copies, "replica", "replicas"))
+                format!("{} (copies {})", self.change, pluralize(copies, "replica", "replicas"))
             }
         }
     }
 }
 
-impl Survey {
+impl ToleranceMatrix {
     pub(super) fn subject(&self, name: &str) -> &Subject {
-        self.subjects.iter().find(|one| *one.name == *name).expect("damage is to a subject")
+        self.subjects
+            .iter()
+            .find(|subject| *subject.name == *name)
+            .expect("the name belongs to a subject")
     }
 
     pub(super) fn names(&self, row: &Row) -> Vec<&str> {
         row.subjects.iter().map(|index| self.subjects[*index].title()).collect()
     }
 
-    /// `orders and 24 more`
+    /// The row title, such as `orders and 24 more`.
     pub fn title(&self, row: &Row) -> String {
         first_names(&self.names(row), 1)
     }
 
-    /// `3 replicas, min ISR 2`
+    /// The row's replication settings, such as `3 replicas, min ISR 2`.
     pub(super) fn replication(&self, row: &Row) -> String {
         let subject = &self.subjects[row.subjects[0]];
         if subject.kind == SubjectKind::Metadata {
@@ -135,67 +205,75 @@ impl Survey {
         format!("{replicas}, min ISR {}", subject.min_insync_replicas)
     }
 
-    /// `4 topics and consumer groups`, or the names of up to two topics.
+    /// Lists subjects, such as `4 topics and consumer groups`. Up to two topics are named.
     pub(super) fn describe_subjects<'s>(&self, names: impl IntoIterator<Item = &'s str>) -> String {
         let names: BTreeSet<&str> = names.into_iter().collect();
-        let named = self.subjects.iter().filter(|one| names.contains(&*one.name));
+        let named = self.subjects.iter().filter(|subject| names.contains(&*subject.name));
         let (topics, others): (Vec<&Subject>, Vec<&Subject>) =
-            named.partition(|one| one.kind == SubjectKind::Topic);
-        let mut parts: Vec<String> = topics.iter().map(|one| one.name.to_string()).collect();
+            named.partition(|subject| subject.kind == SubjectKind::Topic);
+        let mut parts: Vec<String> =
+            topics.iter().map(|topic| format!("topic {}", topic.name)).collect();
         if topics.len() > 2 {
             parts = vec![pluralize(topics.len() as u64, "topic", "topics")];
         }
-        parts.extend(others.iter().map(|one| one.title().to_owned()));
+        parts.extend(others.iter().map(|subject| subject.title().to_owned()));
         first_names(&parts, usize::MAX - 1)
     }
 
-    /// Which groups, transactions or partitions stop, and why.
+    /// Describes which groups, transactions or partitions become unavailable, and why.
     pub fn describe_stop(&self, damage: &Damage) -> String {
         let subject = self.subject(&damage.subject);
         let reasons: Vec<&str> = damage.reasons.iter().map(|reason| reason.words()).collect();
-        let reasons = reasons.join("; ");
-        let partitions = subject.describe(&damage.refuse_writes);
+        let mut reasons = reasons.join("; ");
+        if subject.kind != SubjectKind::Topic && damage.reasons == [super::Reason::OnlyReplica] {
+            reasons = format!("their {} partition loses its only replica", subject.name);
+        }
+        let partitions = subject.describe(&damage.reject_writes);
         let known = match &damage.groups[..] {
             [] => String::new(),
             groups => format!(" ({})", first_names(groups, 5)),
         };
-        let which = match damage.refuse_writes.len() {
+        let which = match damage.reject_writes.len() {
             _ if !subject.is_placed => "some or all".to_owned(),
             count if count == subject.partitions as usize => "all".to_owned(),
-            _ => format!("those on {partitions} in {}", subject.name),
+            _ => format!("those mapped to {} {partitions}", subject.name),
         };
         match subject.kind {
-            SubjectKind::Topic => format!("writing stops on {partitions}: {reasons}"),
-            SubjectKind::Groups => format!("{which}{known} cannot join or commit: {reasons}"),
-            SubjectKind::Transactions => format!("{which} cannot commit: {reasons}"),
-            SubjectKind::Metadata if damage.reasons == [super::Reason::NoQuorum] => {
-                "stop: there is no quorum".to_owned()
+            SubjectKind::Topic => format!("writes are unavailable on {partitions}: {reasons}"),
+            SubjectKind::Groups => {
+                format!("{which}{known} are unable to join or commit offsets: {reasons}")
             }
-            SubjectKind::Metadata => "stop".to_owned(),
+            SubjectKind::Transactions => format!("{which} are unable to commit: {reasons}"),
+            SubjectKind::Metadata if damage.reasons == [super::Reason::NoQuorum] => {
+                "unavailable: the quorum is lost".to_owned()
+            }
+            SubjectKind::Metadata => "unavailable".to_owned(),
         }
     }
 
-    /// All that a loss does to one subject.
+    /// Describes the full impact of a failure on one subject.
     pub(super) fn describe_damage(&self, damage: &Damage) -> String {
         let subject = self.subject(&damage.subject);
-        let harms = Harm::ALL.into_iter().filter(|harm| !damage.partitions(*harm).is_empty());
-        let describe = |harm: Harm| match harm {
-            Harm::StopsWriting => self.describe_stop(damage),
-            Harm::StopsReading if damage.unreadable == damage.refuse_writes => {
-                "so does reading".to_owned()
+        let impacts =
+            ImpactLevel::ALL.into_iter().filter(|impact| !damage.partitions(*impact).is_empty());
+        let describe = |impact: ImpactLevel| match impact {
+            ImpactLevel::StopsWriting => self.describe_stop(damage),
+            ImpactLevel::StopsReading if damage.unreadable == damage.reject_writes => {
+                "reads are also unavailable".to_owned()
             }
-            _ if subject.kind == SubjectKind::Metadata => harm.words().to_owned(),
-            _ => format!("{} on {}", harm.words(), subject.describe(damage.partitions(harm))),
+            _ if subject.kind == SubjectKind::Metadata => impact.words().to_owned(),
+            _ => format!("{} on {}", impact.words(), subject.describe(damage.partitions(impact))),
         };
-        format!("{}: {}", subject.title(), harms.map(describe).collect::<Vec<_>>().join("; "))
+        format!("{}: {}", subject.title(), impacts.map(describe).collect::<Vec<_>>().join("; "))
     }
 
-    /// The subjects that do not work even without a loss.
+    /// The subjects that are unavailable even without a failure.
     pub(super) fn broken(&self) -> BTreeSet<&str> {
         self.columns[0].losses[0].damage.iter().map(|damage| &*damage.subject).collect()
     }
 
-    /// Whether a subject does not exist, and could not be created. Nobody can be using it.
+    /// Whether the subject is a transaction log that does not exist and cannot be created, so no
+    /// client can be using it.
     pub(super) fn is_unused(&self, name: &str) -> bool {
         self.broken().contains(name) && {
             let subject = self.subject(name);
@@ -203,35 +281,47 @@ impl Survey {
         }
     }
 
-    /// The size of the smallest losses that do this harm, and those losses. With `names_subjects`:
-    /// `for 4 topics if you lose any broker or any disk, and for 7 topics if you lose any zone`.
+    /// Finds the smallest failures that have this impact. With `names_subjects`, there is one entry
+    /// for each group of subjects that are affected alike. All entries have the same size.
     fn smallest(
         &self,
-        harm: Harm,
+        impact: ImpactLevel,
         counts: Filter<'_>,
         names_subjects: bool,
-    ) -> Option<(usize, String)> {
-        let does_harm = |loss: &LossOutcome| loss.does(harm, counts);
+    ) -> Vec<SmallestLosses> {
+        let does_impact = |loss: &LossOutcome| loss.does(impact, counts);
         let mut columns: Vec<&Column> = self.certain_columns().map(|(_, column)| column).collect();
-        columns.retain(|column| column.losses.iter().any(does_harm));
-        let size = columns.iter().map(|column| column.class.size).min()?;
+        columns.retain(|column| column.losses.iter().any(does_impact));
+        let Some(size) = columns.iter().map(|column| column.class.size).min() else {
+            return Vec::new();
+        };
         let mut parts: Vec<(String, Vec<String>)> = Vec::new();
         for column in columns.into_iter().filter(|column| column.class.size == size) {
-            // What every loss harms does not share a clause with what only some losses do.
+            // Keep subjects affected by every failure apart from those affected by only some.
             let mut alike: Vec<(bool, Vec<&str>)> = Vec::new();
-            for name in column.harmed(harm).into_iter().filter(|name| counts(name)) {
-                let harms =
-                    |loss: &LossOutcome| !names_subjects || loss.does(harm, &|it| it == name);
-                let is_any = column.losses.iter().all(harms);
+            for name in column.affected(impact).into_iter().filter(|name| counts(name)) {
+                let impacts = |loss: &LossOutcome| {
+                    !names_subjects || loss.does(impact, &|subject| subject == name)
+                };
+                let is_any = column.losses.iter().all(impacts);
                 match alike.iter_mut().find(|(known, _)| *known == is_any) {
                     Some((_, names)) => names.push(name),
                     None => alike.push((is_any, vec![name])),
                 }
             }
             for (_, names) in alike {
-                let losses = column.which(|loss| loss.does(harm, &|it| names.contains(&it)));
+                let losses =
+                    column.which(|loss| loss.does(impact, &|subject| names.contains(&subject)));
+                let is_uniform = column.losses.iter().all(|loss| {
+                    let hit = names
+                        .iter()
+                        .filter(|name| loss.does(impact, &|subject| subject == **name))
+                        .count();
+                    hit == 0 || hit == names.len()
+                });
                 let subjects = if names_subjects {
-                    format!("for {} ", self.describe_subjects(names))
+                    let caveat = if is_uniform { "" } else { " (depending on which nodes fail)" };
+                    format!("{}{caveat}: ", self.describe_subjects(names))
                 } else {
                     String::new()
                 };
@@ -241,57 +331,67 @@ impl Survey {
                 }
             }
         }
-        let part = |(subjects, losses): &(String, Vec<String>)| {
-            format!("{subjects}if you lose {}", losses.join(" or "))
+        let entry = |(prefix, losses): (String, Vec<String>)| SmallestLosses {
+            size,
+            prefix,
+            losses: join_losses(&losses),
         };
-        Some((size, parts.iter().map(part).collect::<Vec<_>>().join(", and ")))
+        parts.into_iter().map(entry).collect()
     }
 
-    /// `writing and reading stop if you lose any broker`, for each harm that a loss of up to this
-    /// size does. Groups, transactions and admin commands are left to the table if some topic stops
-    /// as early, and it takes several losses.
+    /// Returns a line such as `topic orders: writes are unavailable if you lose any broker` for
+    /// each impact of a failure of up to `size_max` units. Groups, transactions and admin commands
+    /// get a line only if they become unavailable after a single failure, or after fewer failures
+    /// than any topic. Otherwise they appear only in the table.
     fn failures(&self, size_max: usize, counts: Filter<'_>, names_subjects: bool) -> Vec<String> {
         let others: Vec<&Subject> =
-            self.subjects.iter().filter(|one| one.kind != SubjectKind::Topic).collect();
-        let is_topic = |name: &str| counts(name) && others.iter().all(|one| *one.name != *name);
-        let writing = self.smallest(Harm::StopsWriting, &is_topic, names_subjects);
-        let reading = self.smallest(Harm::StopsReading, &is_topic, names_subjects);
-        let size_for_others = writing.as_ref().map_or(usize::MAX, |(size, _)| (size - 1).max(1));
-        let mut found: Vec<(Vec<&str>, (usize, String))> = Vec::new();
-        let mut add = |name, losses: (usize, String)| match found
-            .iter_mut()
-            .find(|(_, known)| *known == losses)
+            self.subjects.iter().filter(|subject| subject.kind != SubjectKind::Topic).collect();
+        let is_topic =
+            |name: &str| counts(name) && others.iter().all(|subject| *subject.name != *name);
+        let writing = self.smallest(ImpactLevel::StopsWriting, &is_topic, names_subjects);
+        let reading = self.smallest(ImpactLevel::StopsReading, &is_topic, names_subjects);
+        let size_for_others = writing.first().map_or(usize::MAX, |first| (first.size - 1).max(1));
+        let mut unavailable: Vec<(&str, SmallestLosses)> = Vec::new();
+        unavailable.extend(writing.into_iter().map(|smallest| ("writes", smallest)));
+        unavailable.extend(reading.into_iter().map(|smallest| ("reads", smallest)));
+        for subject in others.iter().filter(|subject| counts(&subject.name)) {
+            let found =
+                self.smallest(ImpactLevel::StopsWriting, &|name| *name == *subject.name, false);
+            for smallest in found {
+                if smallest.size <= size_for_others {
+                    unavailable.push((subject.title(), smallest));
+                }
+            }
+        }
+        // Operations that the same failures make unavailable share a line.
+        let mut merged: Vec<(Vec<&str>, SmallestLosses)> = Vec::new();
+        for (name, smallest) in unavailable {
+            match merged.iter_mut().find(|(_, known)| *known == smallest) {
+                Some((names, _)) => names.push(name),
+                None => merged.push((vec![name], smallest)),
+            }
+        }
+        let mut lines: Vec<(usize, String)> = Vec::new();
+        for (names, smallest) in merged {
+            let impact = format!("{} are unavailable", first_names(&names, 5));
+            lines.push((smallest.size, smallest.describe(&impact)));
+        }
+        for impact in
+            [ImpactLevel::LosesRecords, ImpactLevel::GivesUpRecords, ImpactLevel::PausesTooLong]
         {
-            Some((names, _)) => names.push(name),
-            None => found.push((vec![name], losses)),
-        };
-        for (name, losses) in [("writing", writing), ("reading", reading)] {
-            losses.into_iter().for_each(|losses| add(name, losses));
-        }
-        for subject in others.iter().filter(|one| counts(&one.name)) {
-            let losses = self.smallest(Harm::StopsWriting, &|name| *name == *subject.name, false);
-            if let Some(losses) = losses.filter(|(size, _)| *size <= size_for_others) {
-                add(subject.title(), losses);
+            for smallest in self.smallest(impact, counts, names_subjects) {
+                lines.push((smallest.size, smallest.describe(impact.words())));
             }
         }
-        let mut sentences = Vec::new();
-        for (names, (size, losses)) in found {
-            let verb = if matches!(names[..], ["writing" | "reading"]) { "stops" } else { "stop" };
-            sentences.push((size, format!("{} {verb} {losses}", first_names(&names, 5))));
-        }
-        for harm in [Harm::LosesRecords, Harm::GivesUpRecords, Harm::PausesTooLong] {
-            if let Some((size, losses)) = self.smallest(harm, counts, names_subjects) {
-                sentences.push((size, format!("{} {losses}", harm.words())));
-            }
-        }
-        sentences.into_iter().filter(|(size, _)| *size <= size_max).map(|(_, text)| text).collect()
+        lines.into_iter().filter(|(size, _)| *size <= size_max).map(|(_, text)| text).collect()
     }
 
-    /// The columns up to this size of which no loss does harm, and their longest pause.
+    /// Describes the failure types of up to `size_max` units that the selected subjects fully
+    /// tolerate, with the longest outage.
     fn survived(&self, size_max: usize, counts: Filter<'_>) -> Option<String> {
         let mut columns: Vec<(usize, &Column)> = self.certain_columns().collect();
-        columns.retain(|(_, one)| {
-            one.class.size <= size_max && one.losses.iter().all(|loss| !loss.harms(counts))
+        columns.retain(|(_, column)| {
+            column.class.size <= size_max && column.losses.iter().all(|loss| !loss.impacts(counts))
         });
         let rows = self
             .rows
@@ -300,114 +400,127 @@ impl Survey {
         let cells = rows.flat_map(|row| columns.iter().map(|(index, _)| &row.cells[*index]));
         let longest = cells.map(|cell| cell.write_pause_ms.max(cell.read_pause_ms)).max()?;
         let losses: Vec<&str> = columns.iter().map(|(_, column)| &*column.class.all).collect();
-        let losses = first_names(&losses, usize::MAX - 1);
+        let losses = format!("the loss of {}", alternatives(&losses));
         Some(if longest == 0 {
             losses
         } else {
-            format!("{losses}, with pauses of up to {}", seconds(longest))
+            format!("{losses}, with outages of up to {}", seconds(longest))
         })
     }
 
-    /// What single losses do to these subjects.
-    pub fn fate_in_single_losses(&self, subjects: &[Arc<str>]) -> String {
+    /// Describes the impact of single failures on the given subjects.
+    pub fn effect_in_single_losses(&self, subjects: &[Arc<str>]) -> String {
         let names: BTreeSet<&str> = subjects.iter().map(|name| &**name).collect();
         let counts = |name: &str| names.contains(name);
         match (self.failures(1, &counts, false).join("; "), self.survived(1, &counts)) {
-            (harms, Some(survived)) if harms.is_empty() => format!("survives {survived}"),
-            (harms, _) => harms,
+            (impacts, Some(survived)) if impacts.is_empty() => format!("survives {survived}"),
+            (impacts, _) => impacts,
         }
     }
 
-    /// What it survives, the smallest losses that it does not, and the worst thing to mend: each
-    /// with its label.
+    /// The verdict as labelled lines: what the cluster survives, the smallest failures that it does
+    /// not survive, and the most urgent fix.
     pub fn verdict(&self) -> Vec<(&'static str, String)> {
         let broken = self.broken();
         if broken.is_empty() {
             return self.verdict_on_losses();
         }
         let subjects = self.describe_subjects(broken);
-        let now = format!("{subjects}, in part or wholly, even without a loss. What still works:");
+        let now = format!(
+            "{subjects}: partly or fully unavailable even without a failure. The lines below \
+             cover what still works"
+        );
         let mut rest = self.clone();
-        rest.subtract_present_damage();
-        [("Broken now", now)].into_iter().chain(rest.verdict_on_losses()).collect()
+        rest.subtract_existing_impact();
+        [("Already down", now)].into_iter().chain(rest.verdict_on_losses()).collect()
     }
 
     fn verdict_on_losses(&self) -> Vec<(&'static str, String)> {
         let broken = self.broken();
         let works = |name: &str| !broken.contains(name) || self.subject(name).is_placed;
-        let mut lines = Vec::new();
-        let mut survives = self
-            .survived(usize::MAX, &works)
-            .map_or("no class of losses as a whole".to_owned(), |losses| {
-                format!("the loss of {losses}")
-            });
-        let topics = |row: &&Row| self.subjects[row.subjects[0]].kind == SubjectKind::Topic;
-        let (weak, sound): (Vec<&Row>, Vec<&Row>) =
-            self.rows.iter().filter(topics).partition(|row| self.is_weak(row));
-        let sound: BTreeSet<&str> = sound.iter().flat_map(|row| self.names(row)).collect();
-        if let (Some(more), false) =
-            (self.survived(1, &|name| sound.contains(name)), weak.is_empty())
-        {
-            let all = sound.len() + weak.iter().map(|row| row.subjects.len()).sum::<usize>();
-            let verb = if sound.len() == 1 { "survives" } else { "survive" };
-            survives += &format!(". {} of {all} topics {verb} {more}", sound.len());
+        let exclusion = if broken.is_empty() { "" } else { " (excluding what is already down)" };
+        let survives = self.survived(usize::MAX, &works).map(|losses| losses + exclusion);
+        let risks = self.failures(usize::MAX, &works, true);
+        if survives.is_none() && risks.is_empty() && !broken.is_empty() {
+            let advice = "the current outage; failures cannot be evaluated until the cluster works";
+            return vec![("Fix first", advice.to_owned())];
         }
-        lines.push(("Survives", survives + "."));
-        let fails = self.failures(usize::MAX, &works, true);
-        lines.push((
-            "Fails",
-            if fails.is_empty() {
-                "in none of these losses.".to_owned()
-            } else {
-                fails.join("; ") + "."
-            },
-        ));
-        lines.extend(self.worst_case().map(|text| ("Not known", text)));
+        let survives = survives.unwrap_or_else(|| {
+            "none of the tested failures; each one can disrupt at least one topic or service"
+                .to_owned()
+        });
+        let mut lines = vec![("Survives", survives)];
+        let topics = |row: &&Row| self.subjects[row.subjects[0]].kind == SubjectKind::Topic;
+        let (weak, tolerant): (Vec<&Row>, Vec<&Row>) =
+            self.rows.iter().filter(topics).partition(|row| self.is_weak(row));
+        let tolerant: BTreeSet<&str> = tolerant.iter().flat_map(|row| self.names(row)).collect();
+        if let (Some(more), false) =
+            (self.survived(1, &|name| tolerant.contains(name)), weak.is_empty())
+        {
+            let all = tolerant.len() + weak.iter().map(|row| row.subjects.len()).sum::<usize>();
+            let verb = if tolerant.len() == 1 { "survives" } else { "survive" };
+            lines.push(("By topic", format!("{} of {all} topics {verb} {more}", tolerant.len())));
+        }
+        if risks.is_empty() {
+            let text = format!("nothing; the cluster survives every tested failure{exclusion}");
+            lines.push(("At risk", text));
+        }
+        lines.extend(risks.into_iter().map(|risk| ("At risk", risk)));
+        lines.extend(self.worst_case().map(|text| ("Unknown", text)));
         if self.fixes.is_empty() && self.single_columns().next().is_none() {
             return lines;
         }
         let is_weak = self.rows.iter().any(|row| self.is_weak(row));
         lines.push((
-            "Mend first",
+            "Fix first",
             match self.fixes.first() {
-                Some(fix) => fix.describe() + ".",
+                Some(fix) => fix.describe(),
                 None if is_weak => {
-                    "no setting and no reassignment helps: it needs more brokers.".to_owned()
+                    "add brokers; no configuration change or reassignment helps".to_owned()
                 }
-                None => "nothing: no single loss does lasting harm.".to_owned(),
+                None => {
+                    format!(
+                        "nothing; no single failure causes a lasting outage or data loss{exclusion}"
+                    )
+                }
             },
         ));
         lines
     }
 
-    /// What rests on the nodes whose zone is not known.
+    /// Explains how the result depends on nodes with an unknown zone, if there are any.
     pub(super) fn worst_case(&self) -> Option<String> {
-        let index =
-            self.columns.iter().position(|one| one.class.prominence == Prominence::WorstCase)?;
+        let index = self
+            .columns
+            .iter()
+            .position(|column| column.class.prominence == Prominence::WorstCase)?;
         let unknown = self.nodes.iter().filter(|node| node.zone.is_none() && !node.is_down);
         let unknown = first_names(&unknown.map(|node| &node.name).collect::<Vec<_>>(), 5);
         let mut further = Vec::new();
         for (assumed, worst) in
             self.columns[index - 1].losses.iter().zip(&self.columns[index].losses)
         {
-            let is_new =
-                |one: &&Damage| assumed.damage.iter().all(|known| known.subject != one.subject);
-            further.extend(worst.damage.iter().filter(is_new).map(|one| &*one.subject));
+            let is_new = |damage: &&Damage| {
+                assumed.damage.iter().all(|known| known.subject != damage.subject)
+            };
+            further.extend(worst.damage.iter().filter(is_new).map(|damage| &*damage.subject));
         }
         let effect = if further.is_empty() {
-            "nothing more".to_owned()
+            "affects nothing else".to_owned()
         } else {
-            self.describe_subjects(further)
+            format!("also affects {}", self.describe_subjects(further))
         };
         Some(format!(
-            "the zones of {unknown}: they are assumed to survive. If they are all in the lost \
-             zone, that also stops {effect}. `--zone NAME=NODES` tells where they are."
+            "no zone is known for {unknown}. Such nodes are assumed to survive a zone failure. \
+             If they are all in the failed zone, the failure {effect}. Set their zones with \
+             `--zone NAME=NODES`"
         ))
     }
 
-    /// What the reader has to know besides, each with its label.
+    /// Warnings, assumptions and limitations, as labelled lines.
     pub(super) fn notes(&self) -> Vec<(&'static str, String)> {
-        let mut notes: Vec<_> = self.doubts.iter().map(|text| ("doubt", text.clone())).collect();
+        let mut notes: Vec<_> =
+            self.inconclusive_reasons.iter().map(|text| ("inconclusive", text.clone())).collect();
         notes.extend(self.warnings.iter().map(|text| ("warning", text.clone())));
         let only_admin_stops = |loss: &LossOutcome| {
             matches!(&loss.damage[..], [only] if only.reasons == [super::Reason::NoQuorum]
@@ -417,51 +530,80 @@ impl Survey {
         if let Some(which) = found
             && self.subjects.len() > 1
         {
-            let text = "there is no quorum. Clients go on only until a broker fails or restarts";
-            notes.push(("warning", format!("without {which} {text}")));
+            let text = "the quorum is lost, and clients keep working only until a broker fails or \
+                 restarts";
+            notes.push(("warning", format!("if you lose {which}, {text}")));
         }
-        notes.extend(self.assumptions.iter().map(|text| ("assumed", text.clone())));
-        let topics = self.subjects.iter().filter(|one| one.kind != SubjectKind::Metadata);
-        let names = |is_it: fn(&&Subject) -> bool| {
-            first_names(&topics.clone().filter(is_it).map(|one| &*one.name).collect::<Vec<_>>(), 3)
+        notes.extend(self.assumptions.iter().map(|text| ("assumption", text.clone())));
+        let topics = self.subjects.iter().filter(|subject| subject.kind != SubjectKind::Metadata);
+        let names = |predicate: fn(&&Subject) -> bool| {
+            first_names(
+                &topics.clone().filter(predicate).map(|topic| &*topic.name).collect::<Vec<_>>(),
+                3,
+            )
         };
-        let assumed = names(|one| one.is_assumed);
-        let unplaced = names(|one| !one.is_placed && !one.is_assumed);
-        let anywhere = "every placement of the replicas counts that Kafka may choose";
+        let assumed = names(|topic| topic.is_assumed);
+        let unplaced = names(|topic| !topic.is_placed && !topic.is_assumed);
+        let anywhere = "worst-case replica placement";
         if !assumed.is_empty() {
-            let text = "not in the files, and taken as the cluster would create them";
-            notes.push(("assumed", format!("{assumed}: {text}; {anywhere}")));
+            let text = "the simulation uses the cluster's default settings";
+            notes.push((
+                "assumption",
+                format!("the input files do not describe {assumed}, so {text} and {anywhere}"),
+            ));
         }
         if !unplaced.is_empty() {
-            notes.push(("assumed", format!("{unplaced}: {anywhere}")));
+            notes.push((
+                "assumption",
+                format!(
+                    "the replica assignment of {unplaced} is unknown, so {anywhere} is assumed"
+                ),
+            ));
         }
-        notes.extend(self.not_simulated.iter().map(|text| ("left out", text.clone())));
+        notes.extend(self.not_simulated.iter().map(|text| ("not simulated", text.clone())));
         if self.columns.iter().any(|column| column.class.is_one(Unit::Pod)) {
-            let text = "Kubernetes starts a pod again by itself (`pod restart`). That does not \
-                        help if its machine or its zone is gone (the other columns)";
+            let text = "the `pod restart` column covers a killed pod that Kubernetes restarts \
+                 automatically. The other columns cover failures that a restart cannot fix, such \
+                 as a lost machine or zone";
             notes.push(("pods", text.to_owned()));
         }
         notes
     }
 
-    pub(super) fn legend(&self) -> String {
-        let back = self
-            .return_after_seconds
-            .map(|after| format!(", and back after {after} s"))
-            .unwrap_or_default();
-        let losses: usize = self.columns.iter().skip(1).map(|column| column.losses.len()).sum();
-        format!(
-            "Nodes are {}{back}; producers use acks={}. Seconds: the longest pause. STOP: until \
-             the nodes are back, in every such loss or in as many as it says. No record is lost \
-             unless it says LOST. {} counted from {} of a reduced cluster.",
-            self.how,
-            self.acks,
-            pluralize(losses as u64, "loss", "losses"),
-            pluralize(self.runs as u64, "simulation", "simulations"),
-        )
+    /// Explains the cells of the table, as labelled lines.
+    pub(super) fn legend(&self) -> Vec<(&'static str, String)> {
+        let mut legend = vec![
+            ("10 s", "the longest outage, after which clients recover automatically"),
+            ("DOWN", "unavailable until the failed nodes return"),
+            ("DOWN 3/6", "unavailable in 3 of the 6 failure cases that the column covers"),
+            ("LOST", "acknowledged records are lost (only cells marked LOST involve data loss)"),
+        ];
+        if self.rows.iter().flat_map(|row| &row.cells).any(|cell| cell.give_up_records > 0) {
+            legend.push(("FAIL", "producer sends fail before the outage ends"));
+        }
+        legend.into_iter().map(|(label, text)| (label, text.to_owned())).collect()
     }
 
-    /// `3 controllers, 6 brokers of Kafka 4.1 in 3 zones; 33 topics with 612 partitions`
+    /// The [notes](Self::notes), followed by how the analysis was run.
+    pub(super) fn notes_and_method(&self) -> Vec<(&'static str, String)> {
+        let back = self
+            .return_after_seconds
+            .map(|after| format!(" and return after {after} s"))
+            .unwrap_or_default();
+        let losses: usize = self.columns.iter().skip(1).map(|column| column.losses.len()).sum();
+        let setup = format!("nodes are {}{back}; producers use acks={}", self.how, self.acks);
+        let method = format!(
+            "{}, derived from {} of a scaled-down cluster",
+            pluralize(losses as u64, "failure case", "failure cases"),
+            pluralize(self.runs as u64, "simulation", "simulations"),
+        );
+        let mut notes = self.notes();
+        notes.extend([("setup", setup), ("method", method)]);
+        notes
+    }
+
+    /// Summarises the cluster, such as `3 controllers, 6 brokers (Kafka 4.1) in 3 zones; 33 topics
+    /// with 612 partitions`.
     pub(super) fn inventory(&self) -> String {
         let zones: BTreeSet<_> = self.nodes.iter().filter_map(|node| node.zone.as_ref()).collect();
         let mut text = self.cluster.clone();
@@ -469,7 +611,7 @@ impl Survey {
             text += &format!(" in {}", pluralize(zones.len() as u64, "zone", "zones"));
         }
         let topics: Vec<&Subject> =
-            self.subjects.iter().filter(|one| one.kind == SubjectKind::Topic).collect();
+            self.subjects.iter().filter(|subject| subject.kind == SubjectKind::Topic).collect();
         let partitions = topics.iter().map(|topic| topic.partitions as u64).sum();
         if !topics.is_empty() {
             let count = pluralize(topics.len() as u64, "topic", "topics");
@@ -478,19 +620,19 @@ impl Survey {
         text
     }
 
-    /// For each class of losses that both have, the subjects that fare better or worse than
-    /// `before`.
+    /// For each failure type in both analyses, lists the subjects that are better or worse off than
+    /// in `before`.
     pub(super) fn changes_since(&self, before: &Self) -> Vec<(&'static str, String)> {
         let mut lines = Vec::new();
         for (_, column) in self.certain_columns() {
             let Some((_, former)) =
-                before.certain_columns().find(|(_, one)| one.class.all == column.class.all)
+                before.certain_columns().find(|(_, former)| former.class.all == column.class.all)
             else {
                 continue;
             };
             let mut changes: BTreeMap<(&str, String), Vec<&str>> = BTreeMap::new();
-            for harm in Harm::ALL {
-                let [now, then] = [column, former].map(|column| column.harmed(harm));
+            for impact in ImpactLevel::ALL {
+                let [now, then] = [column, former].map(|column| column.affected(impact));
                 // Nodes whose zone is no longer known are only assumed to survive.
                 let is_assumed =
                     column.class.units.contains(&Unit::Zone) && self.worst_case().is_some();
@@ -500,15 +642,16 @@ impl Survey {
                 {
                     let subjects = self.describe_subjects(names.copied());
                     if !subjects.is_empty() && (is_comparable || label == "worse") {
-                        changes.entry((label, subjects)).or_default().push(harm.words());
+                        changes.entry((label, subjects)).or_default().push(impact.noun());
                     }
                 }
             }
-            for ((label, subjects), harms) in changes {
-                let when = if label == "better" { "only before" } else { "only after" };
-                let harms = first_names(&harms, 5);
+            for ((label, subjects), impacts) in changes {
+                let when = if label == "better" { "no longer" } else { "now" };
+                let impacts = first_names(&impacts, 5);
                 let loss = &column.class.all;
-                lines.push((label, format!("{when}, {harms} for {subjects} if you lose {loss}")));
+                let text = format!("{subjects}: {when} at risk of {impacts} (tested: {loss})");
+                lines.push((label, text));
             }
         }
         lines

@@ -1,5 +1,5 @@
-//! For each weakness against a single loss, the smallest change that removes it. No fix makes
-//! records less safe than two copies, and none allows an unclean election.
+//! Proposes the smallest change that removes each single point of failure. No fix reduces
+//! durability below two copies or enables unclean leader election.
 
 use std::sync::Arc;
 
@@ -10,37 +10,40 @@ use machine::SortedMap;
 use scenario::cluster_section::add_voters;
 use zookeeper::quorum::majority_of;
 
-use crate::matrix::{Fix, LossOutcome, Move, Row, SubjectKind, Survey, Unit};
+use crate::matrix::{Fix, LossOutcome, Move, Row, SubjectKind, ToleranceMatrix, Unit};
 use crate::source::SourceCluster;
 
 /// The name of a zone that the cluster does not have yet.
 const NEW_ZONE: &str = "a-third-zone";
 
-/// The fixes, the most urgent first, and the cluster with all of them. They are not tried yet.
+/// Returns the fixes, most urgent first, and the cluster with all of them applied. The fixes are
+/// not yet verified.
 pub fn propose(
     source: &SourceCluster,
     topics: &[Topic],
     assumed: &[String],
-    survey: &Survey,
+    tolerance: &ToleranceMatrix,
 ) -> (SourceCluster, Vec<Fix>) {
-    let mut mended = source.clone();
-    let cluster = &mut mended.cluster;
+    let mut fixed = source.clone();
+    let cluster = &mut fixed.cluster;
     cluster.topics.extend(topics.iter().filter(|topic| assumed.contains(&topic.name)).cloned());
-    let mut fixes: Vec<Fix> = recover(cluster, survey).into_iter().collect();
-    fixes.extend(mend_quorum(cluster, survey));
-    let mut placer = Placer::new(&mended);
-    for row in survey.rows.iter().filter(|row| survey.is_weak(row)) {
-        fixes.extend(placer.mend(&mut mended.cluster, row, survey));
+    let mut fixes: Vec<Fix> = recover(cluster, tolerance).into_iter().collect();
+    fixes.extend(fix_quorum(cluster, tolerance));
+    let mut placer = Placer::new(&fixed);
+    for row in tolerance.rows.iter().filter(|row| tolerance.is_weak(row)) {
+        fixes.extend(placer.fix(&mut fixed.cluster, row, tolerance));
     }
-    (mended, fixes)
+    (fixed, fixes)
 }
 
-fn names_of<'s>(survey: &Survey, rows: impl Iterator<Item = &'s Row>) -> Vec<Arc<str>> {
-    rows.flat_map(|row| &row.subjects).map(|index| survey.subjects[*index].name.clone()).collect()
+fn names_of<'s>(tolerance: &ToleranceMatrix, rows: impl Iterator<Item = &'s Row>) -> Vec<Arc<str>> {
+    rows.flat_map(|row| &row.subjects)
+        .map(|index| tolerance.subjects[*index].name.clone())
+        .collect()
 }
 
-/// Brings back what is down or behind.
-fn recover(cluster: &mut Cluster, survey: &Survey) -> Option<Fix> {
+/// Restores the nodes that are down and the replicas that lag.
+fn recover(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix> {
     let is_behind = |topic: &&Topic| {
         let mut states = cluster.state.partitions.get(&topic.name).into_iter().flatten();
         states.any(|(number, state)| state.isr.len() < topic.assignment[number].len())
@@ -50,26 +53,27 @@ fn recover(cluster: &mut Cluster, survey: &Survey) -> Option<Fix> {
     let down: Vec<&String> = cluster.state.down.iter().collect();
     let change = match (&down[..], &subjects[..]) {
         ([], []) => return None,
-        ([], _) => "let the replicas that are behind catch up".to_owned(),
-        _ => format!("bring {} back", join_names(&down)),
+        ([], _) => "let the lagging replicas catch up".to_owned(),
+        _ => format!("bring {} back online", join_names(&down)),
     };
     if !down.is_empty() {
-        subjects = names_of(survey, survey.rows.iter());
+        subjects = names_of(tolerance, tolerance.rows.iter());
     }
     cluster.state.down.clear();
     cluster.state.partitions.clear();
     Some(Fix::new(change, subjects))
 }
 
-/// Moves as few voters as possible out of a zone. If that cannot help, replaces them by three.
-fn mend_quorum(cluster: &mut Cluster, survey: &Survey) -> Option<Fix> {
+/// Moves as few voters as possible out of a zone. If that does not help, replaces the quorum with
+/// three new voters.
+fn fix_quorum(cluster: &mut Cluster, tolerance: &ToleranceMatrix) -> Option<Fix> {
     let voters: Vec<String> = cluster.voters().into_iter().map(Into::into).collect();
     let may_fail = voters.len().checked_sub(majority_of(voters.len()))?;
     let mut zones: Vec<(String, Vec<String>)> = Vec::new();
     for (zone, nodes) in cluster.nodes_by_zone() {
         zones.push((
             zone.to_owned(),
-            voters.iter().filter(|one| nodes.contains(&one.as_str())).cloned().collect(),
+            voters.iter().filter(|voter| nodes.contains(&voter.as_str())).cloned().collect(),
         ));
     }
     if zones.len() == 2 {
@@ -79,21 +83,21 @@ fn mend_quorum(cluster: &mut Cluster, survey: &Survey) -> Option<Fix> {
     let takes_quorum = |loss: &LossOutcome| {
         loss.nodes.iter().filter(|node| voters.contains(node)).count() > may_fail
     };
-    let fatal: Vec<_> = survey
+    let fatal: Vec<_> = tolerance
         .single_columns()
         .map(|(_, column)| column)
         .filter(|column| column.losses.iter().any(takes_quorum))
         .filter(|column| has_zones || !column.class.is_one(Unit::Zone))
         .collect();
-    // A single broker is no better off with more voters.
+    // More voters do not help a cluster with a single broker.
     if fatal.is_empty() || cluster.brokers.len() < 2 {
         return None;
     }
-    let subjects = names_of(survey, survey.rows.iter());
+    let subjects = names_of(tolerance, tolerance.rows.iter());
     let is_combined = cluster.brokers.iter().any(Broker::is_controller);
     if !is_combined && fatal.iter().all(|column| column.class.is_one(Unit::Zone)) {
         let moves = spread_voters(cluster, zones.clone(), may_fail);
-        // Four voters in three zones cannot be placed well.
+        // There may be no useful move, as with four voters in three zones.
         if !moves.is_empty() {
             return Some(Fix::new(format!("move {}", join_names(&moves)), subjects));
         }
@@ -103,12 +107,12 @@ fn mend_quorum(cluster: &mut Cluster, survey: &Survey) -> Option<Fix> {
         let added: Vec<String> = cluster.voters().into_iter().map(Into::into).collect();
         cluster.zones.extend(added.into_iter().zip(zones.into_iter().map(|(zone, _)| zone)));
     }
-    let noun = if cluster.is_kraft() { "dedicated controllers" } else { "ZooKeepers" };
-    let place = if has_zones { "in three zones" } else { "on machines of their own" };
-    Some(Fix::new(format!("run three {noun}, {place}"), subjects))
+    let noun = if cluster.is_kraft() { "dedicated controllers" } else { "ZooKeeper servers" };
+    let place = if has_zones { "in three zones" } else { "on separate machines" };
+    Some(Fix::new(format!("run three {noun} {place}"), subjects))
 }
 
-/// Moves voters from the fullest zone to the emptiest, and tells which.
+/// Moves voters from the fullest zone to the emptiest, and returns a description of each move.
 fn spread_voters(
     cluster: &mut Cluster,
     mut zones: Vec<(String, Vec<String>)>,
@@ -121,7 +125,7 @@ fn spread_voters(
         if fullest.len() <= may_fail || fullest.len() <= emptiest.len() + 1 {
             return moves;
         }
-        let voter = fullest.pop().expect("it has too many");
+        let voter = fullest.pop().expect("the fullest zone has a voter");
         moves.push(if to == NEW_ZONE {
             format!("{voter} to a third zone")
         } else {
@@ -134,7 +138,7 @@ fn spread_voters(
 
 /// Chooses brokers for replicas.
 struct Placer {
-    /// The zone of each broker, or else its machine.
+    /// The failure domain of each broker: its zone, or else its machine.
     domain_of: SortedMap<i32, String>,
     /// The number of replicas on each broker.
     load: SortedMap<i32, usize>,
@@ -145,7 +149,8 @@ impl Placer {
     fn new(source: &SourceCluster) -> Self {
         let cluster = &source.cluster;
         let mut zones = cluster.nodes_by_zone();
-        zones.retain(|_, nodes| cluster.brokers.iter().any(|one| nodes.contains(&&*one.name)));
+        zones
+            .retain(|_, nodes| cluster.brokers.iter().any(|broker| nodes.contains(&&*broker.name)));
         let has_zones = zones.len() > 1;
         let machines = source.declared_hosts();
         let mut domain_of = SortedMap::new();
@@ -164,7 +169,8 @@ impl Placer {
         Self { domain_of, load, has_zones }
     }
 
-    /// The fewest replicas, from `factor` on, of which `needed` can be outside of every domain.
+    /// The smallest replication factor, at least `factor`, that can leave `needed` replicas after
+    /// the loss of any one failure domain.
     fn factor_for(&self, factor: usize, needed: usize) -> Option<usize> {
         let mut sizes: SortedMap<&String, usize> = SortedMap::new();
         self.domain_of.values().for_each(|domain| *sizes.entry(domain).or_default() += 1);
@@ -174,7 +180,8 @@ impl Placer {
         (factor.max(needed + 1)..=self.domain_of.len()).find(fits)
     }
 
-    /// Keeps as many replicas as possible, the preferred leader above all.
+    /// Chooses new replicas for a partition, keeping as many as possible and especially the
+    /// preferred leader.
     fn place(&mut self, replicas: &[i32], needed: usize) -> Option<Vec<i32>> {
         let factor = self.factor_for(replicas.len(), needed)?;
         let mut placed: Vec<i32> = Vec::new();
@@ -198,13 +205,18 @@ impl Placer {
         Some(placed)
     }
 
-    /// The topics of a row are replicated alike.
-    fn mend(&mut self, cluster: &mut Cluster, row: &Row, survey: &Survey) -> Option<Fix> {
-        let first = &survey.subjects[row.subjects[0]];
+    /// Proposes one fix for all topics in a row, which share their replication settings.
+    fn fix(
+        &mut self,
+        cluster: &mut Cluster,
+        row: &Row,
+        tolerance: &ToleranceMatrix,
+    ) -> Option<Fix> {
+        let first = &tolerance.subjects[row.subjects[0]];
         if first.kind == SubjectKind::Metadata {
             return None;
         }
-        let subjects = names_of(survey, std::iter::once(row));
+        let subjects = names_of(tolerance, std::iter::once(row));
         let factor = first.replication_factor;
         let lowers_minimum = factor > 2 && first.min_insync_replicas >= factor;
         let needed = if lowers_minimum { factor - 1 } else { first.min_insync_replicas };
@@ -249,16 +261,17 @@ impl Placer {
             Some(wanted) if wanted > factor => changes
                 .push(format!("raise {} to {wanted}", factor_key(&first.name, first.is_assumed))),
             Some(_) if !fix.moves.is_empty() => {
-                changes.push(format!("spread the replicas over the {spread}"))
+                changes.push(format!("spread the replicas across {spread}"))
             }
             _ => {}
         }
-        fix.change = format!("{}: {}", survey.title(row), join_names(&changes));
+        fix.change = format!("{}: {}", tolerance.title(row), join_names(&changes));
         (!changes.is_empty()).then_some(fix)
     }
 }
 
-/// What sets the number of replicas. For a topic that does not exist yet, that is a broker setting.
+/// The setting that controls the replication factor. For a topic that does not exist yet, this is a
+/// broker setting.
 fn factor_key(topic: &str, is_assumed: bool) -> &'static str {
     match topic {
         _ if !is_assumed => "the replication factor",

@@ -1,12 +1,13 @@
-//! What is alike in a cluster, so that it is simulated once and counted otherwise.
+//! Groups nodes, failures and partitions into equivalence classes (*kinds*), so that each kind is
+//! simulated only once.
 //!
-//! - Nodes are of one kind if they differ only in their names, ids, addresses and racks.
-//! - Losses are of one kind if they take as many nodes of each kind. Beyond the number of replicas
-//!   that a partition has, more lost brokers change nothing for it.
-//! - In a loss, partitions are of one kind if they have the same settings, their leaders fare
-//!   alike, and so do as many of their followers.
+//! - Nodes are equivalent if they differ only in name, id, address and rack.
+//! - Failures are equivalent if they affect the same number of nodes of each kind. Losing more
+//!   brokers than a partition has replicas makes no further difference to that partition.
+//! - Within a failure, partitions are equivalent if they have the same settings, their leaders are
+//!   affected in the same way, and the same number of their followers are affected.
 
-use cluster::{Broker, Cluster, MIN_IN_SYNC, Topic, UNCLEAN_ELECTION, is_key_of_one_node};
+use cluster::{Broker, Cluster, MIN_IN_SYNC, Topic, UNCLEAN_ELECTION, is_node_specific_key};
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, SortedMap, SortedSet};
 
@@ -15,11 +16,11 @@ use crate::experiment::absent_nodes;
 use crate::matrix::SubjectKind;
 use crate::question::FailureMode;
 
-/// The topic configs that decide what a loss does to a partition.
+/// The topic configs that determine how a failure affects a partition.
 const DECIDING_KEYS: [&str; 4] = ["flush.messages", "flush.ms", MIN_IN_SYNC, UNCLEAN_ELECTION];
-/// In a broken cluster of up to this many nodes, none stands for another.
+/// In a misconfigured cluster of up to this many nodes, every node is simulated individually.
 const DISTINCT_NODES_MAX: usize = 12;
-/// Replicas beyond these are left out.
+/// Replicas beyond this number are ignored.
 const REPLICAS_MAX: usize = 64;
 
 /// The nodes of a cluster, in the order of [`Cluster::nodes`].
@@ -28,15 +29,15 @@ pub struct NodeKinds {
     pub names: Vec<String>,
     /// The broker id of each node that is a broker.
     pub ids: Vec<Option<i32>>,
-    /// The nodes of each kind. Brokers that are down are of none, unless they are voters.
+    /// The nodes of each kind. Brokers that are down belong to no kind, unless they are voters.
     pub members: Vec<Vec<usize>>,
     pub kind_of: Vec<Option<usize>>,
-    /// By kind: whether its nodes are voters.
+    /// Whether the nodes of each kind are voters.
     are_voters: Vec<bool>,
 }
 
 fn signature(node: &Broker) -> String {
-    let shared = node.properties.iter().filter(|line| !is_key_of_one_node(&line.key));
+    let shared = node.properties.iter().filter(|line| !is_node_specific_key(&line.key));
     let settings: SortedMap<&str, &str> = shared.map(|line| (&*line.key, &*line.value)).collect();
     let roles = (node.is_broker(), node.is_controller());
     format!(
@@ -45,7 +46,7 @@ fn signature(node: &Broker) -> String {
     )
 }
 
-/// Whether every server has one vote, and every broker knows them all.
+/// Whether every ZooKeeper server has one vote and every broker is configured with all servers.
 fn is_symmetric_ensemble(cluster: &Cluster) -> bool {
     let mut lines = cluster.zookeepers.iter().flat_map(|server| &server.properties);
     let knows_all =
@@ -102,7 +103,7 @@ impl NodeKinds {
         kinds
     }
 
-    /// `width` is the largest number of replicas that a partition has.
+    /// Classifies a failure. `width` is the largest replica count of any partition.
     pub fn kind_of_loss(&self, loss: &Loss, width: usize) -> LossKind {
         let count = |(kind, members): (usize, &Vec<usize>)| {
             let lost = loss.nodes.iter().filter(|node| self.kind_of[**node] == Some(kind)).count();
@@ -120,23 +121,23 @@ impl NodeKinds {
 pub struct LossKind {
     pub how: FailureMode,
     pub return_after: Option<Duration>,
-    /// By kind of node.
+    /// The failed and surviving node counts, indexed by node kind.
     pub nodes: Vec<NodeCounts>,
 }
 
-/// How many nodes of a kind a run needs.
+/// The number of failed and surviving nodes of one kind in a reduced run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeCounts {
     pub lost: usize,
     pub left: usize,
 }
 
-/// What becomes of a replica, with the kind of its broker.
+/// The state of a replica after a failure. The payload is the kind of its broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Replica {
     Lost(usize),
     Left(usize),
-    /// It was not in sync before the loss.
+    /// The replica was already out of sync before the failure.
     Behind,
 }
 
@@ -162,36 +163,36 @@ impl TopicKind {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PartitionKind {
     pub topic: TopicKind,
-    /// The leader first.
+    /// The replicas, leader first.
     pub replicas: Vec<Replica>,
 }
 
-/// A partition before the loss.
+/// The state of a partition before the failure.
 #[derive(Clone, Debug)]
 pub struct Placement {
-    /// `None` if it stands for any partition of a topic whose placement is not known.
+    /// The partition number, or `None` for any partition of a topic with unknown placement.
     pub number: Option<i32>,
-    /// The nodes of its in-sync replicas, the leader first.
+    /// The nodes that host the in-sync replicas, leader first.
     pub in_sync: Vec<usize>,
-    /// An index of [`Partitions::shapes`].
+    /// An index into [`Partitions::shapes`].
     shape: usize,
 }
 
-/// The partitions of the topics of a survey.
+/// The partitions of all analysed topics.
 pub struct Partitions<'a> {
     nodes: &'a NodeKinds,
-    /// By topic; empty if its placement is not known.
+    /// The partitions of each topic; empty for a topic with unknown placement.
     placed: Vec<Vec<Placement>>,
     topics: &'a [Topic],
     /// The brokers, by rack.
     racks: Vec<Vec<usize>>,
-    /// Those that are down, or in no ISR.
+    /// The brokers that are down or not in any ISR.
     away: Vec<usize>,
     spreads_evenly: bool,
-    /// Kinds of partitions of which nothing is lost.
+    /// The partition kinds before any failure.
     shapes: Vec<PartitionKind>,
     shape_ids: SortedMap<PartitionKind, usize>,
-    /// By shape: the index into `kinds` for each set of lost replicas, as bits.
+    /// For each shape, maps a bitmask of lost replicas to an index into `kinds`.
     kind_ids: Vec<Vec<(u64, usize)>>,
     pub kinds: Vec<PartitionKind>,
 }
@@ -251,8 +252,9 @@ impl<'a> Partitions<'a> {
         factor: usize,
     ) -> Placement {
         in_sync.truncate(REPLICAS_MAX);
-        let kind_of =
-            |node: &usize| Replica::Left(self.nodes.kind_of[*node].expect("it is running"));
+        let kind_of = |node: &usize| {
+            Replica::Left(self.nodes.kind_of[*node].expect("in-sync replicas are on running nodes"))
+        };
         let mut replicas: Vec<Replica> = in_sync.iter().map(kind_of).collect();
         replicas.resize(factor.min(REPLICAS_MAX), Replica::Behind);
         let kind = PartitionKind { topic: TopicKind::of(topic), replicas };
@@ -264,8 +266,8 @@ impl<'a> Partitions<'a> {
         Placement { number, in_sync, shape }
     }
 
-    /// Calls `visit` with the index of the topic, the partition, and the index of its kind in this
-    /// loss. A topic whose placement is not known has one partition of each kind that it can have.
+    /// Calls `visit` with the topic index, the partition, and the index of the partition's kind in
+    /// this failure. A topic with unknown placement yields one partition for each possible kind.
     pub fn visit(&mut self, loss: &Loss, mut visit: impl FnMut(usize, &Placement, usize)) {
         let mut is_lost = vec![false; self.nodes.names.len()];
         loss.nodes.iter().for_each(|node| is_lost[*node] = true);
@@ -296,16 +298,18 @@ impl<'a> Partitions<'a> {
                 *replica = Replica::Lost(of);
             }
         }
-        // The order of those that are left decides which one is elected.
-        kind.replicas[1..]
-            .sort_by_key(|one| if let Replica::Left(_) = one { Replica::Left(0) } else { *one });
+        // Keep the surviving replicas in order, because the order determines the next leader.
+        kind.replicas[1..].sort_by_key(|state| {
+            if let Replica::Left(_) = state { Replica::Left(0) } else { *state }
+        });
         known.push((lost, self.kinds.len()));
         self.kinds.push(kind);
         self.kinds.len() - 1
     }
 
-    /// Placements with each number of lost or absent replicas that Kafka's own placement allows,
-    /// led by a lost one and by another. With too few brokers, the topic has no replica at all.
+    /// Generates a placement for each number of lost or absent replicas that Kafka's placement
+    /// algorithm allows, with both a lost and a surviving leader. With too few brokers, the topic
+    /// has no replicas.
     fn possible_placements(&mut self, topic: &Topic, is_lost: &[bool]) -> Vec<Placement> {
         let factor = usize::try_from(topic.replication_factor).unwrap_or(1);
         let brokers = self.racks.iter().flatten();
@@ -314,7 +318,8 @@ impl<'a> Partitions<'a> {
         if factor > gone.len() + left.len() {
             return vec![self.placement(topic, None, Vec::new(), 1)];
         }
-        let lost: Vec<usize> = gone.iter().copied().filter(|it| !self.away.contains(it)).collect();
+        let lost: Vec<usize> =
+            gone.iter().copied().filter(|node| !self.away.contains(node)).collect();
         let most_lost = self.most_replicas_on(&lost, factor);
         let most_away = self.most_replicas_on(&self.away, factor);
         let fewest = factor - self.most_replicas_on(&left, factor);
@@ -331,9 +336,10 @@ impl<'a> Partitions<'a> {
         all
     }
 
-    /// How many replicas of one partition Kafka may put on these brokers. It gives each rack one in
-    /// turn (`StripedReplicaPlacer`). With ZooKeeper and racks of different sizes, only the first
-    /// round is certain (`AdminUtils.assignReplicasToBrokersRackAware`).
+    /// The maximum number of one partition's replicas that Kafka may place on these brokers. Kafka
+    /// assigns replicas to racks round-robin (`StripedReplicaPlacer`). In ZooKeeper mode with racks
+    /// of different sizes, only the first round is guaranteed
+    /// (`AdminUtils.assignReplicasToBrokersRackAware`).
     fn most_replicas_on(&self, brokers: &[usize], factor: usize) -> usize {
         let among = |rack: &Vec<usize>| rack.iter().filter(|node| brokers.contains(node)).count();
         let mut placed = 0;

@@ -1,4 +1,4 @@
-//! The losses that a survey tries: nodes, disks, machines and zones, alone and together.
+//! Enumerates the failures to analyse: nodes, disks, machines and zones, alone and in combination.
 
 use cluster::Cluster;
 use machine::{Duration, SortedMap};
@@ -9,13 +9,13 @@ use crate::matrix::{LossClass, Prominence, Unit};
 use crate::question::{FailureMode, POD_RESTART_AFTER, Question};
 use crate::source::SourceCluster;
 
-/// More combinations are not enumerated.
+/// The maximum number of combinations to enumerate.
 const LOSSES_MAX: usize = 200_000;
 
-/// Nodes that are lost at once.
+/// Nodes that fail together.
 #[derive(Clone, Debug)]
 pub struct Loss {
-    /// As a selector: `kafka-1, kafka-2` or `zone(a)`.
+    /// The failure as a selector, such as `kafka-1, kafka-2` or `zone(a)`.
     pub name: String,
     /// Indices into [`Cluster::nodes`].
     pub nodes: Vec<usize>,
@@ -23,14 +23,14 @@ pub struct Loss {
     pub return_after: Option<Duration>,
 }
 
-/// The losses of one column.
+/// The failures in one column of the matrix.
 #[derive(Clone, Debug)]
 pub struct LossSet {
     pub class: LossClass,
     pub losses: Vec<Loss>,
 }
 
-/// What can be lost in a cluster, in the way that a question asks about.
+/// The units of a cluster that can fail, with the question's failure mode.
 pub struct Units<'a> {
     source: &'a SourceCluster,
     cluster: &'a Cluster,
@@ -44,18 +44,20 @@ impl<'a> Units<'a> {
         Self { source, cluster, question, names: cluster.nodes().map(|(name, _)| name).collect() }
     }
 
-    /// The loss of these nodes. Those that are down already are left out.
+    /// Builds the failure of these nodes, excluding nodes that are already down.
     pub fn loss(&self, name: &str, nodes: &[impl AsRef<str>]) -> Loss {
         let mut nodes: Vec<String> = nodes.iter().map(|node| node.as_ref().to_owned()).collect();
         if self.question.how == FailureMode::PowerLoss {
-            let shared =
-                self.machines().into_values().filter(|on| on.iter().any(|it| nodes.contains(it)));
+            let shared = self
+                .machines()
+                .into_values()
+                .filter(|on| on.iter().any(|node| nodes.contains(node)));
             nodes = shared.flatten().chain(nodes.clone()).collect();
         }
         let is_lost = |node: &&str| {
-            nodes.iter().any(|one| one == node) && !self.cluster.state.down.contains(*node)
+            nodes.iter().any(|lost| lost == node) && !self.cluster.state.down.contains(*node)
         };
-        // A rolling restart takes one node at a time, for as long as that needs.
+        // A rolling restart stops one node at a time, for an unknown duration.
         let how = match self.question.how {
             FailureMode::Restart => FailureMode::Stop,
             how => how,
@@ -83,7 +85,7 @@ impl<'a> Units<'a> {
 
     fn each(&self, unit: Unit) -> Vec<Loss> {
         let alone = |name: &str| self.loss(name, &[name]);
-        let brokers = self.cluster.brokers.iter().map(|one| alone(&one.name));
+        let brokers = self.cluster.brokers.iter().map(|broker| alone(&broker.name));
         let dedicated = &self.names[..self.names.len() - self.cluster.brokers.len()];
         let mut all: Vec<Loss> = match unit {
             Unit::Broker => brokers.collect(),
@@ -120,7 +122,7 @@ impl<'a> Units<'a> {
             Unit::Broker => "broker",
             Unit::Disk => "disk",
             Unit::Voter if self.cluster.is_kraft() => "controller",
-            Unit::Voter => "ZooKeeper",
+            Unit::Voter => "ZooKeeper server",
             Unit::Node => "node",
             Unit::Pod => "pod restart",
             Unit::Machine => "machine",
@@ -128,14 +130,14 @@ impl<'a> Units<'a> {
         }
     }
 
-    /// Every choice of `count` units. `None` if there are too many.
+    /// Every combination of `count` units. Returns `None` if there are too many.
     pub fn any(&self, count: usize, unit: Unit) -> Option<LossSet> {
         self.choose(count, unit, &self.each(unit))
     }
 
-    /// Every choice of `count` of these losses. `None` if there are too many.
+    /// Every combination of `count` of the given failures. Returns `None` if there are too many.
     pub fn choose(&self, count: usize, unit: Unit, units: &[Loss]) -> Option<LossSet> {
-        // Each with the index of its last unit.
+        // Each combination is paired with the index of its last unit.
         let mut chosen: Vec<(Loss, usize)> = units.iter().cloned().zip(0..).collect();
         for _ in 1..count.min(units.len() + 1) {
             let mut larger = Vec::new();
@@ -151,13 +153,14 @@ impl<'a> Units<'a> {
         }
         let noun = self.noun(unit);
         let (heading, plural) = match count {
+            1 if unit == Unit::Pod => (noun.to_owned(), "pods".to_owned()),
             1 => (noun.to_owned(), format!("{noun}s")),
             2 => (format!("2 {noun}s"), format!("pairs of {noun}s")),
             _ => (format!("{count} {noun}s"), format!("sets of {count} {noun}s")),
         };
-        let all = format!("any {heading}");
+        let all = if unit == Unit::Pod { "any pod".to_owned() } else { format!("any {heading}") };
         let class = LossClass {
-            heading,
+            heading: abbreviate(&heading),
             all,
             plural,
             units: vec![unit],
@@ -167,8 +170,7 @@ impl<'a> Units<'a> {
         Some(LossSet { class, losses: chosen.into_iter().map(|(loss, _)| loss).collect() })
     }
 
-    /// Every node that has something to lose, alone, with the zone or machine around it, and in
-    /// pairs.
+    /// The default failures: every node, disk, pod, machine and zone alone, and then pairs.
     pub fn all(&self) -> Vec<LossSet> {
         let mut units = vec![Unit::Broker];
         if !self.cluster.controllers.is_empty() || !self.cluster.zookeepers.is_empty() {
@@ -191,14 +193,14 @@ impl<'a> Units<'a> {
         sets
     }
 
-    /// `None` if the lost node is not a pod.
+    /// Turns a node failure into a pod restart. Returns `None` if the node is not a pod.
     fn restart_of_pod(&self, loss: Loss) -> Option<Loss> {
         let pod = self.cluster.container_of(&loss.name)?.pod?;
         let how = if pod.keeps_data { FailureMode::Kill } else { FailureMode::Wipe };
         Some(Loss { how, return_after: Some(POD_RESTART_AFTER), ..loss })
     }
 
-    /// Every choice of zones, together with all nodes whose zone is not known.
+    /// Every combination of `count` zones, each together with all nodes whose zone is unknown.
     pub fn zones_at_worst(&self, count: usize) -> Option<LossSet> {
         let unknown = self.cluster.nodes_without_zone();
         if unknown.is_empty() {
@@ -207,14 +209,14 @@ impl<'a> Units<'a> {
         let others = self.loss(&unknown.join(", "), &unknown);
         let LossSet { class, losses } = self.any(count, Unit::Zone)?;
         let class = LossClass {
-            heading: "zone at worst".to_owned(),
+            heading: "zone (worst case)".to_owned(),
             prominence: Prominence::WorstCase,
             ..class
         };
         Some(LossSet { class, losses: losses.iter().map(|loss| together(loss, &others)).collect() })
     }
 
-    /// The column for the cluster as it is.
+    /// The column for the cluster's current state, without a failure.
     pub fn nothing(&self) -> LossSet {
         let loss = Loss {
             name: "nothing".to_owned(),
@@ -225,7 +227,8 @@ impl<'a> Units<'a> {
         LossSet { class: LossClass::of_one("now", Vec::new(), 0), losses: vec![loss] }
     }
 
-    /// The column of one loss. That of a zone is followed by its worst case, if it has one.
+    /// The column for one specific failure. A zone failure is followed by its worst case if some
+    /// nodes have an unknown zone.
     pub fn named(&self, name: &str, selector: &Selector, nodes: &[String]) -> Vec<LossSet> {
         let loss = self.loss(name, nodes);
         let unknown = self.cluster.nodes_without_zone();
@@ -248,8 +251,8 @@ impl<'a> Units<'a> {
         let voters = self.each(Unit::Voter);
         let with_each = |broker: Loss| voters.iter().map(move |voter| together(&broker, voter));
         let class = LossClass {
-            heading: format!("broker + {noun}"),
-            all: format!("any broker with any {noun}"),
+            heading: abbreviate(&format!("broker + {noun}")),
+            all: format!("one broker and one {noun} at the same time"),
             plural: format!("pairs of a broker and a {noun}"),
             units: vec![Unit::Broker, Unit::Voter],
             size: 2,
@@ -258,14 +261,14 @@ impl<'a> Units<'a> {
         LossSet { class, losses: self.each(Unit::Broker).into_iter().flat_map(with_each).collect() }
     }
 
-    /// Reads `any zone`, `any two brokers` or `any 2 of brokers`. `None` if it names something
-    /// else.
+    /// Parses `any zone`, `any two brokers` or `any 2 of brokers`. Returns `None` for other text.
     ///
     /// # Errors
-    /// The cluster has too few of them, or too many.
+    /// The cluster has too few such units, or there are too many combinations.
     pub fn parse(&self, text: &str) -> Result<Option<Vec<LossSet>>, ScenarioError> {
         let text = text.trim().to_lowercase();
-        let words: Vec<&str> = text.split_whitespace().filter(|word| *word != "of").collect();
+        let short = text.replace("zookeeper server", "zookeeper");
+        let words: Vec<&str> = short.split_whitespace().filter(|word| *word != "of").collect();
         let (count, noun) = match words[..] {
             ["any" | "a" | "one", noun] | ["any", "one", noun] => (1, noun),
             ["any", "two", noun] | ["two", noun] => (2, noun),
@@ -284,14 +287,18 @@ impl<'a> Units<'a> {
             "zone" | "rack" => Unit::Zone,
             _ => return Ok(None),
         };
-        // A rolling restart takes one at a time.
+        // A rolling restart stops one node at a time.
         let count = if self.question.how == FailureMode::Restart { 1 } else { count };
         let set = self.any(count, unit).ok_or_else(|| too_many(&text))?;
         if set.losses.is_empty() {
             let there = self.each(unit).len();
-            let message = format!("`{text}`: this cluster has {there} {}s", self.noun(unit));
-            let help =
-                if unit == Unit::Zone { "tell where its nodes are: --zone NAME=NODES" } else { "" };
+            let plural = if there == 1 { "" } else { "s" };
+            let message = format!("`{text}`: this cluster has {there} {}{plural}", self.noun(unit));
+            let help = if unit == Unit::Zone {
+                "assign nodes to zones with --zone NAME=NODES"
+            } else {
+                ""
+            };
             return Err(ScenarioError::new("", message, help));
         }
         let at_worst = if unit == Unit::Zone { self.zones_at_worst(count) } else { None };
@@ -299,7 +306,12 @@ impl<'a> Units<'a> {
     }
 }
 
-/// What each part of a selector names.
+/// Shortens a column heading to keep the table narrow.
+fn abbreviate(heading: &str) -> String {
+    heading.replace("ZooKeeper server", "ZK server")
+}
+
+/// The unit type that each part of a selector refers to.
 fn units_of(selector: &Selector) -> Vec<Unit> {
     match selector {
         Selector::Named(NameKind::Host, name) => vec![unit_of_host(name)],
@@ -314,12 +326,16 @@ pub fn unit_of_host(name: &str) -> Unit {
 }
 
 pub fn too_many(text: &str) -> ScenarioError {
-    ScenarioError::new("", format!("`{text}` are more than {LOSSES_MAX} losses"), "ask about zones")
+    ScenarioError::new(
+        "",
+        format!("`{text}` expands to more than {LOSSES_MAX} failure cases"),
+        "analyse zones instead",
+    )
 }
 
-fn together(one: &Loss, other: &Loss) -> Loss {
-    let mut nodes = [&one.nodes[..], &other.nodes].concat();
+fn together(first: &Loss, second: &Loss) -> Loss {
+    let mut nodes = [&first.nodes[..], &second.nodes].concat();
     nodes.sort_unstable();
     nodes.dedup();
-    Loss { name: format!("{}, {}", one.name, other.name), nodes, ..one.clone() }
+    Loss { name: format!("{}, {}", first.name, second.name), nodes, ..first.clone() }
 }

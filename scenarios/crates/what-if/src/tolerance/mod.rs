@@ -1,8 +1,9 @@
-//! "What can I lose?": what each of many losses does to each partition. Few of them are simulated.
+//! Fault-tolerance analysis: computes the impact of many failures on every partition, while
+//! simulating only a few representative failures.
 //!
 //! ```text
-//! losses × partitions ─► their kinds ─► a reduced run for each kind of loss ─► outcomes by kind
-//!                                                  losses × partitions × outcomes ─► Survey
+//! failures × partitions ─► kinds ─► one reduced run per failure kind ─► outcomes by kind
+//! failures × partitions × outcomes by kind ─► ToleranceMatrix
 //! ```
 
 mod fixes;
@@ -30,48 +31,49 @@ use super::answer::{assumptions, describe_cluster, file_errors};
 use super::experiment::{choose_topics, is_state_reproducible};
 use super::question::{COPYING_TIME, FailureMode, Question, acks_name};
 use super::source::SourceCluster;
-use crate::matrix::{Column, SubjectKind, Survey, SurveyNode, Unit};
+use crate::matrix::{Column, MatrixNode, SubjectKind, ToleranceMatrix, Unit};
 use kinds::{LossKind, NodeKinds, PartitionKind, Partitions};
 use losses::{Loss, LossSet, Units};
 use reduced::{ChosenNodes, Outcome, Outcomes, ReducedRun};
 use tally::Tally;
 
-/// A cluster with more partitions is not simulated as a whole unless that is asked for.
+/// A cluster with more partitions is simulated in full only on request.
 pub(super) const FULL_PARTITIONS_MAX: i32 = 200;
-/// More kinds of partitions go into further runs.
+/// The maximum number of partition kinds in one run. The rest go into additional runs.
 const KINDS_PER_RUN_MAX: usize = 60;
 
-/// Called with the number of finished and of all runs.
+/// A callback that receives the number of finished runs and the total.
 pub type Progress<'a> = &'a (dyn Fn(usize, usize) + Sync);
 
-/// What a survey looks at, besides its question.
+/// The scope of a fault-tolerance analysis, in addition to its [`Question`].
 #[derive(Clone, Debug, Default)]
-pub struct SurveyOptions {
-    /// Losses in words (`any zone`) or as selectors. Without any, those of the question, or all.
+pub struct ToleranceOptions {
+    /// The failures to test, as phrases (`any zone`) or selectors. If empty, the question's
+    /// failures are tested, or else all failures.
     pub losses: Vec<String>,
-    /// Names or patterns of topics. Without any, all topics and admin commands.
+    /// Topic names or patterns. If empty, all topics and admin commands are analysed.
     pub topics: Vec<String>,
-    /// A longer pause is recorded as damage.
-    pub longest_pause: Option<Duration>,
+    /// The maximum tolerated outage. A longer outage counts as not surviving the failure.
+    pub longest_outage: Option<Duration>,
 }
 
-/// Answers questions about a cluster and changes of it, and remembers what it has simulated.
-pub struct Surveyor<'a> {
+/// Analyses the fault tolerance of a cluster and of changes to it, caching simulation results.
+pub struct ToleranceAnalyzer<'a> {
     question: &'a Question,
-    options: &'a SurveyOptions,
+    options: &'a ToleranceOptions,
     on_progress: Progress<'a>,
-    /// The nodes for which the outcomes hold.
+    /// The nodes for which the cached outcomes are valid.
     nodes: Option<NodeKinds>,
     outcomes: SortedMap<LossKind, KnownOutcomes>,
     runs: usize,
 }
 
-/// What is known about one kind of loss.
+/// The cached results for one kind of failure.
 #[derive(Default)]
 struct KnownOutcomes {
     partitions: SortedMap<PartitionKind, Outcome>,
     metadata: Option<Outcome>,
-    doubts: SortedSet<String>,
+    inconclusive_reasons: SortedSet<String>,
     not_simulated: SortedSet<String>,
 }
 
@@ -79,13 +81,13 @@ pub(super) fn partition_count(cluster: &Cluster) -> i32 {
     cluster.user_topics().map(|topic| topic.partitions).sum()
 }
 
-/// Whether a question is answered by a survey rather than by simulating the whole cluster: it
-/// leaves open what is lost, the cluster is large, or it is in a state from which no scenario can
-/// start.
+/// Whether a question needs a fault-tolerance analysis instead of a full simulation. That is the
+/// case if it does not name specific nodes, the cluster is large, or no scenario can reproduce the
+/// cluster's state.
 ///
 /// # Errors
 /// The question is invalid for this cluster.
-pub fn needs_survey(question: &Question, source: &SourceCluster) -> Result<bool, ScenarioError> {
+pub fn needs_tolerance(question: &Question, source: &SourceCluster) -> Result<bool, ScenarioError> {
     let [text] = &question.lose[..] else { return Ok(question.lose.is_empty()) };
     let cluster = &source.cluster;
     let is_large = question.topic.is_none() && partition_count(cluster) > FULL_PARTITIONS_MAX;
@@ -94,7 +96,7 @@ pub fn needs_survey(question: &Question, source: &SourceCluster) -> Result<bool,
         && loss_sets(text, question, source)?.is_some())
 }
 
-/// The losses that a text names. `None` if they depend on the course of a run.
+/// The failures that `text` describes. Returns `None` if they can only be resolved at run time.
 fn loss_sets(
     text: &str,
     question: &Question,
@@ -103,13 +105,13 @@ fn loss_sets(
     if let Some(sets) = Units::new(source, question).parse(text)? {
         return Ok(Some(sets));
     }
-    let runner = QuestionRunner { source, folder: Path::new(""), name: "choice" };
+    let runner = QuestionRunner { source, directory: Path::new(""), name: "choice" };
     let (names, selectors) =
         runner.selectors(&Question { lose: vec![text.to_owned()], ..question.clone() })?;
     sets_of_selector(text, &selectors[0], &names, question, source)
 }
 
-/// As [`loss_sets`], for a selector. `text` names it in the result.
+/// Like [`loss_sets`], for a parsed selector. `text` is its name in the result.
 fn sets_of_selector(
     text: &str,
     selector: &Selector,
@@ -123,7 +125,7 @@ fn sets_of_selector(
     let choose = |count: u64, unit, losses: &[Loss]| {
         let mut set =
             units.choose(count as usize, unit, losses).ok_or_else(|| losses::too_many(text))?;
-        // These may be only some of the nodes.
+        // Keep the selector in the description, because it may cover only some nodes.
         let text = text.trim();
         set.class.all =
             if text.starts_with("any") { text.to_owned() } else { format!("any 1 of {text}") };
@@ -155,7 +157,8 @@ fn sets_of_selector(
     }
 }
 
-/// The nodes that a selector means in the state of the files, if those tell.
+/// Resolves a selector against the state in the input files. Returns `None` if the files lack the
+/// information.
 fn nodes_now(selector: &Selector, names: &ScenarioNames, cluster: &Cluster) -> Option<Vec<String>> {
     let now = |selector| nodes_now(selector, names, cluster);
     let replicas = |partition: &TopicPartition| {
@@ -182,43 +185,44 @@ fn nodes_now(selector: &Selector, names: &ScenarioNames, cluster: &Cluster) -> O
         Selector::Replicas { partition } => replicas(partition)?,
         _ => return names.static_nodes(selector),
     };
-    let brokers = cluster.brokers.iter().filter(|one| one.id().is_some_and(|id| ids.contains(&id)));
-    Some(brokers.map(|one| one.name.clone()).collect())
+    let brokers =
+        cluster.brokers.iter().filter(|broker| broker.id().is_some_and(|id| ids.contains(&id)));
+    Some(brokers.map(|broker| broker.name.clone()).collect())
 }
 
-impl<'a> Surveyor<'a> {
+impl<'a> ToleranceAnalyzer<'a> {
     pub fn new(
         question: &'a Question,
-        options: &'a SurveyOptions,
+        options: &'a ToleranceOptions,
         on_progress: Progress<'a>,
     ) -> Self {
         Self { question, options, on_progress, nodes: None, outcomes: SortedMap::new(), runs: 0 }
     }
 
-    /// Tries the losses of the options, or those that the question leaves open.
+    /// Analyses the failures given by the options, or else by the question.
     ///
     /// # Errors
     /// The question is invalid for this cluster.
-    pub fn survey(&mut self, source: &SourceCluster) -> Result<Survey, ScenarioError> {
+    pub fn tolerance(&mut self, source: &SourceCluster) -> Result<ToleranceMatrix, ScenarioError> {
         let sets = self.losses(source)?;
-        self.survey_of(source, sets)
+        self.tolerance_of(source, sets)
     }
 
-    /// Tries the loss of each of these sets of nodes.
-    pub(crate) fn survey_nodes(
+    /// Analyses the failure of each given set of nodes.
+    pub(crate) fn tolerance_nodes(
         &mut self,
         source: &SourceCluster,
         choices: &[Vec<String>],
-    ) -> Result<Survey, ScenarioError> {
+    ) -> Result<ToleranceMatrix, ScenarioError> {
         let names = ScenarioNames::of_cluster(&source.cluster);
         let mut sets = Vec::new();
         for nodes in choices {
             let selector = Selector::nodes(nodes);
             let found =
                 sets_of_selector(&nodes.join(", "), &selector, &names, self.question, source)?;
-            sets.extend(found.expect("names do not depend on the course of a run"));
+            sets.extend(found.expect("node names resolve without a run"));
         }
-        self.survey_of(source, sets)
+        self.tolerance_of(source, sets)
     }
 
     fn losses(&self, source: &SourceCluster) -> Result<Vec<LossSet>, ScenarioError> {
@@ -230,16 +234,20 @@ impl<'a> Surveyor<'a> {
         let mut sets = Vec::new();
         for text in texts {
             sets.extend(loss_sets(text, self.question, source)?.ok_or_else(|| {
-                let help = "name the nodes, or write `any broker`, `any 2 brokers`, \
+                let help = "name the nodes, or use `any broker`, `any 2 brokers`, \
                             `any machine`, `any zone` or `any disk`";
-                ScenarioError::new("", format!("`{text}` depends on the course of a run"), help)
+                ScenarioError::new(
+                    "",
+                    format!("`{text}` can only be resolved while a simulation is running"),
+                    help,
+                )
             })?);
         }
         Ok(sets)
     }
 
-    /// The topics that are asked about, then the internal ones. Those of the second list are
-    /// assumed.
+    /// Returns the requested topics followed by the internal topics, and the names of the topics
+    /// that are assumed rather than imported.
     fn topics(&self, cluster: &Cluster) -> Result<(Vec<Topic>, Vec<String>), ScenarioError> {
         let mut chosen = choose_topics(self.question, cluster)?;
         for name in [CONSUMER_OFFSETS, TRANSACTION_STATE] {
@@ -262,7 +270,8 @@ impl<'a> Surveyor<'a> {
             ));
         }
         chosen.retain(|(topic, _)| {
-            patterns.is_empty() || patterns.iter().any(|one| matches_pattern(one, &topic.name))
+            patterns.is_empty()
+                || patterns.iter().any(|pattern| matches_pattern(pattern, &topic.name))
         });
         let assumed = chosen
             .iter()
@@ -272,16 +281,17 @@ impl<'a> Surveyor<'a> {
         Ok((chosen.into_iter().map(|(topic, _)| topic).collect(), assumed))
     }
 
-    fn survey_of(
+    fn tolerance_of(
         &mut self,
         source: &SourceCluster,
         mut sets: Vec<LossSet>,
-    ) -> Result<Survey, ScenarioError> {
+    ) -> Result<ToleranceMatrix, ScenarioError> {
         let cluster = &source.cluster;
         if cluster.is_migrating() {
-            let message = "there is no table of losses for a cluster in the middle of a migration";
+            let message =
+                "fault-tolerance analysis is not available for a cluster in mid-migration";
             let help =
-                "`plan migrate` has one for each step; or name nodes with --lose, and a --topic";
+                "use `plan migrate` to test failures at each step, or pass --lose and --topic";
             return Err(ScenarioError::new("", message, help));
         }
         let (topics, assumed) = self.topics(cluster)?;
@@ -307,9 +317,12 @@ impl<'a> Surveyor<'a> {
         let mut columns = Vec::new();
         let has_zones = sets.iter().any(|set| set.class.units.contains(&Unit::Zone));
         let guesses = cluster.findings.iter();
-        let guesses = guesses.filter(|one| one.rule == "F10" || (one.rule == "F09" && has_zones));
-        let mut doubts: Vec<String> = guesses.map(|finding| finding.message.clone()).collect();
-        let mut not_simulated = SortedSet::new();
+        let guesses =
+            guesses.filter(|finding| finding.rule == "F10" || (finding.rule == "F09" && has_zones));
+        let mut inconclusive_reasons: Vec<String> =
+            guesses.map(|finding| finding.message.clone()).collect();
+        let mut not_simulated: SortedSet<_> =
+            source.approximations().map(ToString::to_string).collect();
         let mut seen = SortedSet::new();
         for set in sets {
             tally.begin_column();
@@ -322,37 +335,40 @@ impl<'a> Surveyor<'a> {
                     .iter()
                     .for_each(|id| by_kind[*id] = Some(known.partitions[&partitions.kinds[*id]]));
                 partitions.visit(loss, |topic, partition, id| {
-                    tally.add(topic, partition.number, by_kind[id].expect("it was simulated"))
+                    tally.add(
+                        topic,
+                        partition.number,
+                        by_kind[id].expect("every needed kind was simulated"),
+                    )
                 });
                 results.push(tally.end_loss(
                     loss,
                     &nodes,
-                    known.metadata.expect("every run measures it"),
+                    known.metadata.expect("every run measures the metadata outcome"),
                 ));
                 if seen.insert(kind) {
-                    doubts.extend(
-                        known
-                            .doubts
-                            .first()
-                            .map(|doubt| format!("in the run for {}: {doubt}", loss.name)),
-                    );
+                    inconclusive_reasons.extend(known.inconclusive_reasons.first().map(|reason| {
+                        format!("when simulating the loss of {}: {reason}", loss.name)
+                    }));
                     not_simulated.extend(known.not_simulated.iter().cloned());
                 }
             }
             columns.push(Column { class: set.class, losses: results });
         }
         let mut assumptions = assumptions(cluster);
-        assumptions.retain(|assumption| !doubts.contains(assumption));
+        assumptions.retain(|assumption| !inconclusive_reasons.contains(assumption));
         if columns.iter().any(|column| column.class.units.contains(&Unit::Machine)) {
-            let text = "nodes share a machine only where the files or `--host` say so";
+            let text = "nodes run on separate machines unless the input files or `--host` specify \
+                 otherwise";
             assumptions.push(text.to_owned());
         }
         let (subjects, rows) = tally.finish(&columns);
         if needed.keys().any(|kind| kind.how == FailureMode::Wipe) {
-            not_simulated
-                .insert(format!("{COPYING_TIME}. What has to wait for it counts as stopped"));
+            not_simulated.insert(format!(
+                "{COPYING_TIME}. Operations that must wait for re-replication count as unavailable"
+            ));
         }
-        Ok(Survey {
+        Ok(ToleranceMatrix {
             cluster: describe_cluster(cluster),
             how: columns_how(self.question).to_owned(),
             acks: acks_name(self.question.acks).to_owned(),
@@ -360,7 +376,7 @@ impl<'a> Surveyor<'a> {
                 .question
                 .returns_after()
                 .map(|after| after.as_millis() / 1_000),
-            nodes: survey_nodes(cluster),
+            nodes: tolerance_nodes(cluster),
             subjects,
             columns,
             rows,
@@ -368,13 +384,13 @@ impl<'a> Surveyor<'a> {
             warnings: self.warnings(cluster),
             not_simulated: not_simulated.into_iter().collect(),
             assumptions,
-            doubts,
+            inconclusive_reasons,
             runs: self.runs,
             seeds: self.question.seeds.clone().count(),
         })
     }
 
-    /// Runs what is needed and not known yet, on all cores.
+    /// Simulates, in parallel, the needed cases that are not cached yet.
     fn simulate(
         &mut self,
         source: &SourceCluster,
@@ -393,7 +409,7 @@ impl<'a> Surveyor<'a> {
             if batches.is_empty() && known.metadata.is_none() {
                 batches.push(Vec::new());
             }
-            // Without a loss there is nothing that chance decides.
+            // Without a failure, the outcome does not depend on the seed.
             let is_loss = loss.nodes.iter().any(|counts| counts.lost > 0);
             let seeds =
                 self.question.seeds.clone().enumerate().take(if is_loss { usize::MAX } else { 1 });
@@ -412,7 +428,7 @@ impl<'a> Surveyor<'a> {
         });
         self.runs += jobs.len();
         for ((loss, kinds, ..), result) in jobs.into_iter().zip(results) {
-            self.outcomes.get_mut(loss).expect("it was added").add(kinds, result?);
+            self.outcomes.get_mut(loss).expect("the entry was added above").add(kinds, result?);
         }
         Ok(())
     }
@@ -420,60 +436,65 @@ impl<'a> Surveyor<'a> {
     fn warnings(&self, cluster: &Cluster) -> Vec<String> {
         let mut warnings: Vec<String> = file_errors(cluster).into_iter().collect();
         let weaknesses =
-            cluster.findings.iter().filter(|one| matches!(one.rule, "K35" | "K36" | "K37"));
+            cluster.findings.iter().filter(|finding| matches!(finding.rule, "K35" | "K36" | "K37"));
         warnings.extend(weaknesses.map(|finding| finding.message.clone()));
         if self.question.acks != Acks::All && self.question.followers_behind.is_none() {
-            let text = "without acks=all, a leader takes with it what its followers have not \
-                        fetched yet: `--behind 5s` shows that";
+            let text = "without acks=all, records not yet replicated are lost when a leader \
+                 fails; use `--behind 5s` to simulate this";
             warnings.push(text.to_owned());
         }
         warnings
     }
 
-    /// Adds to a survey of this cluster what would mend its weaknesses, after trying it.
+    /// Proposes fixes for the weaknesses in `tolerance`, simulates them, and adds them to it.
     ///
     /// # Errors
-    /// As for [`Surveyor::survey`].
+    /// As for [`ToleranceAnalyzer::tolerance`].
     pub fn add_fixes(
         &mut self,
         source: &SourceCluster,
-        survey: &mut Survey,
+        tolerance: &mut ToleranceMatrix,
     ) -> Result<(), ScenarioError> {
         let (topics, assumed) = self.topics(&source.cluster)?;
-        let (mended, mut fixes) = fixes::propose(source, &topics, &assumed, survey);
+        let (fixed, mut fixes) = fixes::propose(source, &topics, &assumed, tolerance);
         if fixes.is_empty() {
             return Ok(());
         }
-        // The topic that was assumed is now one of the cluster.
+        // The assumed topic is now part of the fixed cluster.
         let question = Question { topic: None, ..self.question.clone() };
-        let options = SurveyOptions {
+        let options = ToleranceOptions {
             topics: topics.into_iter().map(|topic| topic.name).collect(),
             ..self.options.clone()
         };
         let options = if self.question.topic.is_some() { &options } else { self.options };
         let outcomes = std::mem::take(&mut self.outcomes);
-        let mut again = Surveyor {
+        let mut again = ToleranceAnalyzer {
             outcomes,
             nodes: self.nodes.take(),
-            ..Surveyor::new(&question, options, self.on_progress)
+            ..ToleranceAnalyzer::new(&question, options, self.on_progress)
         };
-        let mut sets = again.losses(&mended)?;
+        let mut sets = again.losses(&fixed)?;
         sets.retain(|set| set.class.size == 1);
-        let after = again.survey_of(&mended, sets)?;
+        let after = again.tolerance_of(&fixed, sets)?;
         for fix in &mut fixes {
-            fix.before = survey.fate_in_single_losses(&fix.subjects);
-            fix.after = after.fate_in_single_losses(&fix.subjects);
+            fix.before = tolerance.effect_in_single_losses(&fix.subjects);
+            fix.after = after.effect_in_single_losses(&fix.subjects);
         }
-        survey.runs += after.runs;
-        survey.fixes = fixes;
+        tolerance.runs += after.runs;
+        tolerance.fixes = fixes;
         Ok(())
     }
 
-    /// The survey as a web page, with a run for each cell in which something happens.
+    /// Renders the analysis as an HTML report, with a simulated run for each cell that has an
+    /// impact.
     ///
     /// # Errors
-    /// As for [`Surveyor::survey`].
-    pub fn page(&self, source: &SourceCluster, survey: &Survey) -> Result<String, ScenarioError> {
+    /// As for [`ToleranceAnalyzer::tolerance`].
+    pub fn page(
+        &self,
+        source: &SourceCluster,
+        tolerance: &ToleranceMatrix,
+    ) -> Result<String, ScenarioError> {
         let cluster = &source.cluster;
         let (topics, _) = self.topics(cluster)?;
         let nodes = NodeKinds::new(cluster);
@@ -481,7 +502,7 @@ impl<'a> Surveyor<'a> {
         sets.insert(0, Units::new(source, self.question).nothing());
         let mut partitions = Partitions::new(cluster, &topics, &nodes);
         let mut jobs = Vec::new();
-        for (row, cells) in survey.rows.iter().enumerate() {
+        for (row, cells) in tolerance.rows.iter().enumerate() {
             for (column, cell) in cells.cells.iter().enumerate() {
                 let Some(example) = &cell.example else { continue };
                 let loss = &sets[column].losses[example.loss];
@@ -505,7 +526,7 @@ impl<'a> Surveyor<'a> {
                     loss,
                     kinds,
                     replicas,
-                    &survey.subjects[example.subject],
+                    &tolerance.subjects[example.subject],
                 ));
             }
         }
@@ -516,15 +537,16 @@ impl<'a> Surveyor<'a> {
                 let topic_name = (subject.kind != SubjectKind::Metadata).then_some(&*subject.name);
                 let run =
                     ReducedRun { source, question, nodes: &nodes, loss: &kind, kinds, topic_name };
-                let about = format!("One partition of {}, without {}", subject.name, loss.name);
-                let run = run.tell(
+                let description =
+                    format!("One partition of {} after the loss of {}", subject.name, loss.name);
+                let run = run.record(
                     &ChosenNodes::exactly(&nodes, &kind, &loss.nodes, replicas),
                     *question.seeds.start(),
-                    &about,
+                    &description,
                 )?;
-                Ok((*cell, html::page(&run).expect("its story was recorded")))
+                Ok((*cell, html::page(&run).expect("the run has a recording")))
             });
-        Ok(survey.to_page(&pages.into_iter().collect::<Result<Vec<_>, ScenarioError>>()?))
+        Ok(tolerance.to_page(&pages.into_iter().collect::<Result<Vec<_>, ScenarioError>>()?))
     }
 }
 
@@ -535,7 +557,7 @@ impl KnownOutcomes {
             *known = known.worse(outcome);
         }
         self.metadata = Some(self.metadata.unwrap_or(run.metadata).worse(run.metadata));
-        self.doubts.extend(run.doubts);
+        self.inconclusive_reasons.extend(run.inconclusive_reasons);
         self.not_simulated.extend(run.not_simulated);
     }
 }
@@ -548,12 +570,14 @@ fn columns_how(question: &Question) -> &'static str {
     }
 }
 
-/// The largest number of replicas. It is at least the usual one, so that a fix needs no new runs.
+/// The largest replication factor, but at least 3, so that cached runs can be reused to verify a
+/// fix.
 fn width(topics: &[Topic]) -> usize {
     topics.iter().map(|topic| topic.replication_factor as usize).max().unwrap_or_default().max(3)
 }
 
-/// Divides kinds of partitions among runs. A run has each internal topic once.
+/// Distributes partition kinds across runs. Each run can have only one configuration of each
+/// internal topic.
 fn batches(kinds: SortedSet<&PartitionKind>) -> Vec<Vec<PartitionKind>> {
     let mut batches: Vec<Vec<PartitionKind>> = Vec::new();
     for kind in kinds {
@@ -573,12 +597,12 @@ fn batches(kinds: SortedSet<&PartitionKind>) -> Vec<Vec<PartitionKind>> {
     batches
 }
 
-fn survey_nodes(cluster: &Cluster) -> Vec<SurveyNode> {
+fn tolerance_nodes(cluster: &Cluster) -> Vec<MatrixNode> {
     let zones = cluster.nodes_by_zone();
     let voters = cluster.voters();
-    let node = |(name, _): (&str, &str)| SurveyNode {
+    let node = |(name, _): (&str, &str)| MatrixNode {
         name: name.to_owned(),
-        is_broker: cluster.brokers.iter().any(|one| one.name == name),
+        is_broker: cluster.brokers.iter().any(|broker| broker.name == name),
         is_voter: voters.contains(&name),
         zone: zones
             .iter()
@@ -587,7 +611,7 @@ fn survey_nodes(cluster: &Cluster) -> Vec<SurveyNode> {
         is_down: cluster.state.down.contains(name),
         may_share_machine: cluster
             .container_of(name)
-            .and_then(|one| one.pod)
+            .and_then(|container| container.pod)
             .is_some_and(|pod| pod.may_share_machine),
     };
     cluster.nodes().map(node).collect()

@@ -1,16 +1,16 @@
-//! The run that stands for a kind of loss. Its cluster has all voters, a few brokers of each kind,
-//! and one partition of each kind with clients of its own.
+//! The reduced run that represents one kind of failure. Its cluster has all voters, a few brokers
+//! of each kind, and one partition of each kind with dedicated clients.
 
 use std::path::Path;
 
 use broker::mechanism::IsrWrite;
 use cluster::{Cluster, ClusterState, MIN_IN_SYNC, Origin, Property, Topic};
 use explore::diagnosis;
-use history::waits::INTERRUPTION_MIN;
+use history::waits::OUTAGE_MIN;
 use kafka_wire::id::TopicPartition;
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, Instant, SortedMap};
-use report::run::Run;
+use report::run::{InconclusiveKind, Run};
 use runner::{RunObserver, SimWorldQuery};
 use scenario::ScenarioError;
 use scenario::build::{ClientOperation, END, START, outage};
@@ -22,38 +22,39 @@ use super::kinds::{LossKind, NodeKinds, PartitionKind, Replica};
 use crate::QuestionRunner;
 use crate::experiment::{CoordinatedClient, Experiment, LOSS_WINDOW, LostNodes, free_name};
 use crate::generator::{COMMIT_INTERVAL, Expected};
-use crate::interruptions::waits_of_admin_commands;
 use crate::matrix::{Reason, SubjectKind};
 use crate::measurement::{Measurement, Wait};
+use crate::outages::waits_of_admin_commands;
 use crate::question::{FailureMode, Question};
 use crate::source::SourceCluster;
 
-/// The topic that groups read and transactions write. Its only replica is not lost, if possible.
+/// The topic that groups consume from and transactions produce to. Its only replica is placed on a
+/// surviving broker if possible.
 const OTHER_TOPIC: &str = "other-topic";
 /// Records per second for each partition.
 const RATE: usize = 3;
-/// A longer pause may have been cut short by the end of its run.
+/// An outage longer than this may have been cut short by the end of the run.
 const LONG_PAUSE_MS: u64 = 39_000;
-/// A client that has committed nothing in this time before the end does not any more.
+/// A client that commits nothing in this final period of the run counts as unable to commit.
 const LAST_COMMIT_WITHIN: Duration = Duration::from_secs(5);
 
-/// What a loss does to one operation. The worse one is the greater.
+/// The impact of a failure on one operation. Greater values are worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effect {
-    /// It goes on by itself. The longest wait in ms, or 0 if none is an interruption.
+    /// The operation recovers automatically. Holds the longest outage in ms, or 0 if there is none.
     Pauses(u64),
     Stops,
 }
 
-/// What a loss does to a partition of some kind, at worst.
+/// The worst-case impact of a failure on one kind of partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outcome {
     pub write: Effect,
     pub read: Effect,
     pub loses_records: bool,
-    /// Whether its producer gives up records.
+    /// Whether the partition's producer fails to deliver records.
     pub gives_up: bool,
-    /// Why it stops, if it does.
+    /// Why the partition is unavailable, if it is.
     pub reason: Reason,
 }
 
@@ -73,18 +74,18 @@ impl Outcome {
     }
 }
 
-/// What one run has shown.
+/// The results of one run.
 pub struct Outcomes {
-    /// In the order of the kinds.
+    /// One outcome per partition kind, in the same order.
     pub partitions: Vec<Outcome>,
-    /// For admin commands, or for the clients of ZooKeeper if there is no broker.
+    /// The outcome for admin commands, or for ZooKeeper clients if there are no brokers.
     pub metadata: Outcome,
-    /// Failed checks, and what else makes the run doubtful.
-    pub doubts: Vec<String>,
+    /// Invariant violations and other reasons to doubt the run.
+    pub inconclusive_reasons: Vec<String>,
     pub not_simulated: Vec<String>,
 }
 
-/// The nodes of a run, by kind.
+/// The failed and surviving nodes of a run, by node kind.
 #[derive(Clone, Debug)]
 pub struct ChosenNodes {
     lost: Vec<Vec<usize>>,
@@ -92,7 +93,7 @@ pub struct ChosenNodes {
 }
 
 impl ChosenNodes {
-    /// Takes the nodes of each kind in the order of `rank`: the first ones are lost.
+    /// Sorts the nodes of each kind by `rank`. The first nodes fail.
     pub fn new<K: Ord>(nodes: &NodeKinds, loss: &LossKind, rank: impl Fn(usize) -> K) -> Self {
         let mut chosen = Self { lost: Vec::new(), left: Vec::new() };
         for (members, counts) in nodes.members.iter().zip(&loss.nodes) {
@@ -104,13 +105,14 @@ impl ChosenNodes {
         chosen
     }
 
-    /// The very nodes of a loss and of a partition, and as many others as their kinds need.
+    /// Chooses the actual nodes of a failure and of a partition, plus as many other nodes as each
+    /// kind needs.
     pub fn exactly(nodes: &NodeKinds, loss: &LossKind, lost: &[usize], replicas: &[usize]) -> Self {
         let mut chosen = Self { lost: Vec::new(), left: Vec::new() };
         for (members, counts) in nodes.members.iter().zip(&loss.nodes) {
             let mut members = members.clone();
             members.sort_by_key(|node| {
-                replicas.iter().position(|one| one == node).unwrap_or(usize::MAX)
+                replicas.iter().position(|replica| replica == node).unwrap_or(usize::MAX)
             });
             let (gone, left): (Vec<usize>, Vec<usize>) =
                 members.iter().partition(|node| lost.contains(node));
@@ -121,19 +123,19 @@ impl ChosenNodes {
     }
 }
 
-/// A kind of loss, with some kinds of partitions. Those of an internal topic have the same settings
-/// and as many replicas.
+/// One kind of failure applied to several kinds of partitions. Partitions of the same internal
+/// topic must have the same settings and replica count.
 pub struct ReducedRun<'a> {
     pub source: &'a SourceCluster,
     pub question: &'a Question,
     pub nodes: &'a NodeKinds,
     pub loss: &'a LossKind,
     pub kinds: &'a [PartitionKind],
-    /// The name for the topic of the only kind.
+    /// The topic name to use if there is only one partition kind.
     pub topic_name: Option<&'a str>,
 }
 
-/// What is needed to write the scenario of a run.
+/// The inputs for generating a run's scenario.
 #[derive(Clone)]
 struct Setup {
     source: SourceCluster,
@@ -145,13 +147,13 @@ struct Setup {
 
 impl Setup {
     fn runner(&self) -> QuestionRunner<'_> {
-        QuestionRunner { source: &self.source, folder: Path::new(""), name: "what-if" }
+        QuestionRunner { source: &self.source, directory: Path::new(""), name: "what-if" }
     }
 }
 
 impl ReducedRun<'_> {
-    /// With `loses_leaders`, the active controller and ZooKeeper's leader are among the lost nodes
-    /// if they can be, and otherwise they are spared.
+    /// Runs the simulation. With `loses_leaders`, the active controller and the ZooKeeper leader
+    /// are among the failed nodes where possible; otherwise they are spared.
     pub fn measure(&self, seed: u64, loses_leaders: bool) -> Result<Outcomes, ScenarioError> {
         let leaders = self.find_leaders(seed)?;
         let rank = |node: usize| leaders.contains(&self.nodes.names[node]) != loses_leaders;
@@ -160,10 +162,10 @@ impl ReducedRun<'_> {
         if outcomes.metadata == Outcome::of_writes(Effect::Stops, Reason::Other) {
             outcomes.metadata.write = self.later_admin_command(setup.clone(), seed)?;
         }
-        let is_open = |one: &Outcome| {
-            let unexplained = match one.reason {
-                Reason::Other => one.write.max(one.read),
-                Reason::TooFewInSync => one.read,
+        let is_open = |outcome: &Outcome| {
+            let unexplained = match outcome.reason {
+                Reason::Other => outcome.write.max(outcome.read),
+                Reason::TooFewInSync => outcome.read,
                 _ => return false,
             };
             unexplained > Effect::Pauses(LONG_PAUSE_MS)
@@ -171,13 +173,15 @@ impl ReducedRun<'_> {
         if self.question.observe_for.is_some() || !outcomes.partitions.iter().any(is_open) {
             return Ok(outcomes);
         }
-        // Nothing is missing, and yet a client waits. It may need several timeouts.
+        // A client is blocked for no apparent reason. Recovery may take several timeouts, so
+        // observe the cluster for longer.
         let longer = setup.experiment.observed_for.saturating_mul(3);
         setup.experiment.observe_longer(longer);
         Ok(Outcomes { metadata: outcomes.metadata, ..self.outcomes(&setup, seed)? })
     }
 
-    /// A command that went to a silent node has timed out. One that starts after it may work.
+    /// Retries the admin command later. A command sent to an unresponsive node times out, but a
+    /// later command may succeed.
     fn later_admin_command(&self, mut setup: Setup, seed: u64) -> Result<Effect, ScenarioError> {
         let delay = setup.experiment.observed_for;
         setup.experiment.observe_longer(delay);
@@ -191,39 +195,56 @@ impl ReducedRun<'_> {
     fn outcomes(&self, setup: &Setup, seed: u64) -> Result<Outcomes, ScenarioError> {
         let run = setup.runner().measure(&setup.question, &setup.experiment, seed)?;
         let outcome = |(kind, partition)| outcome_of(kind, partition, setup, &run);
-        // What a known behaviour of Kafka does to clients is measured like anything else.
-        let failed = run.violations.iter().filter(|one| one.kind.known().is_none());
-        let mut doubts: Vec<String> =
-            failed.map(|one| format!("{}: {}", one.check, one.message)).collect();
+        // The client impact of a known Kafka issue is measured like any other impact.
+        let failed = run.violations.iter().filter(|violation| violation.kind.known().is_none());
+        let mut inconclusive_reasons: Vec<String> = failed
+            .map(|violation| format!("{}: {}", violation.invariant, violation.message))
+            .collect();
         if self.loss.nodes.iter().any(|counts| counts.lost > 0) {
-            doubts.extend(run.inconclusive_reasons.iter().map(ToString::to_string));
+            // The user wrote no steps, so advice on how to change a step does not apply.
+            inconclusive_reasons.extend(run.inconclusive_reasons.iter().map(|reason| {
+                if reason.kind == InconclusiveKind::StepHadNoEffect {
+                    "the failure had no effect, for example because the nodes were already down"
+                        .to_owned()
+                } else {
+                    reason.to_string()
+                }
+            }));
         }
         let mut outcomes = Outcomes {
             partitions: self.kinds.iter().zip(&setup.partitions).map(outcome).collect(),
             metadata: outcome_for_metadata(&setup.experiment, &run),
-            doubts,
+            inconclusive_reasons,
             not_simulated: run.not_simulated.iter().map(ToString::to_string).collect(),
         };
-        // A majority of empty voters forgets all topics. That checks fail then is the answer.
+        // Wiping a majority of voters loses all topics, so invariant violations are the expected
+        // result.
         let voters = setup.source.cluster.voters();
         let lost = setup.experiment.losses[0].nodes.names().iter();
         let wiped = lost.filter(|node| voters.contains(&node.as_str())).count();
         if self.loss.how == FailureMode::Wipe && wiped >= majority_of(voters.len()) {
-            outcomes.doubts.clear();
+            outcomes.inconclusive_reasons.clear();
             outcomes.metadata.loses_records = true;
             outcomes.partitions.iter_mut().for_each(|outcome| outcome.loses_records = true);
         }
         Ok(outcomes)
     }
 
-    /// The run with its story, for a page. A group gets a member that starts after the loss.
-    pub fn tell(&self, chosen: &ChosenNodes, seed: u64, about: &str) -> Result<Run, ScenarioError> {
+    /// Runs the simulation with a recording, for the HTML report. Group members start after the
+    /// failure.
+    pub fn record(
+        &self,
+        chosen: &ChosenNodes,
+        seed: u64,
+        description: &str,
+    ) -> Result<Run, ScenarioError> {
         let mut setup = self.setup(chosen)?;
         let experiment = &mut setup.experiment;
-        for member in experiment.coordinated.iter_mut().filter(|one| !one.is_transactional) {
+        for member in experiment.coordinated.iter_mut().filter(|client| !client.is_transactional) {
             member.starts_at = experiment.first_loss_at + LOSS_WINDOW;
         }
-        let mut expected = Expected { about: about.to_owned(), ..Expected::every_loss(experiment) };
+        let mut expected =
+            Expected { description: description.to_owned(), ..Expected::every_loss(experiment) };
         let operations: &[&str] = match (experiment.topics.is_empty(), experiment.is_kraft()) {
             (true, _) => &["session", "write"],
             (false, true) => &["produce", "consume"],
@@ -234,23 +255,23 @@ impl ReducedRun<'_> {
             expected.entries.push(any_time.into());
         }
         let runner = setup.runner();
-        let (script, cluster) = runner.scenario(&setup.question, &setup.experiment, &expected)?;
+        let (scenario, cluster) = runner.scenario(&setup.question, &setup.experiment, &expected)?;
         let reproduce_command = self.question.command_line.clone();
         let mut observer =
-            RunObserver { records_story: true, reproduce_command, ..RunObserver::default() };
-        Ok(diagnosis::run(&make_plan(&script, &cluster, seed), &cluster, &mut observer))
+            RunObserver { builds_recording: true, reproduce_command, ..RunObserver::default() };
+        Ok(diagnosis::run(&make_plan(&scenario, &cluster, seed), &cluster, &mut observer))
     }
 
-    /// Chance decides who leads, and topics and clients have no part in that. So the same cluster
-    /// is run without them, up to the loss.
+    /// Finds the leaders at the time of the failure. They depend on the seed but not on topics or
+    /// clients, so this runs the same cluster without those, up to the failure.
     fn find_leaders(&self, seed: u64) -> Result<Vec<String>, ScenarioError> {
         let mut setup = self.setup(&ChosenNodes::new(self.nodes, self.loss, |_| ()))?;
         setup.experiment.topics.clear();
         setup.experiment.coordinated.clear();
         let runner = setup.runner();
-        let (script, cluster) =
+        let (scenario, cluster) =
             runner.scenario(&setup.question, &setup.experiment, &Expected::default())?;
-        let mut plan = make_plan(&script, &cluster, seed);
+        let mut plan = make_plan(&scenario, &cluster, seed);
         plan.topics.clear();
         plan.duration = setup.experiment.first_loss_at.saturating_sub(Duration::from_secs(1));
         let (_, deployment) =
@@ -290,8 +311,9 @@ impl ReducedRun<'_> {
                 vec![id],
             );
         }
-        let count_of =
-            |topic: &str| partitions.iter().filter(|one| *one.topic == *topic).count() as i32;
+        let count_of = |topic: &str| {
+            partitions.iter().filter(|partition| *partition.topic == *topic).count() as i32
+        };
         for (key, topic) in [
             ("offsets.topic.num.partitions", CONSUMER_OFFSETS),
             ("transaction.state.log.num.partitions", TRANSACTION_STATE),
@@ -357,7 +379,7 @@ impl ReducedRun<'_> {
             brokers: whole
                 .brokers
                 .iter()
-                .filter(|one| kept.contains(&&one.name))
+                .filter(|broker| kept.contains(&&broker.name))
                 .cloned()
                 .collect(),
             hardware: whole.hardware,
@@ -366,15 +388,15 @@ impl ReducedRun<'_> {
             clients,
             ..Cluster::default()
         };
-        // What shares a machine is already part of the loss.
+        // The failure already includes every node that shares a machine.
         cluster.hosts.iter_mut().for_each(|host| host.machine = None);
         cluster
     }
 
-    /// A replica that is behind is simulated as one whose broker was stopped. Returns their ids.
+    /// Adds stopped brokers to stand in for out-of-sync replicas, and returns their ids.
     fn add_stopped_brokers(&self, cluster: &mut Cluster) -> Vec<i32> {
         let behind = |kind: &PartitionKind| {
-            kind.replicas.iter().filter(|one| **one == Replica::Behind).count()
+            kind.replicas.iter().filter(|replica| **replica == Replica::Behind).count()
         };
         let count = self.kinds.iter().map(behind).max().unwrap_or_default();
         let whole = &self.source.cluster;
@@ -387,7 +409,7 @@ impl ReducedRun<'_> {
                 .hosts
                 .iter()
                 .find(|host| host.name == model.host)
-                .expect("it has one")
+                .expect("every broker has a host")
                 .clone();
             host.name.clone_from(&name);
             host.machine = None;
@@ -413,10 +435,10 @@ impl ReducedRun<'_> {
 }
 
 fn origin() -> Origin {
-    Origin::Derived("the reduced cluster".to_owned())
+    Origin::Derived("the scaled-down cluster".to_owned())
 }
 
-/// Adds the topic too, if it is new.
+/// Adds a partition, creating its topic if necessary.
 fn add_partition(
     cluster: &mut Cluster,
     name: &str,
@@ -433,25 +455,27 @@ fn add_partition(
             config: config.iter().cloned().collect(),
         });
     }
-    let topic = cluster.topics.iter_mut().find(|topic| topic.name == name).expect("it was added");
+    let topic =
+        cluster.topics.iter_mut().find(|topic| topic.name == name).expect("the topic was added");
     topic.assignment.insert(topic.partitions, replicas);
     topic.partitions += 1;
     TopicPartition::new(name, topic.partitions - 1)
 }
 
-/// The worst of these waits. One that only waits for a timeout does not stop for good.
+/// The worst effect among the waits. A wait that is still open at the end of the run does not count
+/// as permanent if a timeout would end it.
 fn effect_of<'w>(waits: impl Iterator<Item = &'w Wait>, end: Instant) -> Effect {
     let effect = |wait: &Wait| {
-        let passes = !wait.hindrances.is_empty() && wait.hindrances.iter().all(|one| one.passes());
+        let passes = !wait.deciding_blockers.is_empty()
+            && wait.deciding_blockers.iter().all(|blocker| blocker.passes());
         match wait.to {
             None if !passes => Effect::Stops,
             to => Effect::Pauses(to.unwrap_or(end).duration_since(wait.from).as_millis()),
         }
     };
-    let is_long =
-        |wait: &&Wait| wait.to.is_none_or(|to| to.duration_since(wait.from) > INTERRUPTION_MIN);
+    let is_long = |wait: &&Wait| wait.to.is_none_or(|to| to.duration_since(wait.from) > OUTAGE_MIN);
     waits
-        .filter(|wait| wait.is_interruption)
+        .filter(|wait| wait.is_outage)
         .filter(is_long)
         .map(effect)
         .max()
@@ -465,10 +489,7 @@ fn effect_on_commits(commits: &[Instant], run: &Measurement) -> Effect {
     let gaps = commits.windows(2).filter(|pair| pair[1] > run.first_loss_at);
     let longest = gaps.map(|pair| pair[1].duration_since(pair[0].max(run.first_loss_at))).max();
     Effect::Pauses(
-        longest
-            .filter(|gap| *gap > COMMIT_INTERVAL + INTERRUPTION_MIN)
-            .unwrap_or_default()
-            .as_millis(),
+        longest.filter(|gap| *gap > COMMIT_INTERVAL + OUTAGE_MIN).unwrap_or_default().as_millis(),
     )
 }
 
@@ -478,12 +499,15 @@ fn outcome_of(
     setup: &Setup,
     run: &Measurement,
 ) -> Outcome {
-    let count = |is_it: fn(&&Replica) -> bool| kind.replicas.iter().filter(is_it).count();
-    let left = count(|one| matches!(one, Replica::Left(_)));
-    let lost = count(|one| matches!(one, Replica::Lost(_)));
+    let count = |predicate: fn(&&Replica) -> bool| kind.replicas.iter().filter(predicate).count();
+    let left = count(|replica| matches!(replica, Replica::Left(_)));
+    let lost = count(|replica| matches!(replica, Replica::Lost(_)));
     let cluster = &setup.source.cluster;
-    let topic =
-        cluster.topics.iter().find(|one| *one.name == *partition.topic).expect("it was added");
+    let topic = cluster
+        .topics
+        .iter()
+        .find(|topic| *topic.name == *partition.topic)
+        .expect("the topic was added");
     let returns_after_power_loss =
         setup.question.how == FailureMode::PowerLoss && setup.question.nodes_return();
     let reason = match (left, lost) {
@@ -499,22 +523,27 @@ fn outcome_of(
     };
     let has_lost =
         run.lost.iter().any(|((name, _), records)| **name == *partition.topic && *records > 0);
-    // The replica that is behind would be elected. In the run it is stopped.
+    // The out-of-sync replica would be elected, but its broker is stopped in this run.
     let elects_uncleanly = left == 0
         && lost > 0
         && lost < kind.replicas.len()
         && cluster.allows_unclean_election(topic);
     let reason = if elects_uncleanly { Reason::UncleanElection } else { reason };
     let is_wiped = setup.question.how == FailureMode::Wipe && lost > 0;
-    // Filling a new disk takes seconds here and hours in production: what waits for it stops.
+    // Re-replication takes seconds here but hours in production, so waiting for it counts as
+    // unavailable.
     let waits_for_copy = is_wiped && reason == Reason::TooFewInSync;
-    // Up to Kafka 2.6, handlers wait with a leader that cannot write its ISR to ZooKeeper. Whether
-    // any is left for this partition depends on the load of the others.
+    // Up to Kafka 2.6, request handlers block when a leader cannot write its ISR to ZooKeeper.
+    // Whether a handler remains free for this partition depends on the load on other partitions.
     let mut victims = setup.experiment.losses[0].nodes.names().iter();
     let blocks_handlers = !run.final_state.quorum
         && victims.any(|node| cluster.brokers.iter().any(|broker| broker.name == *node))
-        && cluster.brokers.iter().any(|it| it.mechanisms().isr_write != IsrWrite::AlterPartition);
-    let Some(tested) = setup.experiment.topics.iter().find(|one| one.topic.name == topic.name)
+        && cluster
+            .brokers
+            .iter()
+            .any(|broker| broker.mechanisms().isr_write != IsrWrite::AlterPartition);
+    let Some(tested) =
+        setup.experiment.topics.iter().find(|tested| tested.topic.name == topic.name)
     else {
         let is_transactional = kind.topic.subject == SubjectKind::Transactions;
         let name =
@@ -530,7 +559,7 @@ fn outcome_of(
     } else {
         Effect::Stops
     };
-    // Where nothing can be written, a consumer that finds nothing new misses nothing.
+    // If writes are unavailable, a consumer that sees no new records is not missing any.
     let misses_records =
         |wait: &&Wait| wait.to.is_some() || wait.cannot_read || write != Effect::Stops;
     let read = if run.started_clients.contains(&tested.consumer) {
@@ -541,8 +570,10 @@ fn outcome_of(
     } else {
         Effect::Stops
     };
-    // A request that meets the change of the leader fails, however rarely one does here.
-    let never_retries = cluster.clients.producer.get("retries").is_some_and(|it| it.value == "0");
+    // Without retries, a request during a leader change fails, even if this run sent no request at
+    // that moment.
+    let never_retries =
+        cluster.clients.producer.get("retries").is_some_and(|retries| retries.value == "0");
     let gives_up = run.giving_up.contains(&*tested.producer)
         || (never_retries && matches!(kind.replicas[0], Replica::Lost(_)));
     let stops = blocks_handlers || (waits_for_copy && setup.question.acks == Acks::All);

@@ -1,4 +1,5 @@
-//! Adds up the outcomes of partitions: by loss, by topic, and by topics that share their fate.
+//! Aggregates partition outcomes by failure, by topic, and by rows of topics that are affected
+//! alike.
 
 use std::sync::Arc;
 
@@ -6,44 +7,45 @@ use cluster::{Cluster, Topic};
 use kafka_wire::topic_names::partition_for;
 use machine::{SortedMap, SortedSet};
 
-use super::SurveyOptions;
+use super::ToleranceOptions;
 use super::kinds::{NodeKinds, TopicKind};
 use super::losses::Loss;
 use super::reduced::{Effect, Outcome};
 use crate::matrix::{Cell, Column, Damage, Example, LossOutcome, Row, Subject, SubjectKind};
 
-/// What the losses of one column do to one subject.
+/// The impact of one column's failures on one subject.
 #[derive(Clone, Debug, Default)]
-struct Fate {
+struct SubjectImpact {
     stops_writing: bool,
     stops_reading: bool,
     loses_records: bool,
     write_pause_ms: u64,
     read_pause_ms: u64,
-    /// The worst case, after how bad it is.
+    /// The worst case so far, preceded by its severity.
     example: Option<((bool, Effect, Effect), Example)>,
 }
 
 pub struct Tally {
     subjects: Vec<Subject>,
-    /// The known groups, by partition of their topic.
+    /// The known consumer groups, keyed by `__consumer_offsets` partition.
     groups: SortedMap<i32, Vec<String>>,
-    longest_pause_ms: u64,
-    /// By column and subject.
-    fates: Vec<Vec<Fate>>,
-    /// Of the loss that is being added up, and its index in its column.
+    longest_outage_ms: u64,
+    /// The impact so far, indexed by column and then subject.
+    effects: Vec<Vec<SubjectImpact>>,
+    /// The impact of the current failure, whose index in its column is `loss`.
     damage: Vec<Damage>,
     longest_ms: u64,
     loss: usize,
 }
 
 impl Tally {
-    /// The subjects are the topics, and the metadata unless only some topics are asked about.
+    /// The subjects are the topics, plus the metadata unless the analysis is limited to some
+    /// topics.
     pub fn new(
         cluster: &Cluster,
         topics: &[Topic],
         assumed: &[String],
-        options: &SurveyOptions,
+        options: &ToleranceOptions,
     ) -> Self {
         let subject = |topic: &Topic| Subject {
             name: Arc::from(&*topic.name),
@@ -56,7 +58,7 @@ impl Tally {
         };
         let mut subjects: Vec<Subject> = topics.iter().map(subject).collect();
         let mut groups: SortedMap<i32, Vec<String>> = SortedMap::new();
-        if let Some(offsets) = subjects.iter().find(|one| one.kind == SubjectKind::Groups) {
+        if let Some(offsets) = subjects.iter().find(|subject| subject.kind == SubjectKind::Groups) {
             let own = cluster.clients.consumer.get("group.id").map(|line| &line.value);
             for group in cluster.state.groups.iter().chain(own).collect::<SortedSet<_>>() {
                 groups
@@ -67,17 +69,17 @@ impl Tally {
         }
         if options.topics.is_empty() {
             subjects.push(Subject::metadata(if cluster.brokers.is_empty() {
-                "clients of ZooKeeper"
+                "ZooKeeper operations"
             } else {
                 "admin commands"
             }));
         }
-        let longest_pause_ms = options.longest_pause.map_or(u64::MAX, |pause| pause.as_millis());
+        let longest_outage_ms = options.longest_outage.map_or(u64::MAX, |pause| pause.as_millis());
         Self {
             subjects,
             groups,
-            longest_pause_ms,
-            fates: Vec::new(),
+            longest_outage_ms,
+            effects: Vec::new(),
             damage: Vec::new(),
             longest_ms: 0,
             loss: 0,
@@ -85,44 +87,45 @@ impl Tally {
     }
 
     pub fn begin_column(&mut self) {
-        self.fates.push(vec![Fate::default(); self.subjects.len()]);
+        self.effects.push(vec![SubjectImpact::default(); self.subjects.len()]);
         self.loss = 0;
     }
 
-    /// Adds a partition to the current loss. Those of one subject come one after another.
+    /// Adds a partition's outcome to the current failure. A subject's partitions must be added
+    /// consecutively.
     pub fn add(&mut self, subject: usize, partition: Option<i32>, outcome: Outcome) {
         let Outcome { write, read, loses_records, gives_up, reason } = outcome;
         if write == Effect::Pauses(0) && read == Effect::Pauses(0) && !loses_records && !gives_up {
             return;
         }
-        let fate = &mut self.fates.last_mut().expect("a column has begun")[subject];
+        let effect = &mut self.effects.last_mut().expect("`begin_column` was called")[subject];
         let pause_ms = |effect| if let Effect::Pauses(ms) = effect { ms } else { 0 };
-        fate.stops_writing |= write == Effect::Stops;
-        fate.stops_reading |= read == Effect::Stops;
-        fate.loses_records |= loses_records;
-        fate.write_pause_ms = fate.write_pause_ms.max(pause_ms(write));
-        fate.read_pause_ms = fate.read_pause_ms.max(pause_ms(read));
+        effect.stops_writing |= write == Effect::Stops;
+        effect.stops_reading |= read == Effect::Stops;
+        effect.loses_records |= loses_records;
+        effect.write_pause_ms = effect.write_pause_ms.max(pause_ms(write));
+        effect.read_pause_ms = effect.read_pause_ms.max(pause_ms(read));
         let severity = (loses_records, write, read);
-        if fate.example.as_ref().is_none_or(|(worst, _)| severity > *worst) {
-            fate.example = Some((severity, Example { loss: self.loss, subject, partition }));
+        if effect.example.as_ref().is_none_or(|(worst, _)| severity > *worst) {
+            effect.example = Some((severity, Example { loss: self.loss, subject, partition }));
         }
         let pause_ms = pause_ms(write).max(pause_ms(read));
         self.longest_ms = self.longest_ms.max(pause_ms);
         let stops = write.max(read) == Effect::Stops;
-        if !stops && !loses_records && !gives_up && pause_ms <= self.longest_pause_ms {
+        if !stops && !loses_records && !gives_up && pause_ms <= self.longest_outage_ms {
             return;
         }
         let Subject { name, kind, .. } = &self.subjects[subject];
         if self.damage.last().is_none_or(|last| last.subject != *name) {
             self.damage.push(Damage::new(name.clone()));
         }
-        let damage = self.damage.last_mut().expect("it was added");
+        let damage = self.damage.last_mut().expect("the entry was added above");
         for (list, applies) in [
-            (&mut damage.refuse_writes, write == Effect::Stops),
+            (&mut damage.reject_writes, write == Effect::Stops),
             (&mut damage.unreadable, read == Effect::Stops),
             (&mut damage.lose_records, loses_records),
             (&mut damage.give_up_records, gives_up && !stops),
-            (&mut damage.pause_too_long, pause_ms > self.longest_pause_ms && !stops),
+            (&mut damage.outage_too_long, pause_ms > self.longest_outage_ms && !stops),
         ] {
             if applies && list.last() != Some(&partition) {
                 list.push(partition);
@@ -144,13 +147,13 @@ impl Tally {
         LossOutcome {
             name: loss.name.clone(),
             nodes: loss.nodes.iter().map(|node| nodes.names[*node].clone()).collect(),
-            longest_pause_ms: std::mem::take(&mut self.longest_ms),
+            longest_outage_ms: std::mem::take(&mut self.longest_ms),
             damage: std::mem::take(&mut self.damage),
         }
     }
 
-    /// Topics share a row if they are replicated alike, and the same classes of single losses do
-    /// lasting harm to them. The weakest come first.
+    /// Groups subjects into rows, least fault-tolerant first. Topics share a row if they have the
+    /// same replication settings and the same single-failure types have a lasting impact on them.
     pub fn finish(self, columns: &[Column]) -> (Vec<Subject>, Vec<Row>) {
         let mut alike: SortedMap<_, Vec<usize>> = SortedMap::new();
         let smallest =
@@ -158,11 +161,11 @@ impl Tally {
         for (index, subject) in self.subjects.iter().enumerate() {
             let singles = columns
                 .iter()
-                .zip(&self.fates)
+                .zip(&self.effects)
                 .filter(|(column, _)| Some(column.class.size) <= smallest);
             let survived: Vec<[bool; 3]> = singles
-                .map(|(_, fates)| &fates[index])
-                .map(|fate| [!fate.loses_records, !fate.stops_reading, !fate.stops_writing])
+                .map(|(_, effects)| &effects[index])
+                .map(|effect| [!effect.loses_records, !effect.stops_reading, !effect.stops_writing])
                 .collect();
             let strength = survived.iter().flatten().filter(|survives| **survives).count();
             let replication =
@@ -172,37 +175,39 @@ impl Tally {
         let row = |subjects: Vec<usize>| {
             let cells = columns
                 .iter()
-                .zip(&self.fates)
-                .map(|(column, fates)| self.cell(&subjects, column, fates));
+                .zip(&self.effects)
+                .map(|(column, effects)| self.cell(&subjects, column, effects));
             Row { cells: cells.collect(), subjects }
         };
         let rows = alike.into_values().map(row).collect();
         (self.subjects, rows)
     }
 
-    fn cell(&self, subjects: &[usize], column: &Column, fates: &[Fate]) -> Cell {
+    fn cell(&self, subjects: &[usize], column: &Column, effects: &[SubjectImpact]) -> Cell {
         let names: SortedSet<&str> =
             subjects.iter().map(|index| &*self.subjects[*index].name).collect();
-        let fates = || subjects.iter().map(|index| &fates[*index]);
+        let effects = || subjects.iter().map(|index| &effects[*index]);
         let mut cell = Cell {
-            write_pause_ms: fates().map(|fate| fate.write_pause_ms).max().unwrap_or_default(),
-            read_pause_ms: fates().map(|fate| fate.read_pause_ms).max().unwrap_or_default(),
-            example: fates()
-                .filter_map(|fate| fate.example.clone())
+            write_pause_ms: effects().map(|effect| effect.write_pause_ms).max().unwrap_or_default(),
+            read_pause_ms: effects().map(|effect| effect.read_pause_ms).max().unwrap_or_default(),
+            example: effects()
+                .filter_map(|effect| effect.example.clone())
                 .rev()
-                .max_by_key(|one| one.0)
-                .map(|one| one.1),
+                .max_by_key(|ranked| ranked.0)
+                .map(|ranked| ranked.1),
             ..Cell::default()
         };
         for loss in &column.losses {
             let damage: Vec<&Damage> =
-                loss.damage.iter().filter(|one| names.contains(&*one.subject)).collect();
+                loss.damage.iter().filter(|damage| names.contains(&*damage.subject)).collect();
             cell.stop_writing +=
-                usize::from(damage.iter().any(|one| !one.refuse_writes.is_empty()));
-            cell.stop_reading += usize::from(damage.iter().any(|one| !one.unreadable.is_empty()));
-            cell.lose_records += usize::from(damage.iter().any(|one| !one.lose_records.is_empty()));
+                usize::from(damage.iter().any(|damage| !damage.reject_writes.is_empty()));
+            cell.stop_reading +=
+                usize::from(damage.iter().any(|damage| !damage.unreadable.is_empty()));
+            cell.lose_records +=
+                usize::from(damage.iter().any(|damage| !damage.lose_records.is_empty()));
             cell.give_up_records +=
-                usize::from(damage.iter().any(|one| !one.give_up_records.is_empty()));
+                usize::from(damage.iter().any(|damage| !damage.give_up_records.is_empty()));
         }
         cell
     }

@@ -1,4 +1,4 @@
-//! What a survey counts must be what a simulation of the whole cluster shows.
+//! Checks that the fault-tolerance analysis agrees with a simulation of the whole cluster.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -11,9 +11,9 @@ use proptest::sample::{select, subsequence};
 use proptest::test_runner::RngSeed;
 use report::run::Verdict;
 
-use super::{SurveyOptions, Surveyor};
+use super::{ToleranceAnalyzer, ToleranceOptions};
 use crate::matrix::gate::Gate;
-use crate::matrix::{Harm, LossOutcome, Survey};
+use crate::matrix::{ImpactLevel, LossOutcome, ToleranceMatrix};
 use crate::measurement::Wait;
 use crate::{FailureMode, Question, QuestionRunner, SourceCluster, source_of_toml};
 
@@ -21,31 +21,31 @@ use crate::{FailureMode, Question, QuestionRunner, SourceCluster, source_of_toml
 enum Quorum {
     ZooKeeper,
     Dedicated,
-    /// The first three brokers.
+    /// The first three brokers are also controllers.
     Combined,
 }
 
-/// Each topic has one partition, so that no other partition holds up its clients.
+/// A generated cluster. Each topic has one partition, so no other partition can block its clients.
 #[derive(Clone, Debug)]
 struct SmallCluster {
     version: &'static str,
     quorum: Quorum,
     brokers: i32,
-    /// The broker that is down already.
+    /// A broker that is already down.
     down: Option<i32>,
     /// The replicas and `min.insync.replicas` of each topic.
     topics: Vec<(Vec<i32>, usize)>,
 }
 
 fn small_cluster() -> impl Strategy<Value = SmallCluster> {
-    let platforms = vec![
+    let kafka_variants = vec![
         ("2.5", Quorum::ZooKeeper),
         ("3.9", Quorum::ZooKeeper),
         ("3.9", Quorum::Combined),
         ("4.1", Quorum::Dedicated),
         ("4.4", Quorum::Dedicated),
     ];
-    (select(platforms), 4..=8).prop_flat_map(|((version, quorum), brokers)| {
+    (select(kafka_variants), 4..=8).prop_flat_map(|((version, quorum), brokers)| {
         let replicas = subsequence((1..=brokers).collect::<Vec<_>>(), 1..=4).prop_shuffle();
         let topic = replicas.prop_flat_map(|ids| (Just(ids.clone()), 1..=ids.len()));
         let down = prop::option::weighted(0.3, Just(brokers));
@@ -89,27 +89,27 @@ impl SmallCluster {
     }
 
     fn source(&self, changes: &[Source]) -> SourceCluster {
-        let text = self.snapshot().expect("a String accepts everything");
+        let text = self.snapshot().expect("writing to a String cannot fail");
         let files = [&[Source { name: "cluster.yaml".to_owned(), text }], changes].concat();
-        let cluster = import_sources(&files).expect("it is a snapshot");
-        let other = source_of_toml("[cluster]\nzookeeper = 1", "").expect("it is a cluster");
+        let cluster = import_sources(&files).expect("the snapshot is valid");
+        let other = source_of_toml("[cluster]\nzookeeper = 1", "").expect("the cluster is valid");
         other.with_cluster(cluster)
     }
 }
 
-fn survey(source: &SourceCluster, question: &Question) -> Survey {
-    let options = SurveyOptions::default();
-    let mut surveyor = Surveyor::new(question, &options, &|_, _| {});
-    surveyor.survey(source).expect("it can be asked")
+fn tolerance(source: &SourceCluster, question: &Question) -> ToleranceMatrix {
+    let options = ToleranceOptions::default();
+    let mut analyzer = ToleranceAnalyzer::new(question, &options, &|_, _| {});
+    analyzer.tolerance(source).expect("the question is valid")
 }
 
-fn harmed(loss: &LossOutcome, harm: Harm) -> SortedSet<String> {
-    let damage = loss.damage.iter().filter(|one| !one.partitions(harm).is_empty());
-    let subjects = damage.map(|one| one.subject.to_string());
+fn affected(loss: &LossOutcome, impact: ImpactLevel) -> SortedSet<String> {
+    let damage = loss.damage.iter().filter(|damage| !damage.partitions(impact).is_empty());
+    let subjects = damage.map(|damage| damage.subject.to_string());
     subjects.filter(|name| name.starts_with('t')).collect()
 }
 
-/// The same few cases each time, unless `PROPTEST_CASES` asks for random ones.
+/// Uses a few fixed cases, unless `PROPTEST_CASES` requests random ones.
 fn cases(cases: u32) -> ProptestConfig {
     let config =
         ProptestConfig { max_shrink_iters: 0, failure_persistence: None, ..Default::default() };
@@ -124,12 +124,12 @@ proptest! {
 
     #[test]
     #[ignore = "full suite"]
-    fn what_is_counted_equals_the_full_simulation(
+    fn reduced_analysis_matches_the_full_simulation(
         cluster in small_cluster(),
         victims in prop::collection::vec(any::<prop::sample::Index>(), 1..=3),
         how in select(vec![FailureMode::Kill, FailureMode::PowerLoss, FailureMode::Isolate]),
     ) {
-        // The clients of 2.5 take minutes to give up a connection to a silent machine.
+        // Kafka 2.5 clients take minutes to abandon a connection to an unresponsive machine.
         let how = if cluster.version == "2.5" { FailureMode::Kill } else { how };
         let source = cluster.source(&[]);
         let mut nodes: Vec<&str> = source.cluster.nodes().map(|(name, _)| name).collect();
@@ -137,82 +137,85 @@ proptest! {
         let lost: SortedSet<&str> = victims.iter().map(|index| *index.get(&nodes)).collect();
         let lose = vec![lost.into_iter().collect::<Vec<_>>().join(", ")];
         let question = Question { lose, how, seeds: 1..=2, ..Question::default() };
-        let counted = survey(&source, &question);
+        let counted = tolerance(&source, &question);
         let counted = &counted.columns[1].losses[0];
 
-        let runner = QuestionRunner { source: &source, folder: Path::new(""), name: "full" };
-        // Clients of a silent broker may need several timeouts to find another one.
+        let runner = QuestionRunner { source: &source, directory: Path::new(""), name: "full" };
+        // Clients of an unresponsive broker may need several timeouts to find another broker.
         let observe_for = (how != FailureMode::Kill).then_some(Duration::from_secs(180));
         let question = Question { seeds: 7..=7, observe_for, ..question };
-        let (experiment, runs) = runner.run_all(&question).expect("it can be asked");
+        let (experiment, runs) = runner.run_all(&question).expect("the question is valid");
         let run = &runs[0];
-        let mut refusing = SortedSet::new();
+        let mut unwritable = SortedSet::new();
         let mut unreadable = SortedSet::new();
         for tested in &experiment.topics {
             let partition = TopicPartition::new(&*tested.topic.name, 0);
             let open = |waits: &SortedMap<TopicPartition, Vec<Wait>>| {
                 let mut waits = waits.get(&partition).into_iter().flatten();
-                waits.find(|wait| wait.is_interruption && wait.to.is_none()).cloned()
+                waits.find(|wait| wait.is_outage && wait.to.is_none()).cloned()
             };
             let has_started = |client| run.started_clients.contains(client);
             if !has_started(&tested.producer) || open(&run.produce_waits).is_some() {
-                refusing.insert(tested.topic.name.clone());
+                unwritable.insert(tested.topic.name.clone());
             }
             let cannot_read = open(&run.consume_waits).is_some_and(|wait| wait.cannot_read);
             if !has_started(&tested.consumer) || cannot_read {
                 unreadable.insert(tested.topic.name.clone());
             }
         }
-        let shown = [(Harm::StopsWriting, refusing), (Harm::StopsReading, unreadable)];
-        for (harm, simulated) in shown {
-            // There, partitions hold up each other, and the worst case is counted.
+        let shown =
+            [(ImpactLevel::StopsWriting, unwritable), (ImpactLevel::StopsReading, unreadable)];
+        for (impact, simulated) in shown {
+            // On 2.5 without a quorum, partitions block each other, so the analysis assumes the
+            // worst.
             if cluster.version == "2.5" && !run.final_state.quorum {
-                prop_assert!(simulated.iter().all(|topic| harmed(counted, harm).contains(topic)));
+                prop_assert!(simulated.iter().all(|topic| affected(counted, impact).contains(topic)));
             } else {
-                prop_assert_eq!(harmed(counted, harm), simulated);
+                prop_assert_eq!(affected(counted, impact), simulated);
             }
         }
         let losing: SortedSet<String> = run.lost.keys().map(|(topic, _)| topic.clone()).collect();
-        prop_assert_eq!(harmed(counted, Harm::LosesRecords), losing);
+        prop_assert_eq!(affected(counted, ImpactLevel::LosesRecords), losing);
     }
 }
 
 proptest! {
     #![proptest_config(cases(4))]
 
-    /// The files of the fixes are read again, and judged by arithmetic as well as by the gate.
+    /// Re-imports the generated fix files and verifies them both by counting replicas and with the
+    /// gate.
     #[test]
     #[ignore = "full suite"]
-    fn the_fixes_let_it_survive_any_zone(cluster in small_cluster()) {
+    fn fixed_cluster_survives_any_zone_failure(cluster in small_cluster()) {
         let mut cluster = SmallCluster { down: None, ..cluster };
         // Four brokers in three zones cannot keep three replicas in sync.
         cluster.topics.retain(|(replicas, _)| replicas.len() <= 3);
         let source = cluster.source(&[]);
         let lose = vec!["any zone".to_owned()];
         let question = Question { lose, seeds: 1..=1, ..Question::default() };
-        let options = SurveyOptions::default();
-        let mut surveyor = Surveyor::new(&question, &options, &|_, _| {});
-        let mut before = surveyor.survey(&source).expect("it can be asked");
-        surveyor.add_fixes(&source, &mut before).expect("it can be asked");
-        let files = [("reassignment.json", before.reassignment()), ("configs.sh", before.script())];
+        let options = ToleranceOptions::default();
+        let mut analyzer = ToleranceAnalyzer::new(&question, &options, &|_, _| {});
+        let mut before = analyzer.tolerance(&source).expect("the question is valid");
+        analyzer.add_fixes(&source, &mut before).expect("the question is valid");
+        let files = [("reassignment.json", before.reassignment()), ("configs.sh", before.commands_script())];
         let file = |(name, text): (&str, Option<String>)| {
             Some(Source { name: name.to_owned(), text: text? })
         };
-        let mended = cluster.source(&files.into_iter().filter_map(file).collect::<Vec<_>>());
-        for topic in &mended.cluster.topics {
+        let fixed = cluster.source(&files.into_iter().filter_map(file).collect::<Vec<_>>());
+        for topic in &fixed.cluster.topics {
             for zone in 0..3 {
                 let left = topic.assignment[&0].iter().filter(|id| *id % 3 != zone).count();
-                prop_assert!(left >= mended.cluster.min_insync_replicas(topic), "{:?}", topic);
+                prop_assert!(left >= fixed.cluster.min_insync_replicas(topic), "{:?}", topic);
             }
         }
-        let gate = Gate::new(&survey(&mended, &question), &[], false);
+        let gate = Gate::new(&tolerance(&fixed, &question), &[], false);
         prop_assert_eq!(gate.verdict, Verdict::Pass, "{:?}", gate);
     }
 }
 
 #[test]
 #[ignore = "full suite"]
-fn a_lost_disk_takes_the_only_copy_and_stops_what_waits_for_it() {
+fn disk_loss_destroys_a_sole_replica_and_blocks_writes_below_min_isr() {
     let topics = vec![(vec![1], 1), (vec![1, 2], 2), (vec![1, 2, 3], 2)];
     for (version, quorum) in [("2.5", Quorum::ZooKeeper), ("4.1", Quorum::Dedicated)] {
         let topics = topics.clone();
@@ -220,19 +223,19 @@ fn a_lost_disk_takes_the_only_copy_and_stops_what_waits_for_it() {
         let lose = vec!["kafka-1".to_owned()];
         let question =
             Question { lose, how: FailureMode::Wipe, seeds: 1..=1, ..Question::default() };
-        let survey = survey(&source, &question);
-        let loss = &survey.columns[1].losses[0];
-        assert_eq!(harmed(loss, Harm::LosesRecords), SortedSet::from(["t0".to_owned()]));
-        assert!(harmed(loss, Harm::StopsWriting).contains("t1"), "{loss:?}");
-        assert!(!harmed(loss, Harm::StopsWriting).contains("t2"), "{loss:?}");
+        let tolerance = tolerance(&source, &question);
+        let loss = &tolerance.columns[1].losses[0];
+        assert_eq!(affected(loss, ImpactLevel::LosesRecords), SortedSet::from(["t0".to_owned()]));
+        assert!(affected(loss, ImpactLevel::StopsWriting).contains("t1"), "{loss:?}");
+        assert!(!affected(loss, ImpactLevel::StopsWriting).contains("t2"), "{loss:?}");
         let answer = crate::answer(&question, &source, Path::new(""), "disk");
-        let lost = answer.expect("it can be asked").records.lost_by_topic;
+        let lost = answer.expect("the question is valid").records.lost_by_topic;
         assert_eq!(lost.keys().collect::<Vec<_>>(), ["t0"], "{version}");
     }
 }
 
 #[test]
-fn a_broker_that_is_down_is_missed_by_topics_whose_replicas_are_not_known() {
+fn a_down_broker_counts_against_topics_with_unknown_placement() {
     let topics = vec![(vec![1, 2], 1)];
     let cluster = SmallCluster {
         version: "4.1",
@@ -243,15 +246,15 @@ fn a_broker_that_is_down_is_missed_by_topics_whose_replicas_are_not_known() {
     };
     let question =
         Question { lose: vec!["kafka-2".to_owned()], seeds: 1..=1, ..Question::default() };
-    let survey = survey(&cluster.source(&[]), &question);
-    assert!(survey.columns[0].losses[0].damage.is_empty());
-    let damage = &survey.columns[1].losses[0].damage;
-    let stopped: Vec<&str> = damage.iter().map(|one| &*one.subject).collect();
-    assert_eq!(stopped, ["__transaction_state"], "only that needs two replicas in sync");
+    let tolerance = tolerance(&cluster.source(&[]), &question);
+    assert!(tolerance.columns[0].losses[0].damage.is_empty());
+    let damage = &tolerance.columns[1].losses[0].damage;
+    let stopped: Vec<&str> = damage.iter().map(|damage| &*damage.subject).collect();
+    assert_eq!(stopped, ["__transaction_state"], "no other topic needs two in-sync replicas");
 }
 
 #[test]
-fn new_controllers_mend_a_zone_with_two_of_three_combined_nodes() {
+fn new_controllers_fix_a_zone_with_two_of_three_combined_nodes() {
     let topics = vec![(vec![1, 2, 3], 2)];
     let cluster =
         SmallCluster { version: "4.1", quorum: Quorum::Combined, brokers: 4, down: None, topics };
@@ -260,11 +263,11 @@ fn new_controllers_mend_a_zone_with_two_of_three_combined_nodes() {
     source.cluster.zones.insert("kafka-2".to_owned(), "b".to_owned());
     let lose = vec!["any zone".to_owned()];
     let question = Question { lose, seeds: 1..=1, ..Question::default() };
-    let options = SurveyOptions::default();
-    let mut surveyor = Surveyor::new(&question, &options, &|_, _| {});
-    let mut survey = surveyor.survey(&source).expect("it can be asked");
-    surveyor.add_fixes(&source, &mut survey).expect("it can be asked");
-    let fix = &survey.fixes[0];
+    let options = ToleranceOptions::default();
+    let mut analyzer = ToleranceAnalyzer::new(&question, &options, &|_, _| {});
+    let mut tolerance = analyzer.tolerance(&source).expect("the question is valid");
+    analyzer.add_fixes(&source, &mut tolerance).expect("the question is valid");
+    let fix = &tolerance.fixes[0];
     assert!(fix.change.starts_with("run three dedicated controllers"), "{fix:?}");
     assert!(!fix.after.contains("admin commands"), "{fix:?}");
 }
