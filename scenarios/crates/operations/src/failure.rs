@@ -1,5 +1,5 @@
-//! The failures of the table, each at the worst moment of a stage: while another node is down for
-//! its restart, or in the middle of the copy.
+//! The failures that `plan` injects, each at the worst moment of a stage: while another node is
+//! down for its restart, or during the metadata copy.
 
 use cluster::{Broker, Cluster};
 use explore::runbook::{
@@ -12,10 +12,12 @@ use scenario::cluster_query::MigrationPhase;
 use scenario::condition::{Condition, NumericExpr};
 use scenario::selector::{NodeState, Role, Selector};
 
-/// The ids of the first and the last step of a failure.
+/// The ids of the first and last steps of a failure.
 pub const FAILURE: &str = "failure";
 pub const HEALED: &str = "healed";
-/// No broker starts with 0 for this key.
+/// The description of [`Failure::None`].
+pub const NO_FAILURE: &str = "nothing fails";
+/// A broker fails to start if this setting is 0.
 const MISTYPED_KEY: &str = "num.io.threads";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +29,8 @@ pub enum Failure {
     ControllerQuorum,
     Disk,
     WrongFile,
-    /// Only to justify gates: a roll leaves a broker out, and a broker dies without ZooKeeper.
+    /// `ForgottenBroker`: a rolling restart skips a broker. `BrokerWithoutZooKeeper`: a broker
+    /// crashes while the controllers cannot reach ZooKeeper. Both are used only to justify gates.
     ForgottenBroker,
     BrokerWithoutZooKeeper,
 }
@@ -49,16 +52,17 @@ impl Failure {
             Self::ZooKeeperQuorum => "zookeeper",
             Self::ControllerQuorum => "quorum",
             Self::Disk => "disk",
-            Self::WrongFile => "wrong-file",
+            Self::WrongFile => "bad-config",
             Self::ForgottenBroker => "forgotten-broker",
             Self::BrokerWithoutZooKeeper => "broker-and-zookeeper",
         }
     }
 
-    /// Its steps in the last of `stages`, which it may also change, and what happens in words.
+    /// Returns the steps that inject this failure into the last of `stages`, and a description. May
+    /// also modify that stage.
     pub fn inject(self, runbook: &Runbook<'_>, stages: &mut [Stage]) -> (Vec<Step>, String) {
         let cluster = runbook.cluster;
-        let stage = stages.last_mut().expect("a failure has its stage");
+        let stage = stages.last_mut().expect("there is at least one stage");
         let (restarted, victim) = weakest_pair(runbook, stage);
         let name = &victim.name;
         let secs = Duration::from_secs;
@@ -77,27 +81,31 @@ impl Failure {
         let majority =
             |count: usize, group: Selector| build::kill(group.any(count.div_ceil(2) as u64));
         let zookeepers = majority(cluster.zookeepers.len(), Selector::Servers);
-        let mut healed = build::restart(Selector::victims(FAILURE));
+        let mut healed = build::start(Selector::victims(FAILURE));
         let (mut steps, seconds, description) = match self {
-            Self::None => (vec![at_worst(build::nothing())], 0, "nothing fails".to_owned()),
+            Self::None => (vec![at_worst(build::nothing())], 0, NO_FAILURE.to_owned()),
             Self::Broker => (
                 vec![at_worst(build::kill(Selector::node(name)))],
                 60,
-                format!("{name} is dead for a minute"),
+                format!("node `{name}` is down for a minute"),
             ),
-            // The records are on their way to the followers then.
+            // At this point, the copied records are still being replicated to the followers.
             Self::Controller if stage.id == COPY => {
                 let kill = build::kill(Selector::role(Role::KRaftLeader))
                     .id(FAILURE)
                     .on("migration-copy-ends")
                     .after(Duration::from_millis(26));
-                (vec![kill], 60, "the active controller dies at the end of the copy".to_owned())
+                (
+                    vec![kill],
+                    60,
+                    "the active controller crashes at the end of the metadata copy".to_owned(),
+                )
             }
             Self::Controller => {
                 let controller = Selector::role(Role::Controller);
                 let is_up = controller.clone().is(NodeState::Up);
                 let kill = build::kill(controller).id(FAILURE).when(moment.and(is_up));
-                (vec![kill], 60, "the active controller is dead for a minute".to_owned())
+                (vec![kill], 60, "the active controller is down for a minute".to_owned())
             }
             Self::ZooKeeperQuorum => (
                 vec![at_worst(zookeepers)],
@@ -115,28 +123,28 @@ impl Failure {
             Self::Disk => (
                 vec![at_worst(build::wipe(Selector::node(name)))],
                 60,
-                format!("{name} returns after a minute with an empty disk"),
+                format!("node `{name}` restarts after a minute with an empty disk"),
             ),
             Self::BrokerWithoutZooKeeper => {
-                let cut = build::cut(Selector::Controllers, Selector::Servers)
+                let partition = build::partition(Selector::Controllers, Selector::Servers)
                     .id(FAILURE)
                     .when(is_done.and(Condition::Migration(MigrationPhase::DualWrite)));
                 let kill = build::kill(Selector::node(name)).at(later(1)).lasting(secs(25));
                 (
-                    vec![cut.lasting(secs(35)), kill],
+                    vec![partition.lasting(secs(35)), kill],
                     15,
-                    format!("the controllers do not reach ZooKeeper, and {name} dies"),
+                    format!("the controllers cannot reach ZooKeeper, and node `{name}` crashes"),
                 )
             }
             Self::WrongFile | Self::ForgottenBroker
                 if self == Self::ForgottenBroker || matches!(&*stage.id, TO_MIGRATION) =>
             {
-                let last = stage.rolled.last().expect("it is a roll").clone();
+                let last = stage.rolled.last().expect("the stage is a rolling restart").clone();
                 stage.leave_out(&last);
                 (
                     vec![build::nothing().id(FAILURE).when(is_done)],
                     0,
-                    format!("{last} keeps its old file"),
+                    format!("node `{last}` keeps its old configuration file"),
                 )
             }
             Self::WrongFile
@@ -150,21 +158,27 @@ impl Failure {
                 };
                 let mut steps = vec![
                     at_worst(build::kill(Selector::node(name))),
-                    build::restart(Selector::node(name)).at(later(1)).mode(mode).general(),
+                    build::start(Selector::node(name)).at(later(1)).mode(mode).general(),
                 ];
                 let other_leader = Selector::role(Role::KRaftLeader).without(Selector::node(name));
                 let elsewhere = build::stop(other_leader).every(secs(12)).times(8);
                 steps.push(elsewhere.starting(later(12)).lasting(secs(4)));
-                (steps, 110, format!("{name} starts without the flag, and later wins an election"))
+                (
+                    steps,
+                    110,
+                    format!(
+                        "node `{name}` starts without the migration flag and later wins an election"
+                    ),
+                )
             }
             Self::WrongFile | Self::ForgottenBroker => {
                 let node = cluster
                     .kafka_nodes()
-                    .find(|it| stage.rolled.first() == Some(&it.name))
+                    .find(|node| stage.rolled.first() == Some(&node.name))
                     .unwrap_or(victim);
                 let begun = if stage.rolled.is_empty() { moment } else { has_begun };
                 healed = runbook::restore(healed, node, [MISTYPED_KEY].into_iter());
-                let edit = build::restart(Selector::node(&node.name))
+                let edit = build::start(Selector::node(&node.name))
                     .id(FAILURE)
                     .when(begun)
                     .kafka_config(MISTYPED_KEY, 0);
@@ -172,7 +186,8 @@ impl Failure {
                     vec![edit.general()],
                     180,
                     format!(
-                        "for three minutes, {} has a file with which it does not start",
+                        "an invalid configuration prevents node `{}` from starting for three \
+                         minutes",
                         node.name
                     ),
                 )
@@ -183,16 +198,16 @@ impl Failure {
         // Some processes exit when they start without their quorum.
         let stays = cluster
             .kafka_nodes()
-            .filter(|it| *runbook.operation != Operation::Remove(it.name.clone()));
+            .filter(|node| *runbook.operation != Operation::Remove(node.name.clone()));
         let stays = Selector::nodes(stays.map(|node| &node.name));
-        let last = if seconds < 300 { build::nothing() } else { build::restart(stays).general() };
+        let last = if seconds < 300 { build::nothing() } else { build::start(stays).general() };
         steps.push(last.id(HEALED).at(later(seconds + seconds / 12)));
         (steps.into_iter().map(|step| step.best_effort(true)).collect(), description)
     }
 }
 
-/// Two brokers that share the partition with the fewest replicas to spare: one that the stage
-/// restarts, if any, and another.
+/// Finds two brokers that share the partition with the fewest spare replicas. The first is a broker
+/// that the stage restarts, if there is one.
 pub fn weakest_pair<'c>(runbook: &Runbook<'c>, stage: &Stage) -> (&'c Broker, &'c Broker) {
     let cluster = runbook.cluster;
     let is_affected = |node: &Broker| {
@@ -202,12 +217,12 @@ pub fn weakest_pair<'c>(runbook: &Runbook<'c>, stage: &Stage) -> (&'c Broker, &'
     let partitions = cluster
         .topics
         .iter()
-        .flat_map(|topic| topic.assignment.values().map(move |it| (topic, it)));
+        .flat_map(|topic| topic.assignment.values().map(move |replicas| (topic, replicas)));
     let pairs = partitions.filter_map(|(topic, replicas)| {
         let mut nodes: Vec<_> = cluster
             .brokers
             .iter()
-            .filter(|it| it.id().is_some_and(|id| replicas.contains(&id)))
+            .filter(|broker| broker.id().is_some_and(|id| replicas.contains(&id)))
             .collect();
         nodes.sort_by_key(|node| !is_affected(node));
         let spare = replicas.len().saturating_sub(cluster.min_insync_replicas(topic));

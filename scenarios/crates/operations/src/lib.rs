@@ -1,12 +1,13 @@
-//! Rehearses an operation: undisturbed, with a failure in each stage, and undone after each. Every
-//! run is an ordinary scenario. A gate is justified by a run that is worse without it.
+//! Simulates an operation without faults, with a failure in each stage, and with a rollback after
+//! each stage. Every run is an ordinary scenario. A runbook gate is justified by a run that is
+//! worse without it.
 //!
-//! An operation is a list of stages. Each cell of its table is a scenario that consists of these
-//! stages, one failure, and possibly a rollback. The runbook takes its configuration changes from
-//! the same steps, and random runs follow the same stages, so everything that is recommended has
-//! been simulated.
+//! An operation is a list of stages. Each cell of the results table is a scenario that consists of
+//! these stages, one failure, and possibly a rollback. The runbook takes its configuration changes
+//! from the same steps, and random runs follow the same stages, so every recommendation has been
+//! simulated.
 
-#![allow(missing_docs, reason = "it only serves the command")]
+#![allow(missing_docs, reason = "only the CLI uses this crate")]
 
 mod failure;
 pub mod plan_report;
@@ -22,7 +23,7 @@ use runner::RunObserver;
 use scenario::build::{self, Builder, ClientOperation, END, START};
 use scenario::cluster_section::ControllerLayout;
 use scenario::expect::{ALL_KNOWN, LossCause};
-use scenario::platform::Platform;
+use scenario::kafka_variant::KafkaVariant;
 use scenario::roll::TOOLS;
 use scenario::{ScenarioError, TargetCluster};
 use what_if::SourceCluster;
@@ -35,81 +36,83 @@ use explore::runbook::{COPY, DUAL_WRITE, FINALIZE, Safeguard, Stage, TO_KRAFT, T
 use failure::Failure;
 use trial::{Direction, Trial, Trials, with_end_criteria};
 
-/// The times to catch up that are tried for the limit of a tool, in seconds.
+/// The catch-up times, in seconds, that are tested to find each tool's safe limit.
 const CATCH_UP_TIMES: [u64; 15] = [0, 2, 5, 10, 15, 20, 30, 45, 60, 75, 90, 105, 120, 180, 300];
-/// The undisturbed operation is played with so many seeds, and the worst counts.
+/// The number of seeds for the fault-free operation. The worst result is reported.
 const SEEDS: u64 = 3;
 
 pub struct PlanOptions<'a> {
     /// One of [`TOOLS`].
     pub tool: &'a str,
-    /// `None` for that of the cluster.
+    /// The broker catch-up time; `None` to use the cluster's.
     pub catch_up_time: Option<Duration>,
-    pub platform: Option<Platform>,
-    /// Of a migration, unless the files have them.
+    pub kafka_variant: Option<KafkaVariant>,
+    /// The number of controllers that a migration adds, unless the input files define them.
     pub controllers: u64,
     pub seed: u64,
     /// Where the scenarios will be saved.
-    pub folder: &'a Path,
-    /// Called with the number of runs that are done, and that of all in this part.
+    pub directory: &'a Path,
+    /// Receives the number of finished runs and the total for the current phase.
     pub on_progress: &'a (dyn Fn(usize, usize) + Sync),
 }
 
+/// Simulates the operation on the cluster and builds its report.
+///
 /// # Errors
-/// The operation does not fit the cluster.
+/// The operation does not apply to the cluster.
 pub fn rehearse(
     source: &SourceCluster,
     operation: &Operation,
     options: &PlanOptions<'_>,
 ) -> Result<OperationReport, ScenarioError> {
     let (trials, whole) = prepare(source, operation, options)?;
-    let undisturbed = Trial {
+    let fault_free = Trial {
         stage: 0,
         failure: Failure::None,
         direction: Direction::Forward,
         tool: options.tool,
         safeguards: Safeguard::DOCUMENTED.into(),
         catch_up_time: options.catch_up_time.unwrap_or(whole.hardware.catch_up_time),
-        has_fresh_names: false,
+        disables_dns_cache: false,
         seed: options.seed,
     };
-    let stages = trials.runbook(&undisturbed).stages();
-    let planner = Planner { trials, stages, undisturbed, options };
-    let (steps, way_back) = planner.runbook()?;
+    let stages = trials.runbook(&fault_free).stages();
+    let planner = Planner { trials, stages, fault_free, options };
+    let (steps, rollback_steps) = planner.runbook()?;
     let partitions =
         |cluster: &Cluster| cluster.topics.iter().map(|topic| topic.partitions as u64).sum();
     let mut report = OperationReport {
         operation: describe(operation),
         tool: options.tool.to_owned(),
-        catch_up_time: planner.undisturbed.catch_up_time.as_micros(),
+        catch_up_time: planner.fault_free.catch_up_time.as_micros(),
         partitions: partitions(&whole),
-        played_partitions: partitions(&planner.trials.cluster),
+        simulated_partitions: partitions(&planner.trials.cluster),
         blockers: preflight::blockers(operation, &whole),
         notes: preflight::notes(operation, &whole),
-        undisturbed: named(
-            "undisturbed",
-            planner.trials.with_safety_criteria(planner.worst_of_seeds(&planner.undisturbed)),
+        fault_free: named(
+            "fault-free",
+            planner.trials.with_safety_criteria(planner.worst_of_seeds(&planner.fault_free)),
         ),
         point_of_no_return: planner
             .stages
             .iter()
-            .find(|it| it.id == FINALIZE)
-            .map(|it| it.title.clone()),
+            .find(|stage| stage.id == FINALIZE)
+            .map(|stage| stage.title.clone()),
         rows: Vec::new(),
         tools: Vec::new(),
         gates: Vec::new(),
         steps: Vec::new(),
-        way_back: Vec::new(),
+        rollback_steps: Vec::new(),
     };
-    if report.undisturbed.stops.is_none() {
+    if report.fault_free.stops.is_none() {
         report.rows = planner.rows();
         report.gates = planner.gates();
-        (report.steps, report.way_back) = (steps, way_back);
+        (report.steps, report.rollback_steps) = (steps, rollback_steps);
     }
-    if let Some(platform) = options.platform {
+    if let Some(kafka_variant) = options.kafka_variant {
         report.notes.push(format!(
-            "it is played as after a complete upgrade to {platform}, with the protocol version \
-             raised too. That is not in the runbook"
+            "the simulation assumes a completed upgrade to {kafka_variant}, including the \
+             protocol version. The runbook does not cover that upgrade"
         ));
     }
     if *operation == Operation::Restart {
@@ -123,7 +126,7 @@ pub fn rehearse(
 fn describe(operation: &Operation) -> String {
     match operation {
         Operation::Restart => "the rolling restart".to_owned(),
-        Operation::Set(_) => "the change of settings".to_owned(),
+        Operation::Set(_) => "the configuration change".to_owned(),
         Operation::Upgrade(release) => format!("the upgrade to {release}"),
         Operation::Replace(node) => format!("the replacement of {node}"),
         Operation::Remove(node) => format!("the removal of {node}"),
@@ -131,24 +134,27 @@ fn describe(operation: &Operation) -> String {
     }
 }
 
-/// Also returns the cluster with all of its topics.
+/// Builds the trials on a scaled-down cluster. Also returns the full cluster with all its topics.
 fn prepare<'a>(
     source: &SourceCluster,
     operation: &'a Operation,
     options: &PlanOptions<'_>,
 ) -> Result<(Trials<'a>, Cluster), ScenarioError> {
-    let mut base = source.scenario("plan", options.folder);
+    let mut base = source.scenario("plan", options.directory);
     base.duration = Duration::from_secs(1).into();
-    // Trials fail single nodes, whichever machine they share.
+    // Trials fail individual nodes, even if they share a machine.
     base.hosts.clear();
-    base.cluster_section.platform = options.platform.or(base.cluster_section.platform);
+    base.cluster_section.kafka_variant =
+        options.kafka_variant.or(base.cluster_section.kafka_variant);
+    // If the version has no model of its own, the preflight checks and the notes deal with that.
+    let stated_version = base.source.take_approximated_kafka();
     let target = source.imported.clone().map_or(TargetCluster::FromScenario, TargetCluster::from);
     let mut whole = target.resolve(&base)?;
     if whole.topics.is_empty() {
         whole.topics.clone_from(&source.cluster.topics);
     }
-    if options.platform.is_some() {
-        whole.kafka_nodes_mut().for_each(|node| node.stated_version = None);
+    if options.kafka_variant.is_some() || stated_version.is_some() {
+        whole.kafka_nodes_mut().for_each(|node| node.stated_version = stated_version);
     }
     check_fits(operation, &whole)
         .map_err(|(message, help)| ScenarioError::new("", message, &help))?;
@@ -167,7 +173,7 @@ fn prepare<'a>(
         section.topics.push(Topic::from(entry).into());
     }
     let mut scenario = Builder::from(base)
-        .expect(build::known(ALL_KNOWN))
+        .expect(build::known_issue(ALL_KNOWN))
         .expect(build::outage(ClientOperation::new("produce", "*")).may_begin(START..=END));
     for (number, topic) in (1..).zip(&topics) {
         let load = build::produce(&topic.name).rate(topic.assignment.len().div_ceil(8) as u64);
@@ -183,56 +189,59 @@ fn prepare<'a>(
     Ok((Trials { operation, base, cluster, target }, whole))
 }
 
-/// The error is a message and a hint.
+/// Checks that the operation applies to the cluster. The error holds a message and a hint.
 fn check_fits(operation: &Operation, cluster: &Cluster) -> Result<(), (String, String)> {
-    let refuse = |message: &str, help: &str| Err((message.to_owned(), help.to_owned()));
+    let reject = |message: &str, help: &str| Err((message.to_owned(), help.to_owned()));
     let Some(first) = cluster.brokers.first() else {
-        return refuse("the cluster has no brokers", "give their files, too");
+        return reject("the cluster has no brokers", "pass the broker files as well");
     };
     let release = first.release;
     match operation {
-        Operation::Remove(_) | Operation::Upgrade(_) if cluster.is_migrating() => {
-            refuse("that is not played in the middle of a migration", "`plan migrate` finishes it")
-        }
+        Operation::Remove(_) | Operation::Upgrade(_) if cluster.is_migrating() => reject(
+            "this operation cannot be simulated during a migration",
+            "finish the migration first; see `plan migrate`",
+        ),
         Operation::Replace(name) | Operation::Remove(name) => {
             let nodes = cluster
                 .kafka_nodes()
-                .filter(|it| it.is_broker() || matches!(operation, Operation::Replace(_)));
+                .filter(|node| node.is_broker() || matches!(operation, Operation::Replace(_)));
             let names: Vec<_> = nodes.map(|node| &*node.name).collect();
             if !names.contains(&name.as_str()) {
-                refuse(
-                    &format!("that cannot be done to `{name}`"),
+                reject(
+                    &format!("`{name}` is not a valid node for this operation"),
                     &format!("choose one of {}", names.join(", ")),
                 )
             } else if cluster.brokers.len() == 1 && first.name == *name {
-                refuse(&format!("{name} is the only broker"), "all records would be lost")
+                reject(&format!("{name} is the only broker"), "all records would be lost")
             } else {
                 Ok(())
             }
         }
         Operation::Migrate if cluster.is_kraft() => {
-            refuse("the cluster already uses KRaft", "there is nothing to migrate")
+            reject("the cluster already uses KRaft", "there is nothing to migrate")
         }
-        Operation::Migrate if !release.has_kraft() => refuse(
+        Operation::Migrate if !release.has_kraft() => reject(
             &format!("Kafka {release} cannot migrate: upgrade it to 3.9 first"),
-            "`--platform kafka-3.9-zookeeper` plays it as after that upgrade",
+            "`--kafka-version 3.9-zookeeper` simulates the cluster after that upgrade",
         ),
-        Operation::Upgrade(to) if !cluster.is_kraft() && !to.has_zookeeper => {
-            refuse(&format!("Kafka {to} has no ZooKeeper"), "`plan migrate` comes first")
-        }
-        Operation::Upgrade(_) if !release.broker.has_topic_ids => refuse(
+        Operation::Upgrade(to) if !cluster.is_kraft() && !to.has_zookeeper => reject(
+            &format!("Kafka {to} does not support ZooKeeper"),
+            "migrate to KRaft first; see `plan migrate`",
+        ),
+        Operation::Upgrade(_) if !release.broker.has_topic_ids => reject(
             "an upgrade from a release before 2.8 is not simulated",
-            "`plan restart` plays its rolls",
+            "use `plan restart` to simulate the rolling restarts",
         ),
         Operation::Upgrade(to)
             if !kafka_wire::release::KafkaRelease::all()
-                .skip_while(|it| *it != release)
+                .skip_while(|known| *known != release)
                 .skip(1)
-                .any(|it| it == *to) =>
+                .any(|later| later == *to) =>
         {
-            refuse(
+            reject(
                 &format!("the cluster is simulated as Kafka {release}"),
-                "choose a later release; `plan restart` plays the rolls of an upgrade to this one",
+                "choose a later release, or use `plan restart` to simulate the rolling restarts \
+                 of an upgrade to this release",
             )
         }
         _ => Ok(()),
@@ -246,7 +255,7 @@ fn named(name: &str, outcome: Outcome) -> Outcome {
 struct Planner<'a> {
     trials: Trials<'a>,
     stages: Vec<Stage>,
-    undisturbed: Trial<'a>,
+    fault_free: Trial<'a>,
     options: &'a PlanOptions<'a>,
 }
 
@@ -255,23 +264,26 @@ impl Planner<'_> {
         let outcomes = (0..SEEDS).rev().filter_map(|later| {
             self.trials.run(&Trial { seed: trial.seed + later, ..trial.clone() })
         });
-        outcomes.max_by_key(Outcome::severity).expect("there is always a way forward")
+        outcomes.max_by_key(Outcome::severity).expect("a forward trial always has a scenario")
     }
 
     fn rows(&self) -> Vec<Row> {
         let columns = Failure::columns(&self.trials.cluster);
         let stages = (0..self.stages.len()).filter(|index| !self.stages[*index].title.is_empty());
-        let jobs: Vec<_> =
-            stages.clone().flat_map(|stage| columns.iter().map(move |it| (stage, *it))).collect();
+        let jobs: Vec<_> = stages
+            .clone()
+            .flat_map(|stage| columns.iter().map(move |failure| (stage, *failure)))
+            .collect();
         let cells = in_parallel(&jobs, self.options.on_progress, |&(stage, failure)| {
             let name = format!("{}--{}", self.stages[stage].id, failure.name());
-            let trial = Trial { stage, failure, ..self.undisturbed.clone() };
-            let forward = self.trials.run(&trial).expect("there is always a way forward");
-            let back = self.trials.run(&Trial { direction: Direction::Back, ..trial });
+            let trial = Trial { stage, failure, ..self.fault_free.clone() };
+            let forward = self.trials.run(&trial).expect("a forward trial always has a scenario");
+            let rollback = self.trials.run(&Trial { direction: Direction::Rollback, ..trial });
             Cell {
                 column: failure.name(),
                 forward: named(&name, with_end_criteria(forward)),
-                back: back.map(|it| named(&format!("{name}--back"), with_end_criteria(it))),
+                rollback: rollback
+                    .map(|outcome| named(&format!("{name}--rollback"), with_end_criteria(outcome))),
             }
         });
         let rows = stages.zip(cells.chunks(columns.len()));
@@ -282,12 +294,13 @@ impl Planner<'_> {
         .collect()
     }
 
-    /// Takes it that a tool which fails with one time to catch up also fails with a longer one.
+    /// Finds the tool's safe limit, assuming that a tool that is unsafe for one catch-up time is
+    /// also unsafe for longer ones.
     fn try_tool(&self, tool: &str) -> ToolResult {
-        let trial = Trial { tool, ..self.undisturbed.clone() };
-        let is_safe = |seconds, has_fresh_names| {
+        let trial = Trial { tool, ..self.fault_free.clone() };
+        let is_safe = |seconds, disables_dns_cache| {
             let catch_up_time = Duration::from_secs(seconds);
-            self.worst_of_seeds(&Trial { catch_up_time, has_fresh_names, ..trial.clone() })
+            self.worst_of_seeds(&Trial { catch_up_time, disables_dns_cache, ..trial.clone() })
                 .is_safe()
         };
         let needs_fresh_names = !is_safe(0, false) && is_safe(0, true);
@@ -303,7 +316,7 @@ impl Planner<'_> {
     }
 
     fn with_all_safeguards(&self) -> Trial<'_> {
-        Trial { tool: TOOLS[0], safeguards: Safeguard::ALL.into(), ..self.undisturbed.clone() }
+        Trial { tool: TOOLS[0], safeguards: Safeguard::ALL.into(), ..self.fault_free.clone() }
     }
 
     /// The last stage before the point of no return.
@@ -313,28 +326,32 @@ impl Planner<'_> {
 
     fn gates(&self) -> Vec<Gate> {
         let guarded = self.with_all_safeguards();
-        let back =
-            self.trials.runbook(&guarded).way_back(&self.stages[self.last_reversible()].id, None);
+        let rollback = self
+            .trials
+            .runbook(&guarded)
+            .rollback_steps(&self.stages[self.last_reversible()].id, None);
         let mut used = Vec::from(Safeguard::ALL);
-        used.retain(|it| {
+        used.retain(|safeguard| {
             self.stages
                 .iter()
-                .chain(back.iter().flatten())
-                .any(|stage| stage.safeguards.contains(it))
+                .chain(rollback.iter().flatten())
+                .any(|stage| stage.safeguards.contains(safeguard))
         });
         in_parallel(&used, self.options.on_progress, |safeguard| {
             let (rule, command) = safeguard.describe();
             let without = self
                 .justify(*safeguard)
-                .map(|it| self.trials.with_safety_criteria(it))
-                .map(|it| named(&format!("without-gate-{}", *safeguard as usize + 1), it));
+                .map(|outcome| self.trials.with_safety_criteria(outcome))
+                .map(|outcome| {
+                    named(&format!("without-gate-{}", *safeguard as usize + 1), outcome)
+                });
             Gate { rule, command, without }
         })
     }
 
-    /// A run without the safeguard that is worse than the same run with it.
+    /// Finds a run that is worse without the safeguard than with it.
     fn justify(&self, safeguard: Safeguard) -> Option<Outcome> {
-        use Direction::{Back, BackAndAgain, Forward};
+        use Direction::{Forward, Rollback, RollbackAndRetry};
         let mut with = self.with_all_safeguards();
         let stage;
         (stage, with.failure, with.direction) = match safeguard {
@@ -343,19 +360,19 @@ impl Planner<'_> {
                 (&*self.stages[0].id, Failure::None, Forward)
             }
             Safeguard::Moved => (&*self.stages[0].id, Failure::Broker, Forward),
-            Safeguard::ControllerFlag => (TO_KRAFT, Failure::WrongFile, Back),
+            Safeguard::ControllerFlag => (TO_KRAFT, Failure::WrongFile, Rollback),
             Safeguard::Copied => (TO_MIGRATION, Failure::ForgottenBroker, Forward),
             Safeguard::NoZkBrokers => (TO_KRAFT, Failure::ForgottenBroker, Forward),
-            Safeguard::NoWriteLag => (COPY, Failure::BrokerWithoutZooKeeper, Back),
-            Safeguard::RaisedEpoch => (DUAL_WRITE, Failure::ControllerQuorum, Back),
-            Safeguard::ForgottenMigration => (COPY, Failure::None, BackAndAgain),
-            Safeguard::OldDiskFormat => (DUAL_WRITE, Failure::Disk, Back),
+            Safeguard::NoWriteLag => (COPY, Failure::BrokerWithoutZooKeeper, Rollback),
+            Safeguard::RaisedEpoch => (DUAL_WRITE, Failure::ControllerQuorum, Rollback),
+            Safeguard::ForgottenMigration => (COPY, Failure::None, RollbackAndRetry),
+            Safeguard::OldDiskFormat => (DUAL_WRITE, Failure::Disk, Rollback),
         };
-        with.stage = self.stages.iter().position(|it| it.id == stage)?;
+        with.stage = self.stages.iter().position(|candidate| candidate.id == stage)?;
         (with.seed..with.seed + SEEDS).find_map(|seed| {
             let mut trial = Trial { seed, ..with.clone() };
             let guarded = self.trials.run(&trial)?;
-            trial.safeguards.retain(|it| *it != safeguard);
+            trial.safeguards.retain(|other| *other != safeguard);
             let mut without = self.trials.run(&trial).filter(|without| {
                 without.severity() > guarded.severity()
                     || without.known.iter().any(|issue| !guarded.known.contains(issue))
@@ -367,46 +384,51 @@ impl Planner<'_> {
         })
     }
 
-    /// The steps forward, and those back from the last reversible one.
+    /// The forward steps, and the rollback steps from the last reversible stage.
     fn runbook(&self) -> Result<(Vec<RunbookStep>, Vec<RunbookStep>), ScenarioError> {
         let mut trial = self.with_all_safeguards();
         let forward = self.describe_stages(&trial, &self.stages)?;
         trial.stage = self.last_reversible();
-        trial.direction = Direction::Back;
-        let back = self.trials.runbook(&trial).way_back(&self.stages[trial.stage].id, None);
-        Ok((forward, self.describe_stages(&trial, &back.unwrap_or_default())?))
+        trial.direction = Direction::Rollback;
+        let rollback =
+            self.trials.runbook(&trial).rollback_steps(&self.stages[trial.stage].id, None);
+        Ok((forward, self.describe_stages(&trial, &rollback.unwrap_or_default())?))
     }
 
-    /// The changes to the files are those that the scenario of the trial makes.
+    /// Describes the stages for the runbook. The configuration changes come from the trial's
+    /// scenario.
     fn describe_stages(
         &self,
         trial: &Trial<'_>,
         stages: &[Stage],
     ) -> Result<Vec<RunbookStep>, ScenarioError> {
-        let Some((script, _)) = self.trials.scenario(trial) else { return Ok(Vec::new()) };
-        let first = self.trials.target.resolve(&script)?;
+        let Some((scenario, _)) = self.trials.scenario(trial) else { return Ok(Vec::new()) };
+        let first = self.trials.target.resolve(&scenario)?;
         let mut nodes: Vec<Broker> = first.kafka_nodes().cloned().collect();
         let mut described = Vec::new();
-        for step in scenario::plan::make_plan(&script, &first, 1).steps {
+        for step in scenario::plan::make_plan(&scenario, &first, 1).steps {
             let mut files = Vec::new();
             if step.id == explore::runbook::START_CONTROLLERS {
                 files.extend(
                     first
                         .controllers
                         .iter()
-                        .map(|it| file_change(&Broker::new("", it.release), it)),
+                        .map(|node| file_change(&Broker::new("", node.release), node)),
                 );
             }
             if let Some(change) = &step.action.change {
                 let targets = step.action.targets.resolve_names();
                 for node in nodes.iter_mut().filter(|node| targets.contains(&node.name)) {
-                    let was = node.clone();
+                    let before = node.clone();
                     change.apply_to(node, &first, &step.id);
-                    files.push(file_change(&was, node));
+                    files.push(file_change(&before, node));
                 }
             }
-            if let Some(stage) = stages.iter().find(|it| it.id == step.id && !it.title.is_empty()) {
-                let gates = stage.safeguards.iter().map(|it| it.describe().0).collect();
+            if let Some(stage) =
+                stages.iter().find(|stage| stage.id == step.id && !stage.title.is_empty())
+            {
+                let gates =
+                    stage.safeguards.iter().map(|safeguard| safeguard.describe().0).collect();
                 described.push(RunbookStep {
                     title: stage.title.clone(),
                     gates,
@@ -420,36 +442,39 @@ impl Planner<'_> {
     }
 }
 
-fn file_change(was: &Broker, now: &Broker) -> FileChange {
-    let only_in = |one: &Broker, other: &Broker| {
-        let own = one
-            .properties
-            .iter()
-            .filter(|line| other.property(&line.key).is_none_or(|it| it.value != line.value));
+fn file_change(before: &Broker, after: &Broker) -> FileChange {
+    let only_in = |node: &Broker, other: &Broker| {
+        let own = node.properties.iter().filter(|line| {
+            other.property(&line.key).is_none_or(|property| property.value != line.value)
+        });
         own.map(|line| format!("{}={}", line.key, line.value)).collect()
     };
-    FileChange { node: now.name.clone(), removed: only_in(was, now), added: only_in(now, was) }
+    FileChange {
+        node: after.name.clone(),
+        removed: only_in(before, after),
+        added: only_in(after, before),
+    }
 }
 
-/// The web page of each run.
+/// Renders the HTML report of each run.
 pub fn pages<'r>(
     source: &SourceCluster,
     report: &'r OperationReport,
     options: &PlanOptions<'_>,
 ) -> Vec<(&'r Outcome, String)> {
-    let target = source.imported.clone().map_or(TargetCluster::FromScenario, TargetCluster::from);
     in_parallel(&Vec::from_iter(report.runs()), options.on_progress, |outcome| {
-        let file = options.folder.join(format!("{}.toml", outcome.name)).display().to_string();
-        let script = &outcome.scenario;
-        let cluster = target.resolve(script).expect("it has been run");
-        let reproduce_command = format!("rehearsal run {file}");
-        let mut observer =
-            RunObserver { records_story: true, reproduce_command, ..RunObserver::default() };
-        let run = runner::run(
-            &scenario::plan::make_plan(script, &cluster, outcome.seed),
-            &cluster,
-            &mut observer,
-        );
-        (*outcome, render::html::page(&run).expect("it has a story"))
+        let file = options.directory.join(format!("{}.toml", outcome.name));
+        (*outcome, page(source, outcome, format!("rehearsal run {}", file.display())))
     })
+}
+
+/// Replays one run and returns its HTML report, which shows `reproduce_command`.
+pub fn page(source: &SourceCluster, outcome: &Outcome, reproduce_command: String) -> String {
+    let target = source.imported.clone().map_or(TargetCluster::FromScenario, TargetCluster::from);
+    let scenario = &outcome.scenario;
+    let cluster = target.resolve(scenario).expect("the scenario was run before");
+    let plan = scenario::plan::make_plan(scenario, &cluster, outcome.seed);
+    let mut observer =
+        RunObserver { builds_recording: true, reproduce_command, ..RunObserver::default() };
+    render::html::page(&runner::run(&plan, &cluster, &mut observer)).expect("the run was recorded")
 }

@@ -1,4 +1,5 @@
-//! What can be told about an operation before any run, and the topics on which it is played.
+//! Static checks that run before an operation is simulated, and the reduced set of topics to
+//! simulate.
 
 use broker::config::{PROTOCOL_VERSION, ProtocolVersion};
 use cluster::{Broker, Cluster, Topic};
@@ -8,15 +9,17 @@ use kraft::mechanism::{EligibleLeaderReplicas, Mechanisms};
 use machine::{SortedMap, SortedSet};
 use report::style::first_names;
 
-/// Beyond this many of a kind, a partition is only kept if it joins two brokers for the first time.
+/// Beyond this many partitions of one kind, a partition is kept only if it covers a new pair of
+/// brokers.
 const PARTITIONS_PER_KIND: usize = 24;
 
-/// What would stop the operation. Runs begin with a healthy cluster, so they do not show it.
+/// Problems that would block the operation. The runs start from a healthy cluster, so they would
+/// not reveal these.
 pub fn blockers(operation: &Operation, cluster: &Cluster) -> Vec<String> {
-    let errors = cluster.errors().map(|it| format!("{} ({})", it.message, it.location));
+    let errors = cluster.errors().map(|error| format!("{} ({})", error.message, error.location));
     let mut problems = health_problems(operation, cluster);
     problems.extend(storage_problems(operation, cluster));
-    problems.extend(own_problems(operation, cluster));
+    problems.extend(operation_problems(operation, cluster));
     problems.retain(|(_, names)| !names.is_empty());
     let describe = |(problem, names): Problem| {
         let names: Vec<_> = names.iter().map(String::as_str).collect();
@@ -28,22 +31,22 @@ pub fn blockers(operation: &Operation, cluster: &Cluster) -> Vec<String> {
 /// A problem, and the nodes or topics that have it.
 type Problem = (&'static str, Vec<String>);
 
-fn nodes_with(cluster: &Cluster, has_it: impl Fn(&Broker) -> bool) -> Vec<String> {
-    cluster.kafka_nodes().filter(|it| has_it(it)).map(|it| it.name.clone()).collect()
+fn nodes_with(cluster: &Cluster, predicate: impl Fn(&Broker) -> bool) -> Vec<String> {
+    cluster.kafka_nodes().filter(|node| predicate(node)).map(|node| node.name.clone()).collect()
 }
 
-fn topics_with(topics: &[Topic], has_it: impl Fn(&Topic) -> bool) -> Vec<String> {
-    topics.iter().filter(|it| has_it(it)).map(|it| it.name.clone()).collect()
+fn topics_with(topics: &[Topic], predicate: impl Fn(&Topic) -> bool) -> Vec<String> {
+    topics.iter().filter(|topic| predicate(topic)).map(|topic| topic.name.clone()).collect()
 }
 
-/// A node that is to be replaced or removed may be broken.
+/// Finds unhealthy nodes and replicas, ignoring a node that is being replaced or removed.
 fn health_problems(operation: &Operation, cluster: &Cluster) -> Vec<Problem> {
     let subject = match operation {
         Operation::Replace(name) | Operation::Remove(name) => Some(name),
         _ => None,
     };
     let subject_id =
-        cluster.brokers.iter().find(|it| Some(&it.name) == subject).and_then(Broker::id);
+        cluster.brokers.iter().find(|broker| Some(&broker.name) == subject).and_then(Broker::id);
     let is_under_replicated = |topic: &Topic| {
         let mut states = cluster.state.partitions.get(&topic.name).into_iter().flatten();
         states.any(|(number, state)| {
@@ -56,14 +59,18 @@ fn health_problems(operation: &Operation, cluster: &Cluster) -> Vec<Problem> {
     vec![
         (
             "nodes are down",
-            cluster.state.down.iter().filter(|it| Some(*it) != subject).cloned().collect(),
+            cluster.state.down.iter().filter(|node| Some(*node) != subject).cloned().collect(),
         ),
         ("replicas are out of sync", topics_with(&cluster.topics, is_under_replicated)),
-        ("replicas are on brokers that are gone", topics_with(&cluster.topics, has_stray)),
+        (
+            "replicas are assigned to brokers that no longer exist",
+            topics_with(&cluster.topics, has_stray),
+        ),
     ]
 }
 
-/// In the runs, every node keeps its disk. Other settings or software need a new container.
+/// Finds nodes that would lose their data, although the runs assume that they keep it. Changing
+/// settings or software recreates the container.
 fn storage_problems(operation: &Operation, cluster: &Cluster) -> Vec<Problem> {
     if matches!(operation, Operation::Replace(_) | Operation::Remove(_)) {
         return Vec::new();
@@ -72,35 +79,40 @@ fn storage_problems(operation: &Operation, cluster: &Cluster) -> Vec<Problem> {
     let ephemeral = nodes_with(cluster, |node| pod_of(node).is_some_and(|pod| !pod.keeps_data));
     let is_recreated = *operation != Operation::Restart
         && cluster.kafka_nodes().any(|node| node.container.is_some() && pod_of(node).is_none());
-    let findings =
-        cluster.findings.iter().filter(|it| is_recreated && matches!(it.rule, "K13" | "Z12"));
+    let findings = cluster
+        .findings
+        .iter()
+        .filter(|finding| is_recreated && matches!(finding.rule, "K13" | "Z12"));
     vec![
-        ("a restart empties these pods, which have no persistent volume", ephemeral),
+        ("these pods have no persistent volume and lose their data on restart", ephemeral),
         (
-            "new containers may come without their data",
-            findings.map(|it| it.message.clone()).collect(),
+            "recreated containers may lose their data",
+            findings.map(|finding| finding.message.clone()).collect(),
         ),
     ]
 }
 
-fn own_problems(operation: &Operation, cluster: &Cluster) -> Vec<Problem> {
+fn operation_problems(operation: &Operation, cluster: &Cluster) -> Vec<Problem> {
     let older_than =
-        |least| nodes_with(cluster, |it| it.stated_version.is_some_and(|own| own < least));
+        |least| nodes_with(cluster, |node| node.stated_version.is_some_and(|own| own < least));
     match operation {
         Operation::Remove(name) => vec![
             (
-                "too few brokers would be left for their replicas",
-                topics_with(&all_topics(cluster), |it| {
-                    it.replication_factor as usize >= cluster.brokers.len()
+                "too few brokers would remain for the replication factor of these topics",
+                topics_with(&all_topics(cluster), |topic| {
+                    topic.replication_factor as usize >= cluster.brokers.len()
                 }),
             ),
             (
-                "it is also a controller",
-                nodes_with(cluster, |it| it.name == *name && it.is_controller()),
+                "the broker is also a controller",
+                nodes_with(cluster, |node| node.name == *name && node.is_controller()),
             ),
         ],
         Operation::Upgrade(to) if !to.has_zookeeper => {
-            vec![("the way to Kafka 4 begins at 3.3, so upgrade to 3.9 first", older_than((3, 3)))]
+            vec![(
+                "upgrading to Kafka 4 requires 3.3 or later, so upgrade these nodes to 3.9 first",
+                older_than((3, 3)),
+            )]
         }
         Operation::Set(lines) if lines.iter().any(|(key, _)| key == cluster::MIN_IN_SYNC) => {
             let has_elr = |node: &Broker| {
@@ -108,8 +120,9 @@ fn own_problems(operation: &Operation, cluster: &Cluster) -> Vec<Problem> {
                     && Mechanisms::of(node.release).eligible_leader_replicas
                         != EligibleLeaderReplicas::Off
             };
-            let problem = "with eligible leader replicas, the file's min.insync.replicas has no \
-                           effect. Change the cluster's value with kafka-configs, for";
+            let problem = "with eligible leader replicas enabled, min.insync.replicas in the \
+                 file has no effect; change the cluster-level value with kafka-configs. Affected \
+                 nodes";
             vec![(problem, nodes_with(cluster, has_elr))]
         }
         Operation::Migrate => {
@@ -120,20 +133,21 @@ fn own_problems(operation: &Operation, cluster: &Cluster) -> Vec<Problem> {
             };
             let takes_name = |node: &Broker| {
                 !cluster.is_migrating()
-                    && node.list("listeners").any(|it| it.starts_with("CONTROLLER:"))
+                    && node.list("listeners").any(|listener| listener.starts_with("CONTROLLER:"))
             };
             vec![
                 (
-                    "upgrade to 3.9 first, whose migration is the one that is played",
+                    "only the Kafka 3.9 migration is simulated, so upgrade these nodes to 3.9 \
+                     first",
                     older_than((3, 9)),
                 ),
                 ("inter.broker.protocol.version is not 3.9", nodes_with(cluster, is_pinned)),
                 (
-                    "copy the generated broker.id from meta.properties into the file",
-                    nodes_with(cluster, |it| it.has_generated_id),
+                    "copy the generated broker.id from meta.properties into server.properties",
+                    nodes_with(cluster, |node| node.has_generated_id),
                 ),
                 (
-                    "the new quorum needs the listener name CONTROLLER, which is taken",
+                    "the new quorum needs the listener name CONTROLLER, which is already in use",
                     nodes_with(cluster, takes_name),
                 ),
             ]
@@ -142,7 +156,7 @@ fn own_problems(operation: &Operation, cluster: &Cluster) -> Vec<Problem> {
     }
 }
 
-/// With `__consumer_offsets`, also if the files do not have it.
+/// All topics, including `__consumer_offsets` even if the input files omit it.
 fn all_topics(cluster: &Cluster) -> Vec<Topic> {
     let mut all = cluster.topics.clone();
     if all.iter().all(|topic| topic.name != CONSUMER_OFFSETS) {
@@ -151,47 +165,55 @@ fn all_topics(cluster: &Cluster) -> Vec<Topic> {
     all
 }
 
-/// What the runs do not cover.
+/// The assumptions and limitations of the runs.
 pub fn notes(operation: &Operation, cluster: &Cluster) -> Vec<String> {
-    let mut notes: Vec<_> = cluster.assumptions().map(|it| it.message.clone()).collect();
+    let mut notes: Vec<_> = cluster.assumptions().map(|finding| finding.message.clone()).collect();
     let mut versions =
-        cluster.kafka_nodes().filter_map(|it| Some((it.stated_version?, it.release)));
+        cluster.kafka_nodes().filter_map(|node| Some((node.stated_version?, node.release)));
     if let Some(((major, minor), release)) =
         versions.find(|((major, minor), release)| format!("{major}.{minor}") != release.name())
     {
-        notes.push(format!("Kafka {major}.{minor} is played as {release}"));
+        notes.push(format!("Kafka {major}.{minor} is simulated as {release}"));
     }
     if cluster.user_topics().next().is_none() {
         notes.push(
-            "the files name no topics, so only Kafka's own are played: add a snapshot".to_owned(),
+            "the input files define no topics, so only internal topics are simulated; add a \
+             snapshot to include yours"
+                .to_owned(),
         );
     } else if cluster.topics.iter().any(|topic| topic.assignment.is_empty()) {
-        notes.push("replicas whose brokers are not given are placed round robin".to_owned());
+        notes.push("replicas without a known assignment are placed round-robin".to_owned());
     }
+    notes.push(
+        "each simulated topic stands in for all topics with the same replication settings. It is \
+         named after one of them, without leading underscores (`consumer_offsets` for \
+         `__consumer_offsets`), and its partition numbers are not the real ones"
+            .to_owned(),
+    );
     let bytes: u64 = cluster
         .topics
         .iter()
-        .map(|it| it.sizes.values().sum::<u64>() * it.replication_factor as u64)
+        .map(|topic| topic.sizes.values().sum::<u64>() * topic.replication_factor as u64)
         .sum();
     let speed = cluster.hardware.host_speed.unwrap_or(cluster.hardware.link_speed);
     if let seconds @ 1.. = bytes / cluster.brokers.len() as u64 / speed {
         notes.push(format!(
-            "old data is not played: a broker's share of it takes {seconds} s to copy"
+            "existing data is not simulated; replicating one broker's share of it takes {seconds} s"
         ));
     }
     if matches!(operation, Operation::Set(_)) {
         notes.push(
-            "it is judged by what producers notice during the change, not by what the settings do \
-             later, or to throughput"
+            "the verdict covers only producer impact during the change, not the later effects of \
+             the new settings or their effect on throughput"
                 .to_owned(),
         );
     } else if *operation == Operation::Migrate {
-        notes.push("if an ISR does not grow after a rollback, restart its leader".to_owned());
+        notes.push("if an ISR does not expand after a rollback, restart its leader".to_owned());
         notes.push("ACLs, quotas, SCRAM and delegation tokens are not simulated".to_owned());
         if !cluster.is_migrating() {
             notes.push(
-                "the new controllers have made-up hosts and folders, and a listener in plaintext: \
-                 give them yours, and your security settings"
+                "the new controllers use placeholder hosts and directories, and a plaintext \
+                 listener; replace these with your own values and security settings"
                     .to_owned(),
             );
         }
@@ -199,8 +221,8 @@ pub fn notes(operation: &Operation, cluster: &Cluster) -> Vec<String> {
     notes
 }
 
-/// One topic for each kind of partition, named after the first that has it, with one partition for
-/// each set of brokers. So the runs do not grow with the cluster.
+/// Builds one topic for each kind of partition, named after the first topic of that kind, with one
+/// partition for each set of brokers. This keeps run time independent of cluster size.
 pub fn reduced_topics(cluster: &Cluster) -> Vec<Topic> {
     let ids: Vec<i32> = cluster.brokers.iter().filter_map(Broker::id).collect();
     let mut kinds: SortedMap<_, Topic> = SortedMap::new();
@@ -252,5 +274,5 @@ fn is_new(replicas: &[i32], kind: &Topic) -> bool {
     if kind.assignment.len() < PARTITIONS_PER_KIND {
         return !are_together(replicas);
     }
-    replicas.iter().any(|one| replicas.iter().any(|other| !are_together(&[*one, *other])))
+    replicas.iter().any(|first| replicas.iter().any(|other| !are_together(&[*first, *other])))
 }

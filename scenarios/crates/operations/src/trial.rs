@@ -1,4 +1,4 @@
-//! One run of an operation: its scenario, and what came of it.
+//! One run of an operation: builds its scenario and extracts its outcome.
 
 use cluster::Cluster;
 use explore::runbook::{DUAL_WRITE, FINISHED, Operation, Runbook, Safeguard, Stage};
@@ -18,24 +18,25 @@ use scenario::selector::{NodeState, Role, Selector};
 use scenario::{Scenario, TargetCluster};
 
 use super::failure::{FAILURE, Failure, HEALED, weakest_pair};
-use crate::plan_report::{Harm, INTERRUPTION_MAX, Outcome};
+use crate::plan_report::{ImpactLevel, OUTAGE_MAX, Outcome};
 
-/// The ids of the steps before the operation, and after a rollback.
+/// The ids of the marker steps before the operation and around a rollback.
 const BEGIN: &str = "begin";
 const GIVEN_UP: &str = "given-up";
 const LEADER_LOST: &str = "leader-lost";
-/// For the restart of one node, besides its start and its catching up.
+/// The time allowed for restarting one node, in addition to its catch-up time.
 const NODE_TIME: Duration = Duration::from_secs(40);
-/// For a failure, and for the recovery at the end.
+/// The time allowed for a failure.
 const FAILURE_TIME: Duration = Duration::from_secs(420);
+/// The time allowed for recovery at the end of the run.
 const RECOVERY_TIME: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
     Forward,
-    /// After its stage, the operation is undone. Then a leader is lost.
-    Back,
-    BackAndAgain,
+    /// Rolls the operation back after the trial's stage, and then kills a leader.
+    Rollback,
+    RollbackAndRetry,
 }
 
 #[derive(Clone, Debug)]
@@ -47,12 +48,12 @@ pub struct Trial<'a> {
     pub tool: &'a str,
     pub safeguards: Vec<Safeguard>,
     pub catch_up_time: Duration,
-    /// Whether the name of a pod leads to its new address at once.
-    pub has_fresh_names: bool,
+    /// Whether a pod's name resolves to its new address immediately.
+    pub disables_dns_cache: bool,
     pub seed: u64,
 }
 
-/// What all trials of an operation share.
+/// The state shared by all trials of an operation.
 pub struct Trials<'a> {
     pub operation: &'a Operation,
     /// A scenario without steps, and its cluster.
@@ -71,7 +72,8 @@ impl Trials<'_> {
         }
     }
 
-    /// The scenario, and its failure in words. `None` if there is no way back to try.
+    /// Returns the scenario and a description of its failure, or `None` if the trial needs a
+    /// rollback and there is none.
     pub fn scenario(&self, trial: &Trial<'_>) -> Option<(Scenario, String)> {
         let runbook = self.runbook(trial);
         let mut stages = runbook.stages();
@@ -99,26 +101,26 @@ impl Trials<'_> {
         } else {
             let formatted =
                 (trial.failure == Failure::Disk).then(|| &*weakest_pair(&runbook, &stage).1.name);
-            back = runbook.way_back(&stage.id, formatted)?;
+            back = runbook.rollback_steps(&stage.id, formatted)?;
             stages.truncate(trial.stage + 1);
-            if trial.direction == Direction::BackAndAgain {
+            if trial.direction == Direction::RollbackAndRetry {
                 let again = runbook.stages().into_iter();
                 back.extend(again.map(|mut stage| {
                     stage.id += "-again";
                     stage
                 }));
             } else if let Some(topic) =
-                self.cluster.topics.last().filter(|it| it.replication_factor > 1)
+                self.cluster.topics.last().filter(|topic| topic.replication_factor > 1)
             {
                 let kill = build::kill(Selector::leader(&topic.name, 0));
                 back.push(Stage::new(LEADER_LOST, "", kill));
                 survivors = Selector::Brokers.without(Selector::victims(LEADER_LOST));
             }
             back.push(finished);
-            // The operator turns back when the stage has ended, or does not end.
-            let patience = length_of(&stages[trial.stage..]).max(RECOVERY_TIME);
+            // The operator starts the rollback when the stage finishes or times out.
+            let stage_timeout = length_of(&stages[trial.stage..]).max(RECOVERY_TIME);
             steps.push(
-                build::nothing().id(GIVEN_UP).at(time_of(HEALED) + patience).best_effort(true),
+                build::nothing().id(GIVEN_UP).at(time_of(HEALED) + stage_timeout).best_effort(true),
             );
         }
         if let Operation::Remove(name) = self.operation {
@@ -126,24 +128,25 @@ impl Trials<'_> {
         }
         steps.extend(runbook.chain(Condition::done(BEGIN), &stages));
         steps.extend(failure);
-        let turns_back = healed().and(Condition::done(&stage.id).or(Condition::done(GIVEN_UP)));
-        steps.extend(runbook.chain(turns_back, &back));
+        let starts_rollback =
+            healed().and(Condition::done(&stage.id).or(Condition::done(GIVEN_UP)));
+        steps.extend(runbook.chain(starts_rollback, &back));
         steps.extend(runbook.standing_steps());
 
         let recovery_time = RECOVERY_TIME + trial.catch_up_time;
         let duration = length_of(&stages) + length_of(&back) + FAILURE_TIME + recovery_time;
         let mut base = Scenario { seed: Some(trial.seed), ..self.base.clone() };
         base.cluster_section.catch_up_time = Some(trial.catch_up_time);
-        if trial.has_fresh_names {
+        if trial.disables_dns_cache {
             base.cluster_section.dns_cache = Some(Duration::ZERO);
         }
         let nodes = Selector::union([Selector::Servers.without(Selector::Brokers), survivors]);
         let scenario = Builder::from(base)
-            .about(&format!("{}: {description}.", stage.title))
+            .description(&format!("{}: {description}.", stage.title))
             .duration(duration)
             .steps(steps)
             .expect(build::recovers(recovery_time, time_of(FINISHED)).nodes(nodes).ends_run(true));
-        Some((scenario.try_into().expect("each step has one time"), description))
+        Some((scenario.try_into().expect("each step has exactly one trigger"), description))
     }
 
     /// Adds the criteria of [`Outcome::is_safe`] to the scenario as expectations, so that running
@@ -152,7 +155,7 @@ impl Trials<'_> {
         let mut outcome = with_end_criteria(outcome);
         let mut scenario = outcome.scenario;
         for outage in &mut scenario.expect.outages {
-            outage.lasts.max = Some(Duration::from_micros(INTERRUPTION_MAX));
+            outage.lasts.max = Some(Duration::from_micros(OUTAGE_MAX));
         }
         let all_are_down = Selector::Brokers.is(NodeState::Down);
         let mut conditions = vec![NumericExpr::OfflinePartitions.equals(0), all_are_down.negated()];
@@ -171,11 +174,12 @@ impl Trials<'_> {
             });
         outcome.scenario = scenario.try_into().expect("only expectations were added");
         if outcome.is_safe() {
-            let cluster = self.target.resolve(&outcome.scenario).expect("it has been run");
+            let cluster =
+                self.target.resolve(&outcome.scenario).expect("the scenario has already run");
             let plan = make_plan(&outcome.scenario, &cluster, outcome.seed);
             let run = runner::run(&plan, &cluster, &mut RunObserver::default());
             if run.verdict != Verdict::Pass {
-                let violations = run.violations.iter().map(|it| it.message.clone());
+                let violations = run.violations.iter().map(|violation| violation.message.clone());
                 outcome.violation = violations
                     .chain(run.inconclusive_reasons.iter().map(ToString::to_string))
                     .next();
@@ -185,85 +189,90 @@ impl Trials<'_> {
     }
 
     pub fn run(&self, trial: &Trial<'_>) -> Option<Outcome> {
-        let (script, description) = self.scenario(trial)?;
-        let cluster = self.target.resolve(&script);
+        let (scenario, description) = self.scenario(trial)?;
+        let cluster = self.target.resolve(&scenario);
         let cluster = cluster.expect("the operation was checked when its runbook was written");
-        let plan = make_plan(&script, &cluster, trial.seed);
+        let plan = make_plan(&scenario, &cluster, trial.seed);
         let (run, deployment) =
             runner::run_with_deployment(&plan, &cluster, &mut RunObserver::default());
         let kafka = &deployment.history.kafka;
-        let (harm, partition) = worst_harm(&run.impact);
+        let (impact, partition) = worst_impact(&run.impact);
         let end = deployment.history.now.as_micros();
         let time_of = |id: &str| run.steps.iter().find(|step| step.id == id).map(|step| step.at);
         let last_roll =
-            script.steps.iter().rev().find_map(|step| deployment.unfinished_rolls.get(&*step.id));
-        let phase = kafka.migration.as_ref().map(|it| it.phase(&kafka.metadata));
+            scenario.steps.iter().rev().find_map(|step| deployment.unfinished_rolls.get(&*step.id));
+        let phase = kafka.migration.as_ref().map(|migration| migration.phase(&kafka.metadata));
         let is_too_late =
-            trial.direction == Direction::Back && phase == Some(MigrationPhase::Finalized);
-        let stops = is_too_late.then(|| "the migration has become final".to_owned());
-        let stops = stops.or_else(|| failed_tool(&script, &run)).or_else(|| {
+            trial.direction == Direction::Rollback && phase == Some(MigrationPhase::Finalized);
+        let stops = is_too_late.then(|| "the migration is already finalised".to_owned());
+        let stops = stops.or_else(|| failed_tool(&scenario, &run)).or_else(|| {
             let gate = || {
                 if time_of(FAILURE).is_some() {
-                    "a gate stays closed"
+                    "a runbook gate never passes"
                 } else {
-                    "it does not get that far"
+                    "this failure was not tested, because the operation stalls before it would \
+                     be injected"
                 }
                 .to_owned()
             };
-            time_of(FINISHED)
-                .is_none()
-                .then(|| last_roll.map_or_else(gate, |status| format!("the roll {status}")))
+            time_of(FINISHED).is_none().then(|| {
+                last_roll.map_or_else(gate, |status| format!("the rolling restart {status}"))
+            })
         });
-        let mut script = Builder::from(script);
+        let mut scenario = Builder::from(scenario);
         if is_too_late {
             let is_final = Condition::Migration(MigrationPhase::Finalized);
-            script = script.expect(build::finally(is_final.negated()));
+            scenario = scenario.expect(build::finally(is_final.negated()));
         }
         let mut known = Vec::new();
         for violation in &run.accepted {
-            if let ViolationKind::Known(it) = &violation.kind
-                && !known.contains(&**it)
+            if let ViolationKind::Known(issue) = &violation.kind
+                && !known.contains(&**issue)
             {
-                known.push((**it).clone());
+                known.push((**issue).clone());
             }
         }
         Some(Outcome {
             name: String::new(),
             seed: trial.seed,
             failure: description,
-            harm,
+            impact,
             partition,
-            longest_interruption: longest_interruption(&run, end),
-            stays_interrupted: run.impact.has_lasting_outage(),
-            brokers_down: kafka.brokers.iter().filter(|it| !it.is_serving).count(),
+            longest_outage: longest_outage(&run, end),
+            stays_unavailable: run.impact.has_lasting_outage(),
+            brokers_down: kafka.brokers.iter().filter(|broker| !broker.is_serving).count(),
             stops,
-            violation: run.violations.first().map(|it| format!("{}: {}", it.check, it.message)),
+            violation: run
+                .violations
+                .first()
+                .map(|violation| format!("{}: {}", violation.invariant, violation.message)),
             known,
-            scenario: script.try_into().expect("only an expectation was added"),
+            scenario: scenario.try_into().expect("only an expectation was added"),
         })
     }
 }
 
-/// Makes the scenario fail if the plan says that the operation breaks: with a known issue, or with
-/// lost records. If the operation does not finish, `recovers` is not evaluated.
+/// Makes the scenario fail where the plan reports a violation: on a known issue or on data loss. If
+/// the operation does not finish, `recovers` is not evaluated.
 pub fn with_end_criteria(mut outcome: Outcome) -> Outcome {
     outcome.scenario.expect.known.clear();
     outcome.scenario.expect.denies_data_loss = true;
     outcome
 }
 
-/// An outage also spans short waits that follow each other. Unless a producer has given up, its
-/// longest wait tells more.
-fn longest_interruption(run: &Run, end: u64) -> u64 {
+/// The length of the longest outage. An outage can consist of consecutive short waits, so its
+/// length is capped at the longest single wait unless a send has failed.
+fn longest_outage(run: &Run, end: u64) -> u64 {
     let length = |outage: &Outage| outage.to.map_or(end, Micros::micros) - outage.from.micros();
     let outage = run.impact.outages.iter().map(length).max().unwrap_or(0);
-    if run.clients.iter().any(|client| client.refused + client.given_up > 0) {
+    if run.clients.iter().any(|client| client.rejected + client.given_up > 0) {
         return outage;
     }
     outage.min(run.clients.iter().map(|client| client.longest_wait.micros()).max().unwrap_or(0))
 }
 
-/// A shell may fail, if it has nothing to delete.
+/// Describes the first tool that failed. The ZooKeeper shell is exempt, because it fails if there
+/// is nothing to delete.
 fn failed_tool(scenario: &Scenario, run: &Run) -> Option<String> {
     let is_shell = |id: &str| {
         let mut steps = scenario.steps.iter();
@@ -277,16 +286,16 @@ fn failed_tool(scenario: &Scenario, run: &Run) -> Option<String> {
     })
 }
 
-/// The worst harm, and its topic or partition.
-fn worst_harm(impact: &Impact) -> (Harm, String) {
+/// The worst impact, and the topic or partition that it affects.
+fn worst_impact(impact: &Impact) -> (ImpactLevel, String) {
     if let Some(loss) = impact.data_losses().next().or(impact.lost.first()) {
-        return (Harm::LostRecords, loss.topic.clone());
+        return (ImpactLevel::LostRecords, loss.topic.clone());
     }
-    let Some(lowest) = &impact.lowest_redundancy else { return (Harm::None, String::new()) };
-    let harm = match lowest.state {
-        Redundancy::OneReplica => Harm::OneReplica,
-        Redundancy::UnderMinIsr => Harm::UnderMinIsr,
-        Redundancy::Offline => Harm::Offline,
+    let Some(lowest) = &impact.lowest_redundancy else { return (ImpactLevel::None, String::new()) };
+    let impact = match lowest.state {
+        Redundancy::OneReplica => ImpactLevel::OneReplica,
+        Redundancy::UnderMinIsr => ImpactLevel::UnderMinIsr,
+        Redundancy::Offline => ImpactLevel::Offline,
     };
-    (harm, lowest.partition.clone().unwrap_or_else(|| "the whole cluster".to_owned()))
+    (impact, lowest.partition.clone().unwrap_or_else(|| "the whole cluster".to_owned()))
 }
