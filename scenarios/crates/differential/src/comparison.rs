@@ -1,8 +1,9 @@
-//! Whether the simulation does what real Kafka did.
+//! Compares simulated runs with runs on real Kafka.
 //!
-//! A real run has the **same order** if one seed has the same facts for every subject, in the same
-//! order, and fails if the real run does. Facts of different subjects may interleave in any
-//! way. **Times** are counted from the last step, and compared with those of these seeds.
+//! A real run has the *same order* as a simulated run if both have the same facts for every
+//! subject, in the same order, and the simulated run fails whenever the real run does. Facts about
+//! different subjects may interleave in any way. *Times* are measured from the preceding step and
+//! compared with those of the matching seeds.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,14 +11,15 @@ use std::fmt;
 use report::run::Verdict;
 use serde::Serialize;
 
-use crate::observation::{ClientBooks, Fact, Observation, ObservedStep};
+use crate::observation::{Fact, Observation, ObservedStep, RecordAccounting};
 
-/// Times agree if their ranges overlap, or the gap is at most this part of the real time.
+/// Times agree if their ranges overlap, or the gap is at most this percentage of the real time.
 pub const TOLERANCE_PERCENT: u64 = 20;
-/// Or at most this, in ms. Real processes that share a machine vary as much by themselves.
+/// Times also agree if the gap is at most this many ms, the natural jitter of real processes that
+/// share a machine.
 pub const RESOLUTION_MS: u64 = 500;
-/// Shorter waits are no interruptions, so nothing is known of their length.
-const INTERRUPTION_MIN_MS: u64 = history::waits::INTERRUPTION_MIN.as_millis();
+/// Shorter waits do not count as outages, so their length is unknown.
+const OUTAGE_MIN_MS: u64 = history::waits::OUTAGE_MIN.as_millis();
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -30,22 +32,22 @@ pub enum Agreement {
 #[derive(Clone, Debug, Serialize)]
 pub struct Comparison {
     pub agreement: Agreement,
-    /// One for each real run.
+    /// One match per real run.
     pub matches: Vec<Match>,
-    /// In the order of the first real run.
+    /// The compared times, in the order of the first real run.
     pub times: Vec<ComparedTime>,
 }
 
 /// The seeds that come closest to one real run.
 #[derive(Clone, Debug, Serialize)]
 pub struct Match {
-    /// Indices of simulated runs. They differ from it in the fewest subjects.
+    /// The indices of the simulated runs that differ from the real run in the fewest subjects.
     pub closest: Vec<usize>,
-    /// Those of the first of them; none if the order is the same.
+    /// The differences from the first closest run. Empty if the order is the same.
     pub differences: Vec<Difference>,
-    /// Whether the real run has a failure that these do not have.
+    /// Whether the real run has a failure that the first closest run does not reproduce.
     pub misses_failure: bool,
-    /// Whether all of these fail, and the real run does not.
+    /// Whether all closest runs fail although the real run does not.
     pub is_unconfirmed: bool,
 }
 
@@ -55,7 +57,7 @@ impl Match {
     }
 }
 
-/// The facts of a subject, from the first that differs.
+/// A subject's real and simulated facts, starting at the first difference.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Difference {
     pub subject: String,
@@ -65,29 +67,31 @@ pub struct Difference {
 
 #[derive(Clone, Debug, Serialize)]
 pub struct ComparedTime {
-    /// The step from which it is counted, with the number of its repetition from 0. `None` for an
-    /// interruption before the first step.
+    /// The step that the time is measured from, with its zero-based occurrence number. `None` for
+    /// an outage before the first step.
     pub step: Option<(String, usize)>,
     pub subject: String,
     pub measure: Measure,
     pub real: Span,
-    /// `None` if no seed gets there.
+    /// The simulated times; `None` if no seed reaches this point.
     pub simulated: Option<Span>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Measure {
-    /// The time until the last of these facts, which are all of the subject so far.
+    /// The time until the last of these facts, which are the subject's full history so far.
     Until(Vec<Fact>),
-    /// The length of the interruptions that begin with the step.
-    Interruption,
+    /// The total length of the outages that start with the step.
+    Outage,
 }
 
-/// The least and the most of some values.
+/// The minimum and maximum of a set of values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Span {
+    #[serde(serialize_with = "report::time::millis_as_seconds")]
     pub min: u64,
+    #[serde(serialize_with = "report::time::millis_as_seconds")]
     pub max: u64,
 }
 
@@ -105,7 +109,7 @@ impl Span {
     }
 }
 
-/// Of times in ms: `8.1–9.0 s`
+/// Formats a range of times in ms, such as `8.1–9.0 s`.
 impl fmt::Display for Span {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [min, max] = [self.min, self.max].map(|ms| format!("{:.1}", ms as f64 / 1e3));
@@ -114,9 +118,9 @@ impl fmt::Display for Span {
 }
 
 impl ComparedTime {
-    /// By how much the ranges miss each other, and the real time at that end.
+    /// The gap between the two ranges, and the real time nearest to the simulated range.
     fn gap(&self) -> Option<(u64, u64)> {
-        let floor = if self.measure == Measure::Interruption { INTERRUPTION_MIN_MS } else { 0 };
+        let floor = if self.measure == Measure::Outage { OUTAGE_MIN_MS } else { 0 };
         let real = self.real.at_least(floor);
         let simulated = self.simulated?.at_least(floor);
         Some(if simulated.max < real.min {
@@ -136,16 +140,19 @@ impl ComparedTime {
     }
 }
 
+/// Compares each real run with the simulated runs.
+///
 /// # Panics
-/// Without a simulated run.
+/// If `simulated` is empty.
 pub fn compare(real: &[&Observation], simulated: &[Observation]) -> Comparison {
     let matches: Vec<_> = real.iter().map(|run| find_match(run, simulated)).collect();
     let mut times: Vec<ComparedTime> = Vec::new();
     for (run, found) in real.iter().zip(&matches) {
         let closest: Vec<_> = found.closest.iter().map(|index| &simulated[*index]).collect();
         for time in compare_times(run, &closest) {
-            let is_same = |it: &&mut ComparedTime| {
-                (&it.step, &it.subject, &it.measure) == (&time.step, &time.subject, &time.measure)
+            let is_same = |known: &&mut ComparedTime| {
+                (&known.step, &known.subject, &known.measure)
+                    == (&time.step, &time.subject, &time.measure)
             };
             match times.iter_mut().find(is_same) {
                 Some(known) => {
@@ -159,7 +166,7 @@ pub fn compare(real: &[&Observation], simulated: &[Observation]) -> Comparison {
     }
     times.retain(|time| {
         let longest = time.real.max.max(time.simulated.map_or(0, |span| span.max));
-        time.measure != Measure::Interruption || longest > 0
+        time.measure != Measure::Outage || longest > 0
     });
     let agreement = if !matches.iter().all(Match::has_same_order) {
         Agreement::OtherOrder
@@ -195,7 +202,7 @@ fn differences(real: &Observation, simulated: &Observation) -> Vec<Difference> {
     let difference = |subject: &str| {
         let mut real = real.remove(subject).unwrap_or_default();
         let mut simulated = simulated.remove(subject).unwrap_or_default();
-        let common = real.iter().zip(&simulated).take_while(|(one, other)| one == other).count();
+        let common = real.iter().zip(&simulated).take_while(|(left, other)| left == other).count();
         (real != simulated).then(|| Difference {
             subject: subject.to_owned(),
             real: real.split_off(common),
@@ -205,7 +212,7 @@ fn differences(real: &Observation, simulated: &Observation) -> Vec<Difference> {
     subjects.into_iter().filter_map(difference).collect()
 }
 
-/// The times of one real run, each beside those of the same thing in these simulated ones.
+/// Pairs each time in a real run with the corresponding times in the simulated runs.
 fn compare_times(real: &Observation, simulated: &[&Observation]) -> Vec<ComparedTime> {
     let mut times = Vec::new();
     let mut add = |step, subject: &str, measure, value, simulated| {
@@ -214,8 +221,9 @@ fn compare_times(real: &Observation, simulated: &[&Observation]) -> Vec<Compared
     };
     for (index, change) in real.changes.iter().enumerate() {
         let Some(step) = real.steps.iter().rposition(|step| step.at <= change.at) else { continue };
-        let so_far = real.changes[..=index].iter().filter(|it| it.subject == change.subject);
-        let facts: Vec<_> = so_far.map(|it| it.fact.clone()).collect();
+        let so_far =
+            real.changes[..=index].iter().filter(|earlier| earlier.subject == change.subject);
+        let facts: Vec<_> = so_far.map(|change| change.fact.clone()).collect();
         let key = step_key(&real.steps, step);
         let of_run = |run: &&Observation| {
             Some(time_of(run, &change.subject, &facts)?.saturating_sub(find_step(run, &key)?.at))
@@ -233,9 +241,9 @@ fn compare_times(real: &Observation, simulated: &[&Observation]) -> Vec<Compared
     for step in [None].into_iter().chain(steps) {
         for (index, client) in real.clients.iter().enumerate() {
             let length =
-                |run: &Observation| interrupted_for(run, &run.clients[index], step.as_ref());
+                |run: &Observation| unavailable_for(run, &run.clients[index], step.as_ref());
             let others = Span::of(simulated.iter().map(|run| length(run)));
-            add(step.clone(), &client.name, Measure::Interruption, length(real), others);
+            add(step.clone(), &client.name, Measure::Outage, length(real), others);
         }
     }
     times
@@ -250,40 +258,46 @@ fn find_step<'a>(run: &'a Observation, key: &(String, usize)) -> Option<&'a Obse
     run.steps.iter().filter(|step| step.id == key.0).nth(key.1)
 }
 
-/// When a subject has had these facts, if they are its first ones.
+/// The time of the last of `facts`, if the subject's history starts with exactly these facts.
 fn time_of(run: &Observation, subject: &str, facts: &[Fact]) -> Option<u64> {
     let own = run.changes.iter().filter(|change| change.subject == subject).take(facts.len());
-    own.clone().map(|change| &change.fact).eq(facts).then(|| own.last().map(|it| it.at))?
+    own.clone().map(|change| &change.fact).eq(facts).then(|| own.last().map(|change| change.at))?
 }
 
-/// An interruption begins with its oldest record, which may have been sent just before the step.
-fn interrupted_for(run: &Observation, client: &ClientBooks, step: Option<&(String, usize)>) -> u64 {
+/// The total length of a client's outages that start with `step`. An outage starts with its oldest
+/// record, which may have been sent just before the step.
+fn unavailable_for(
+    run: &Observation,
+    client: &RecordAccounting,
+    step: Option<&(String, usize)>,
+) -> u64 {
     let begins_with_step = |from: u64| {
         let index = run.steps.iter().rposition(|step| step.at <= from + RESOLUTION_MS);
         index.map(|index| step_key(&run.steps, index)).as_ref() == step
     };
-    let own = client.interruptions.iter().filter(|it| begins_with_step(it.from));
-    own.map(|it| it.to.unwrap_or(run.end).saturating_sub(it.from)).sum()
+    let own = client.outages.iter().filter(|outage| begins_with_step(outage.from));
+    own.map(|outage| outage.to.unwrap_or(run.end).saturating_sub(outage.from)).sum()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observation::{Change, Failure, Interruption};
+    use crate::observation::{Change, Failure, ObservedOutage};
 
-    /// A broker is killed at 10 s. It is fenced after this time, for which a producer waits.
+    /// A run in which a broker is killed at 10 s. A producer waits until the broker is fenced,
+    /// `fenced_after` ms later.
     fn run(fenced_after: u64) -> Observation {
         let at = 10_000 + fenced_after;
-        let interruptions = vec![Interruption { from: 9_950, to: Some(at) }];
+        let outages = vec![ObservedOutage { from: 9_950, to: Some(at) }];
         Observation {
             verdict: Verdict::Pass,
             failures: Vec::new(),
-            doubts: Vec::new(),
+            inconclusive_reasons: Vec::new(),
             unmet: Vec::new(),
             end: 60_000,
             steps: vec![ObservedStep { at: 10_000, id: "down".into(), action: "kill".into() }],
             changes: vec![Change { at, subject: "kafka-1".into(), fact: Fact::Fenced }],
-            clients: vec![ClientBooks { name: "p".into(), interruptions, ..Default::default() }],
+            clients: vec![RecordAccounting { name: "p".into(), outages, ..Default::default() }],
         }
     }
 
@@ -292,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn times_agree_within_a_fifth_of_the_real_one() {
+    fn times_agree_within_20_percent_of_the_real_time() {
         for (simulated, expected) in [
             ([7_000, 12_000], Agreement::Same),
             ([8_000, 8_100], Agreement::Same),
@@ -304,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn one_seed_must_have_all_facts() {
+    fn a_single_seed_must_match_all_facts() {
         let mut loses = run(9_000);
         loses.clients[0].lost = 2;
         let mut returns = run(9_000);
@@ -320,18 +334,18 @@ mod tests {
     }
 
     #[test]
-    fn times_of_seeds_with_another_order_do_not_count() {
+    fn timings_from_seeds_with_different_facts_are_ignored() {
         let mut other = run(9_000);
         other.clients[0].duplicated = 1;
         assert_eq!(agreement(&run(9_000), &[other, run(2_000)]), Agreement::OtherTimes);
     }
 
     #[test]
-    fn a_failed_expectation_is_only_matched_by_the_same_one() {
+    fn a_failed_expectation_matches_only_the_same_expectation() {
         let failing = |expectation: &str| Observation {
             verdict: Verdict::Fail,
             failures: vec![Failure {
-                check: "expect".into(),
+                invariant: "expect".into(),
                 message: "false at the end".into(),
                 expectation: Some(expectation.into()),
                 known: None,
@@ -348,7 +362,7 @@ mod tests {
     fn a_simulation_that_passes_does_not_match_a_real_failure() {
         let mut real = run(9_000);
         real.failures.push(Failure {
-            check: "leader-from-isr".into(),
+            invariant: "leader-from-isr".into(),
             message: "".into(),
             expectation: None,
             known: None,

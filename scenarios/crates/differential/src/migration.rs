@@ -1,5 +1,5 @@
-//! What is compared of a migration from ZooKeeper to KRaft. Offsets, the epoch of the quorum and
-//! the winners of elections are left to chance, so the facts only tell how these relate.
+//! The facts compared in a ZooKeeper to KRaft migration. Offsets, the quorum epoch and election
+//! winners vary between runs, so the facts record only how these values relate to each other.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,24 +20,26 @@ const SUBJECT: &str = "migration";
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MigrationFact {
-    /// The state of the driver on the active controller, as Kafka logs it.
+    /// The migration driver's state on the active controller, as Kafka logs it.
     Driver(String),
     Finalized,
-    /// A broker has taken `/controller` back. Is its epoch below that of a partition's state?
+    /// A broker has reclaimed `/controller`. `is_epoch_behind` is true if its epoch is below the
+    /// controller epoch in some partition's state znode.
     RolledBack {
         is_epoch_behind: bool,
     },
-    /// `/controller`. `format` is the `version` in its JSON.
+    /// A change of `/controller`. `format` is the `version` field in its JSON.
     Controller {
         holder: Holder,
         is_ephemeral: bool,
         format: u64,
     },
-    /// `/controller_epoch`. It equals the version of its znode as long as it rises by one.
+    /// A change of `/controller_epoch`. The epoch equals the znode version as long as it only ever
+    /// increments by one.
     ZkEpoch {
         equals_version: bool,
     },
-    /// `/migration`
+    /// A change of `/migration`.
     Progress {
         holder: Holder,
         position: Position,
@@ -46,18 +48,19 @@ pub enum MigrationFact {
     Unreadable,
 }
 
-/// Whom a znode names.
+/// The node that a znode names as controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Holder {
     Nobody,
     Broker,
-    /// A controller, with a KRaft epoch in which it was elected.
+    /// A KRaft controller, together with an epoch in which it was the leader.
     KRaftLeader,
     Other,
 }
 
-/// The last record that ZooKeeper has, as seen from the epoch of the holder.
+/// The epoch of the last record written to ZooKeeper, compared with the epoch of the controller
+/// that the znode names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Position {
@@ -69,7 +72,8 @@ pub enum Position {
 #[derive(Default)]
 pub(crate) struct MigrationObserver {
     znodes: BTreeMap<&'static str, Option<Bytes>>,
-    /// The last fact of `/migration`, which is written twice a second.
+    /// The last fact about `/migration`, kept to skip duplicates: the znode is written twice a
+    /// second.
     progress: Option<MigrationFact>,
     kraft_leaders: BTreeMap<ControllerEpoch, BrokerId>,
     is_finalized: bool,
@@ -84,7 +88,8 @@ impl MigrationObserver {
     ) -> Vec<(&'static str, MigrationFact)> {
         let mut facts = Vec::new();
         let Some(migration) = &kafka.migration else { return facts };
-        let leaders = kafka.controllers.iter().filter_map(|it| Some((it.active_epoch?, it.id)));
+        let leaders =
+            kafka.controllers.iter().filter_map(|node| Some((node.active_epoch?, node.id)));
         self.kraft_leaders.extend(leaders);
         if let NodeEvent::Broker(BrokerEvent::Migration(MigrationEvent::Transitioned(state))) =
             event
@@ -96,11 +101,14 @@ impl MigrationObserver {
             self.is_finalized = true;
             facts.push((SUBJECT, MigrationFact::Finalized));
         }
-        let has_new_owner = kafka.changes.iter().any(|it| matches!(it, StateChange::OwnerChanged));
+        let has_new_owner =
+            kafka.changes.iter().any(|change| matches!(change, StateChange::OwnerChanged));
         if has_new_owner && !migration.is_claimed {
             let partitions = kafka.active_partitions();
-            let states = partitions.filter_map(|(_, it)| migration.stored_state(&it.name));
-            let is_epoch_behind = migration.zk_epoch() < states.map(|it| it.controller_epoch).max();
+            let states =
+                partitions.filter_map(|(_, partition)| migration.stored_state(&partition.name));
+            let is_epoch_behind =
+                migration.zk_epoch() < states.map(|state| state.controller_epoch).max();
             facts.push((SUBJECT, MigrationFact::RolledBack { is_epoch_behind }));
         }
         for path in [CONTROLLER, CONTROLLER_EPOCH, MIGRATION] {
@@ -166,19 +174,21 @@ impl fmt::Display for MigrationFact {
             Self::Driver(state) => f.write_str(state),
             Self::Finalized => f.write_str("is finalized"),
             Self::RolledBack { is_epoch_behind: true } => {
-                f.write_str("is rolled back, to an epoch below KRaft's")
+                f.write_str("is rolled back to an epoch below the KRaft epoch")
             }
             Self::RolledBack { is_epoch_behind: false } => f.write_str("is rolled back"),
             Self::Controller { holder, is_ephemeral, format } => {
                 let kind = if *is_ephemeral { "ephemeral" } else { "persistent" };
                 write!(f, "{holder}, {kind}, format {format}")
             }
-            Self::ZkEpoch { equals_version: true } => f.write_str("rises by one"),
-            Self::ZkEpoch { equals_version: false } => f.write_str("differs from its version"),
+            Self::ZkEpoch { equals_version: true } => f.write_str("increments by one"),
+            Self::ZkEpoch { equals_version: false } => {
+                f.write_str("differs from its znode version")
+            }
             Self::Progress { holder, position } => match position {
                 Position::None => write!(f, "{holder}, no offset"),
-                Position::OwnEpoch => write!(f, "{holder}, offset of its epoch"),
-                Position::OtherEpoch => write!(f, "{holder}, offset of another epoch"),
+                Position::OwnEpoch => write!(f, "{holder}, offset from its own epoch"),
+                Position::OtherEpoch => write!(f, "{holder}, offset from another epoch"),
             },
             Self::Deleted => f.write_str("is deleted"),
             Self::Unreadable => f.write_str("cannot be read"),
@@ -189,10 +199,10 @@ impl fmt::Display for MigrationFact {
 impl fmt::Display for Holder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Nobody => "nobody",
+            Self::Nobody => "no owner",
             Self::Broker => "a broker",
-            Self::KRaftLeader => "KRaft's leader",
-            Self::Other => "no leader of its epoch",
+            Self::KRaftLeader => "the KRaft leader",
+            Self::Other => "not the leader of its epoch",
         })
     }
 }

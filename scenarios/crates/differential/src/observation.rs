@@ -1,4 +1,4 @@
-//! What can be seen of a run from outside. The same code observes real runs and simulated ones.
+//! The externally observable behaviour of a run. The same code observes real and simulated runs.
 //! Times are in ms from the start of the run.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +15,7 @@ use kraft::metadata::{MetadataDelta, MetadataImage};
 use report::run::{ExpectationStatus, Run, Verdict};
 use report::time::Micros;
 use runner::RunObserver;
-use runner::check_list::{EXPECT, OUTAGE};
+use runner::invariant_list::{EXPECT, OUTAGE};
 use scenario::action::ActionKind;
 use scenario::admin::AdminToolCommand;
 use scenario::plan::Plan;
@@ -33,38 +33,39 @@ pub struct Observation {
     pub failures: Vec<Failure>,
     /// Why the run is inconclusive.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub doubts: Vec<String>,
-    /// Expectations that were not met, and fail nothing because they are of another platform.
+    pub inconclusive_reasons: Vec<String>,
+    /// Unmet expectations that do not fail the run, because they were written for another Kafka
+    /// version or mode.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unmet: Vec<String>,
     pub end: u64,
     pub steps: Vec<ObservedStep>,
     pub changes: Vec<Change>,
-    pub clients: Vec<ClientBooks>,
+    pub clients: Vec<RecordAccounting>,
 }
 
-/// A check or an expectation that has failed.
+/// A violated invariant or an unmet expectation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
-    pub check: String,
+    pub invariant: String,
     pub message: String,
-    /// Which of the scenario's expectations was not met, if it is one.
+    /// The unmet expectation; `None` for an invariant violation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expectation: Option<String>,
-    /// The known behaviour that explains it. Only a simulation can tell.
+    /// The known issue that explains the failure. Only simulated runs can identify it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known: Option<String>,
 }
 
 impl Failure {
-    /// Whether it is a promise of Kafka that was broken, and not an expectation of the scenario.
+    /// Whether the failure violates a Kafka guarantee, as opposed to a scenario expectation.
     pub fn is_broken_guarantee(&self) -> bool {
-        !matches!(&*self.check, "expect" | "outage")
+        !matches!(&*self.invariant, "expect" | "outage")
     }
 
-    /// The check, or the expectation without what was found instead.
+    /// The invariant name, or the expectation text without the observed value.
     fn subject(&self) -> &str {
-        self.expectation.as_deref().unwrap_or(&self.check)
+        self.expectation.as_deref().unwrap_or(&self.invariant)
     }
 }
 
@@ -72,15 +73,15 @@ impl Failure {
 pub struct ObservedStep {
     pub at: u64,
     pub id: String,
-    /// `kill kafka-1`
+    /// A description of the action, such as `kill kafka-1`.
     pub action: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
     pub at: u64,
-    /// A partition, a broker, a step with a tool, `controller`, `ZooKeeper leader`, or that of a
-    /// [`MigrationFact`].
+    /// What changed: a partition, a broker, an admin step, `controller`, `ZooKeeper leader`, or the
+    /// subject of a [`MigrationFact`].
     pub subject: String,
     pub fact: Fact,
 }
@@ -88,80 +89,82 @@ pub struct Change {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fact {
-    /// Of a partition whose replicas the scenario knows.
+    /// The new state of a partition whose replica assignment the scenario specifies.
     State(PartitionState),
-    /// Of any other partition. Where the controller puts it is left to chance.
+    /// A partition without a specified replica assignment was created. Its placement is random, so
+    /// its state is not compared.
     Created,
     Deleted,
-    /// In ZooKeeper, or unfenced.
+    /// A broker registered in ZooKeeper or was unfenced.
     Registered,
     Fenced,
-    /// In a new epoch.
+    /// A controller or ZooKeeper leader was elected in a new epoch.
     Elected,
     Exits(i32),
     Migration(MigrationFact),
-    // The others are known of a client at the end, and have no time.
+    // The remaining facts describe a client at the end of the run and have no timestamp.
     LosesRecords,
     WritesDuplicates,
     GetsError(String),
-    StaysInterrupted,
+    StaysUnavailable,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PartitionState {
-    /// -1 for none.
+    /// The leader's broker id, or -1 for none.
     pub leader: i32,
     pub epoch: i32,
-    /// Sorted, as is the ELR.
+    /// The ISR, sorted by broker id. The ELR is sorted too.
     pub isr: Vec<i32>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub elr: Vec<i32>,
     pub replicas: Vec<i32>,
 }
 
-/// Numbers of records.
+/// One client's record counts, errors and outages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct ClientBooks {
-    /// `produce(shop)`
+pub struct RecordAccounting {
+    /// The operation name, such as `produce(shop)`.
     pub name: String,
     pub acknowledged: u64,
     pub read: u64,
     pub lost: u64,
-    /// Written more than once.
+    /// The number of records written more than once.
     pub duplicated: u64,
-    /// The errors with which records were given up.
+    /// The errors with which sends failed.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub errors: BTreeSet<String>,
-    pub interruptions: Vec<Interruption>,
+    pub outages: Vec<ObservedOutage>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Interruption {
+pub struct ObservedOutage {
     pub from: u64,
-    /// `None` if it lasts to the end.
+    /// The end of the outage; `None` if it lasts to the end of the run.
     pub to: Option<u64>,
 }
 
-impl ClientBooks {
+impl RecordAccounting {
     pub fn facts(&self) -> Vec<Fact> {
         let mut facts = Vec::new();
         facts.extend((self.lost > 0).then_some(Fact::LosesRecords));
         facts.extend((self.duplicated > 0).then_some(Fact::WritesDuplicates));
         facts.extend(self.errors.iter().cloned().map(Fact::GetsError));
-        let stays = self.interruptions.iter().any(|it| it.to.is_none());
-        facts.extend(stays.then_some(Fact::StaysInterrupted));
+        let stays = self.outages.iter().any(|outage| outage.to.is_none());
+        facts.extend(stays.then_some(Fact::StaysUnavailable));
         facts
     }
 }
 
 impl Observation {
-    /// Simulates a plan with another seed for the world. Its steps keep their times and choices.
+    /// Simulates a plan with a different simulation seed. The steps keep their times and random
+    /// choices.
     pub fn of_simulation(plan: &Plan, cluster: &Cluster, seed: u64) -> Self {
         let mut plan = Plan { seed, ..plan.clone() };
-        // A run that accepts a behaviour may end with it, and the real one does not.
+        // A simulated run may stop early at an accepted known issue, but the real run does not.
         plan.expectations.known.clear();
-        // Real servers have started before the run, and their heartbeats are in any phase.
+        // Real servers start before the run, so their heartbeats have arbitrary phases.
         let mut cluster = cluster.clone();
         cluster.hardware.start_spread = HEARTBEAT_INTERVAL;
         let mut observer = Observer::new(&plan);
@@ -173,7 +176,7 @@ impl Observation {
         observer.finish(&run)
     }
 
-    /// By subject: its facts in their order.
+    /// The facts about each subject, in order.
     pub fn facts(&self) -> BTreeMap<&str, Vec<Fact>> {
         let mut facts: BTreeMap<&str, Vec<Fact>> = BTreeMap::new();
         for change in &self.changes {
@@ -187,20 +190,22 @@ impl Observation {
         self.failures.iter().any(Failure::is_broken_guarantee)
     }
 
-    /// Whether this run fails if the real one does, and for a reason that can be the same. Checks
-    /// that look into a broker see a broken guarantee earlier, and under another name.
+    /// Whether this run can explain every failure of the real run. Invariants that inspect broker
+    /// internals detect a violated guarantee earlier and under a different name, so a violation of
+    /// any invariant counts as an explanation.
     pub fn accounts_for_failures_of(&self, real: &Self) -> bool {
         let has =
-            |failure: &Failure| self.failures.iter().any(|it| it.subject() == failure.subject());
+            |failure: &Failure| self.failures.iter().any(|own| own.subject() == failure.subject());
         self.breaks_guarantee() || real.failures.iter().all(has)
     }
 
-    /// The failure to tell first.
+    /// The failure to report first.
     pub fn main_failure(&self) -> Option<&Failure> {
-        self.failures.iter().find(|it| it.is_broken_guarantee()).or(self.failures.first())
+        self.failures.iter().find(|failure| failure.is_broken_guarantee()).or(self.failures.first())
     }
 
-    /// Gives the declared topics of a plan the replicas that they had at first in this run.
+    /// Sets the replica assignment of the plan's declared topics to their initial assignment in
+    /// this run.
     pub fn pin_replicas(&self, plan: &mut Plan) {
         for topic in plan.topics.iter_mut().filter(|topic| topic.assignment.is_empty()) {
             let first = |number| {
@@ -218,12 +223,12 @@ impl Observation {
 
 /// Collects an [`Observation`] from the events of a run.
 pub struct Observer {
-    /// The partitions whose replicas the scenario gives, or [`Observation::pin_replicas`] can.
+    /// The partitions whose replicas are set by the scenario or by [`Observation::pin_replicas`].
     placed: BTreeSet<TopicPartition>,
-    /// Whether the scenario's expectations are those of another platform.
+    /// Whether the scenario's expectations were written for another Kafka version or mode.
     is_moved: bool,
     tool_steps: BTreeSet<String>,
-    /// Follows the log record by record. The history has only the result of each batch.
+    /// Replays the metadata log record by record. The history keeps only the result of each batch.
     image: MetadataImage,
     partitions: BTreeMap<TopicPartition, Fact>,
     registered: BTreeSet<BrokerId>,
@@ -248,7 +253,9 @@ impl Observer {
             }
         }
         let partitions = |topic: &cluster::Topic| {
-            Vec::from_iter((0..topic.partitions).map(|it| TopicPartition::new(&*topic.name, it)))
+            Vec::from_iter(
+                (0..topic.partitions).map(|number| TopicPartition::new(&*topic.name, number)),
+            )
         };
         Self {
             placed: topics.into_iter().flat_map(partitions).collect(),
@@ -306,7 +313,8 @@ impl Observer {
     }
 
     fn note_metadata(&mut self, at: u64, kafka: &KafkaState) {
-        // A migration has two epochs. Its elections are facts of `/controller`.
+        // A migration has two controller epochs, so its elections are recorded as `/controller`
+        // facts.
         if kafka.migration.is_none() && kafka.controller_epoch() > self.controller_epoch {
             self.controller_epoch = kafka.controller_epoch();
             self.add(at, "controller".to_owned(), Fact::Elected);
@@ -327,13 +335,14 @@ impl Observer {
                     let mut delta = MetadataDelta::default();
                     self.image.replay(record, &mut delta);
                     for name in delta.partitions {
-                        let it = self.image.partition(&name).expect("it has changed");
+                        let partition =
+                            self.image.partition(&name).expect("a changed partition exists");
                         let state = PartitionState {
-                            leader: it.leader.0,
-                            epoch: it.leader_epoch.0,
-                            isr: sorted(&it.isr),
-                            elr: sorted(&it.elr),
-                            replicas: it.replicas.iter().map(|id| id.0).collect(),
+                            leader: partition.leader.0,
+                            epoch: partition.leader_epoch.0,
+                            isr: sorted(&partition.isr),
+                            elr: sorted(&partition.elr),
+                            replicas: partition.replicas.iter().map(|id| id.0).collect(),
                         };
                         self.note_partition(at, &name, state);
                     }
@@ -359,7 +368,8 @@ impl Observer {
     }
 
     fn note_znodes(&mut self, at: u64, name: &TopicPartition, kafka: &KafkaState) {
-        let partition = kafka.find_partition(&name.topic, name.partition).expect("it has changed");
+        let partition =
+            kafka.find_partition(&name.topic, name.partition).expect("a changed partition exists");
         let Some(state) = &partition.state else { return };
         let state = PartitionState {
             leader: state.leader.0,
@@ -387,36 +397,47 @@ impl Observer {
             id: step.id.clone(),
             action: step.action.clone(),
         };
-        let steps: Vec<_> = run.steps.iter().filter(|it| it.had_effect()).map(step).collect();
-        // A real cluster has started before its run.
+        let steps: Vec<_> = run.steps.iter().filter(|step| step.had_effect()).map(step).collect();
+        // A real cluster starts before the run, so ignore startup events.
         let first_step_at = steps.first().map_or(u64::MAX, |step| step.at);
         self.changes.retain(|change| {
             change.at >= first_step_at || matches!(change.fact, Fact::State(_) | Fact::Created)
         });
         let violations = run.violations.iter().chain(&run.accepted);
         let mut failures = Vec::from_iter(violations.map(|violation| Failure {
-            check: violation.check.clone(),
+            invariant: violation.invariant.clone(),
             message: violation.message.clone(),
             expectation:
-                (violation.check == "expect").then(|| violation.reason.as_str().to_owned()),
+                (violation.invariant == "expect").then(|| violation.reason.as_str().to_owned()),
             known: violation.kind.known().map(|known| known.name.clone()),
         }));
-        failures.dedup_by(|one, earlier| one.check == earlier.check && one.is_broken_guarantee());
-        // Only the two runs are compared then, not each with expectations that fit neither.
-        let unmet = failures.extract_if(.., |it| self.is_moved && !it.is_broken_guarantee());
+        failures.dedup_by(|failure, earlier| {
+            failure.invariant == earlier.invariant && failure.is_broken_guarantee()
+        });
+        // On another Kafka version or mode, the expectations do not apply. Only compare the two
+        // runs.
+        let unmet =
+            failures.extract_if(.., |failure| self.is_moved && !failure.is_broken_guarantee());
         let unmet: Vec<_> = unmet.map(|failure| failure.message).collect();
         let mut run = run.clone();
         if self.is_moved {
-            run.violations.retain(|it| it.check != EXPECT.name && it.check != OUTAGE.name);
-            run.expectations.retain(|it| it.status != ExpectationStatus::Violated);
+            run.violations.retain(|violation| {
+                violation.invariant != EXPECT.name && violation.invariant != OUTAGE.name
+            });
+            run.expectations
+                .retain(|expectation| expectation.status != ExpectationStatus::Violated);
             run.conclude();
         }
         let run = &run;
-        let clients = run.clients.iter().map(|client| self.books(client, run)).collect();
+        let clients = run.clients.iter().map(|client| self.accounting(client, run)).collect();
         Observation {
             verdict: run.verdict,
             failures,
-            doubts: run.inconclusive_reasons.iter().map(ToString::to_string).collect(),
+            inconclusive_reasons: run
+                .inconclusive_reasons
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             unmet,
             end: run.end().micros() / 1_000,
             steps,
@@ -425,22 +446,22 @@ impl Observer {
         }
     }
 
-    fn books(&self, client: &report::run::ClientSummary, run: &Run) -> ClientBooks {
+    fn accounting(&self, client: &report::run::ClientSummary, run: &Run) -> RecordAccounting {
         let name = &client.operation;
         let outages = run.impact.outages.iter().filter(|outage| outage.operation == *name);
-        let interruptions = outages.map(|outage| Interruption {
+        let outages = outages.map(|outage| ObservedOutage {
             from: outage.from.micros() / 1_000,
             to: outage.to.map(|to| to.micros() / 1_000),
         });
         let errors = self.errors.get(&client.id);
-        ClientBooks {
+        RecordAccounting {
             name: name.clone(),
             acknowledged: client.acknowledged,
             read: client.read,
             lost: client.lost,
             duplicated: client.duplicated,
             errors: errors.cloned().unwrap_or_default(),
-            interruptions: interruptions.collect(),
+            outages: outages.collect(),
         }
     }
 }
@@ -457,33 +478,36 @@ impl fmt::Display for Fact {
             Self::State(state) => state.fmt(f),
             Self::Created => f.write_str("is created"),
             Self::Deleted => f.write_str("is deleted"),
-            Self::Registered => f.write_str("is registered"),
+            Self::Registered => f.write_str("is unfenced"),
             Self::Fenced => f.write_str("is fenced"),
             Self::Elected => f.write_str("is elected"),
-            Self::Exits(code) => write!(f, "exits {code}"),
+            Self::Exits(code) => write!(f, "exits with code {code}"),
             Self::Migration(fact) => fact.fmt(f),
             Self::LosesRecords => f.write_str("loses acknowledged records"),
-            Self::WritesDuplicates => f.write_str("writes records twice"),
-            Self::GetsError(error) => write!(f, "gives up records: {error}"),
-            Self::StaysInterrupted => f.write_str("is interrupted at the end"),
+            Self::WritesDuplicates => f.write_str("writes duplicate records"),
+            Self::GetsError(error) => write!(f, "fails to deliver records: {error}"),
+            Self::StaysUnavailable => f.write_str("is still unavailable at the end"),
         }
     }
 }
 
-/// `leader 2, epoch 1, ISR 2,3 of 1,2,3`
+/// Formats the state as `leader 2, epoch 1, ISR [2,3], replicas [1,2,3]`.
 impl fmt::Display for PartitionState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |ids: &[i32]| match ids {
-            [] => "none".to_owned(),
-            ids => Vec::from_iter(ids.iter().map(i32::to_string)).join(","),
-        };
+        let list = |ids: &[i32]| Vec::from_iter(ids.iter().map(i32::to_string)).join(",");
         match self.leader {
             ..0 => f.write_str("no leader")?,
             leader => write!(f, "leader {leader}")?,
         }
-        write!(f, ", epoch {}, ISR {} of {}", self.epoch, list(&self.isr), list(&self.replicas))?;
+        write!(
+            f,
+            ", epoch {}, ISR [{}], replicas [{}]",
+            self.epoch,
+            list(&self.isr),
+            list(&self.replicas)
+        )?;
         if !self.elr.is_empty() {
-            write!(f, ", ELR {}", list(&self.elr))?;
+            write!(f, ", ELR [{}]", list(&self.elr))?;
         }
         Ok(())
     }

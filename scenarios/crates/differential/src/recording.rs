@@ -1,4 +1,5 @@
-//! A run of real Kafka, with what it takes to repeat it. A file has one recording on each line.
+//! A recorded run on real Kafka, with the information needed to reproduce it. A recording file has
+//! one JSON recording per line.
 
 use report::run::Verdict;
 use scenario::action::ActionKind;
@@ -6,40 +7,40 @@ use scenario::plan::{Plan, Step};
 use serde::{Deserialize, Serialize};
 
 use crate::observation::{Observation, ObservedStep};
-use crate::playable::Unplayable;
+use crate::reproducible::Unreproducible;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Recording {
+pub struct RealRecording {
     pub scenario: String,
-    /// `4.4.0`
+    /// The real Kafka release, such as `4.4.0`.
     pub kafka: String,
-    /// What simulates it: `kafka-4.4-kraft`.
-    pub platform: String,
-    /// That of the plan.
+    /// The simulated Kafka version and mode, such as `4.4-kraft`.
+    pub model: String,
+    /// The seed of the plan.
     pub seed: u64,
-    /// The command that has made it.
+    /// The command line that made the recording.
     pub command: String,
     pub java: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub left_out: Vec<Unplayable>,
-    /// The partitions that could not be read after the run. Their losses are unknown.
+    pub left_out: Vec<Unreproducible>,
+    /// The partitions that could not be read after the run. Their data loss is unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unread: Vec<String>,
-    /// The most processes that were waiting for each core, as an average over a minute. Only known
-    /// on Linux.
+    /// The peak one-minute load average per core. Only available on Linux.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub load: Option<u32>,
     pub run: Observation,
 }
 
-impl Recording {
-    /// Whether it has the name, the seed, the clients, the length and the steps of this plan. What
-    /// the clients and the steps are given is not recorded.
+impl RealRecording {
+    /// Whether the recording matches the plan's name, seed, clients, duration and steps. Client and
+    /// step parameters are not recorded, so they are not compared.
     pub fn is_of(&self, plan: &Plan) -> bool {
-        let clients = plan.clients.iter().map(|it| format!("{}({})", it.work.keyword(), it.id));
+        let clients =
+            plan.clients.iter().map(|client| format!("{}({})", client.work.keyword(), client.id));
         let duration = plan.duration.as_millis();
         let may_end_early = self.run.verdict == Verdict::Fail
-            || plan.expectations.recovery.as_ref().is_some_and(|it| it.ends_run);
+            || plan.expectations.recovery.as_ref().is_some_and(|recovery| recovery.ends_run);
         (&self.scenario, self.seed) == (&plan.scenario, plan.seed)
             && (self.run.end == duration || self.run.end < duration && may_end_early)
             && self
@@ -50,24 +51,26 @@ impl Recording {
             && clients.eq(self.run.clients.iter().map(|client| client.name.clone()))
     }
 
-    /// With its line break.
+    /// Serializes the recording as one line of JSON, including the newline.
     pub fn to_line(&self) -> String {
-        serde_json::to_string(self).expect("text and numbers are always JSON") + "\n"
+        serde_json::to_string(self).expect("a recording serializes to JSON") + "\n"
     }
 
+    /// Parses a recording file.
+    ///
     /// # Errors
-    /// The number of the line that is no recording, and why.
+    /// The number of the first invalid line, and the parse error.
     pub fn parse_all(text: &str) -> Result<Vec<Self>, String> {
         let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
         let parse = |(number, line)| {
             serde_json::from_str(line)
-                .map_err(|error| format!("line {number} is no recording: {error}"))
+                .map_err(|error| format!("line {number} is not a valid recording: {error}"))
         };
         lines.map(parse).collect()
     }
 }
 
-/// Whether it is this step with the same verb, or the end of its `for`.
+/// Whether `done` is `step` with the same action verb, or the end of that step's `for` period.
 fn is_of_step(done: &ObservedStep, step: &Step) -> bool {
     let planned = step.action.kind.to_string();
     let verb = planned.split([' ', ',']).next().expect("there is a first word");

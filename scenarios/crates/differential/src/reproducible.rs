@@ -1,4 +1,4 @@
-//! What of a plan can be played on real processes, without root.
+//! Determines which parts of a plan can run on real processes without root privileges.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -14,76 +14,85 @@ use scenario::plan::{Plan, PlannedCondition, Step, Trigger};
 use scenario::selector::Selector;
 use serde::{Deserialize, Serialize};
 
-/// The first release whose `kafka-reassign-partitions` asks brokers instead of ZooKeeper.
+/// The first release whose `kafka-reassign-partitions` talks to brokers instead of ZooKeeper.
 const REASSIGNMENT_TOOL: KafkaVersion = KafkaVersion([2, 6, 0]);
 
-/// The first release that refuses segments of less than 1 MiB (KIP-1030).
+/// The first release that rejects segment sizes below 1 MiB (KIP-1030).
 const LARGE_SEGMENTS: KafkaVersion = KafkaVersion([4, 0, 0]);
 
-const INSIDE: &str = "what a single node believes cannot be seen from outside";
+const INTERNAL_STATE: &str = "a node's local view cannot be observed externally";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Unplayable {
-    /// ``step `dark` (power loss)``
+pub struct Unreproducible {
+    /// The unsupported part, such as ``step `dark` (power loss)``.
     pub what: String,
     pub why: String,
 }
 
-impl Unplayable {
+impl Unreproducible {
     fn new(what: impl Into<String>, why: &str) -> Self {
         Self { what: what.into(), why: why.to_owned() }
     }
 }
 
-impl fmt::Display for Unplayable {
+impl fmt::Display for Unreproducible {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.what, self.why)
     }
 }
 
-/// What keeps the whole scenario from being played.
-pub fn obstacles(plan: &Plan, cluster: &Cluster) -> Vec<Unplayable> {
+/// The features that prevent the whole scenario from running on real Kafka.
+pub fn blockers(plan: &Plan, cluster: &Cluster) -> Vec<Unreproducible> {
     let mut found = Vec::new();
-    let mut add = |what: &str, why| found.push(Unplayable::new(what, why));
+    let mut add = |what: &str, why| found.push(Unreproducible::new(what, why));
     if cluster.kafka_nodes().next().is_none() {
-        add("a cluster without Kafka", "ZooKeeper only runs as the quorum of brokers");
+        add("a cluster without Kafka", "real ZooKeeper runs only as part of a Kafka cluster");
     }
     if !plan.is_faithful() {
-        add("mechanisms and injected defects", "a real release has its own");
+        add(
+            "mechanism overrides and injected bugs",
+            "the behaviour of a real release cannot be changed",
+        );
     }
     if cluster.simulated_errors().next().is_some() || !cluster.kafka_clusters.is_empty() {
-        add("the errors in the cluster's files", "real nodes get addresses that work");
+        add(
+            "errors in the cluster files",
+            "real nodes are always started with valid addresses, so the errors would not occur",
+        );
     }
     let is_standalone = |server: &cluster::ZooKeeper| {
-        let peers = server.properties.iter().filter(|it| it.key.starts_with("server."));
-        peers.filter(|it| !it.value.starts_with("localhost")).count() < cluster.zookeepers.len()
+        let peers = server.properties.iter().filter(|property| property.key.starts_with("server."));
+        peers.filter(|peer| !peer.value.starts_with("localhost")).count() < cluster.zookeepers.len()
     };
     if cluster.zookeepers.len() > 1 && cluster.zookeepers.iter().any(is_standalone) {
-        add("ZooKeeper servers that do not list each other", "real ones form one ensemble");
+        add(
+            "ZooKeeper servers that do not list each other",
+            "real servers always form a single ensemble",
+        );
     }
     if plan.expectations.allows_metadata_loss {
-        add("the loss of the metadata", "a history that is replaced cannot be followed");
+        add("metadata loss", "a real metadata log can no longer be tracked after it is reset");
     }
     if voter_count(cluster) < cluster.all_controllers().count() {
-        add("controllers that do not vote", "all real controllers are voters");
+        add("non-voting controllers", "all real controllers are voters");
     }
     let runs_on_kraft =
         |node: &cluster::Broker| node.is_kraft() && !cluster.new_nodes.contains(&node.name);
     if cluster.is_migrating() && cluster.kafka_nodes().any(runs_on_kraft) {
-        add("files from the middle of a migration", "a real one has to begin on ZooKeeper");
+        add("a cluster in mid-migration", "a real migration must start in ZooKeeper mode");
     }
     if plan.application.is_some() {
         add("the application", "it only runs against the simulated cluster");
     }
     for guest in &plan.guests {
-        add(&format!("guest `{guest}`"), "it is a program of a test");
+        add(&format!("guest `{guest}`"), "guest programs run only inside a simulated test");
     }
     for client in &plan.clients {
         let what = format!("client `{}`", client.id);
         if client.work.topic().is_none() {
             add(&what, "only producers and consumers have real counterparts");
         } else if !are_brokers(&client.bootstrap, cluster) {
-            add(&what, "its `bootstrap` has an address that is no broker's");
+            add(&what, "its `bootstrap` contains an address that is not a broker address");
         }
     }
     found
@@ -99,15 +108,17 @@ fn voter_count(cluster: &Cluster) -> usize {
 }
 
 fn are_brokers(addresses: &[String], cluster: &Cluster) -> bool {
-    addresses.iter().all(|address| cluster.brokers.iter().any(|it| it.client_address() == *address))
+    addresses
+        .iter()
+        .all(|address| cluster.brokers.iter().any(|broker| broker.client_address() == *address))
 }
 
-/// Removes the settings, steps and expectations that cannot be played, and returns them.
-pub fn remove_unplayable(
+/// Removes the settings, steps and expectations that real Kafka does not support, and returns them.
+pub fn remove_unreproducible(
     plan: &mut Plan,
     cluster: &mut Cluster,
     version: KafkaVersion,
-) -> Vec<Unplayable> {
+) -> Vec<Unreproducible> {
     let mut found = withheld_settings(cluster);
     found.extend(remove_data_and_limits(plan, cluster));
     if version >= LARGE_SEGMENTS {
@@ -116,12 +127,13 @@ pub fn remove_unplayable(
     let mut never_fire: Vec<String> = Vec::new();
     // A step may refer to one that comes later in the file.
     loop {
-        let is_unplayable = |step: &Step| trigger_problem(&step.trigger, &never_fire);
-        let Some((step, why)) = plan.steps.iter().find_map(|it| Some((it, is_unplayable(it)?)))
+        let is_unreproducible = |step: &Step| trigger_problem(&step.trigger, &never_fire);
+        let Some((step, why)) =
+            plan.steps.iter().find_map(|step| Some((step, is_unreproducible(step)?)))
         else {
             break;
         };
-        found.push(Unplayable::new(format!("step `{}`", step.id), why));
+        found.push(Unreproducible::new(format!("step `{}`", step.id), why));
         never_fire.push(step.id.clone());
         plan.steps.retain(|step| !never_fire.contains(&step.id));
     }
@@ -131,13 +143,14 @@ pub fn remove_unplayable(
         let of_action = action_problem(&step.action.kind, cluster, version);
         let of_change = step.action.change.as_deref().and_then(change_problem);
         let Some(why) = of_action.or(of_selectors).or(of_change) else { continue };
-        // It still fires, so that other steps keep their times.
+        // The step still fires, as a no-op, so that other steps keep their times.
         if !plan.left_out.contains(&step.id) {
             let action = step.action.kind.to_string();
             let action = action.trim_end_matches(" of");
-            found.push(Unplayable::new(format!("step `{}` ({action})", step.id), why));
+            found.push(Unreproducible::new(format!("step `{}` ({action})", step.id), why));
             plan.left_out.push(step.id.clone());
-            // The nodes that it would have lost for good take part in the recovery.
+            // The nodes that the skipped step would have taken out permanently must now recover
+            // too.
             if let Some(recovery) = &mut plan.expectations.recovery
                 && matches!(step.action.kind, ActionKind::PowerLoss | ActionKind::Disk(_))
             {
@@ -150,49 +163,56 @@ pub fn remove_unplayable(
     let mut keep = |stated: &PlannedCondition, is_final: bool| {
         let problem = condition_problem(&stated.condition, is_final);
         let what = format!("expectation `{}`", stated.text);
-        found.extend(problem.map(|why| Unplayable::new(what, why)));
+        found.extend(problem.map(|why| Unreproducible::new(what, why)));
         problem.is_none()
     };
     for windowed in [&mut expect.eventually, &mut expect.always, &mut expect.never] {
         windowed.retain(|(stated, _)| keep(stated, false));
     }
     expect.finally.retain(|stated| keep(stated, true));
-    // They only say something about many runs.
+    // `sometimes` expectations are meaningful only across many runs.
     expect.sometimes.clear();
     found
 }
 
-fn withheld_settings(cluster: &Cluster) -> Vec<Unplayable> {
+fn withheld_settings(cluster: &Cluster) -> Vec<Unreproducible> {
     let mut keys = BTreeSet::new();
     for node in cluster.kafka_nodes() {
-        let own = node.properties.iter().map(|it| &it.key);
+        let own = node.properties.iter().map(|property| &property.key);
         keys.extend(own.filter(|key| launcher::is_withheld(key, node)));
     }
-    let why = "real nodes only get the settings that are simulated";
-    keys.into_iter().map(|key| Unplayable::new(format!("setting `{key}`"), why)).collect()
+    let why = "only simulated settings are passed to real nodes";
+    keys.into_iter().map(|key| Unreproducible::new(format!("setting `{key}`"), why)).collect()
 }
 
-fn remove_data_and_limits(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unplayable> {
+fn remove_data_and_limits(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unreproducible> {
     let mut found = Vec::new();
     if plan.topics.iter().any(|topic| !topic.sizes.is_empty()) {
         plan.topics.iter_mut().for_each(|topic| topic.sizes.clear());
-        found.push(Unplayable::new("the `size` of topics", "real topics begin empty"));
+        found.push(Unreproducible::new("the `size` of topics", "real topics start empty"));
     }
     if cluster.hardware.host_speed.take().is_some() {
-        found.push(Unplayable::new("`host-speed`", "real nodes use this machine's loopback"));
+        found.push(Unreproducible::new(
+            "`host-speed`",
+            "real nodes use this machine's loopback interface",
+        ));
     }
     if cluster.hardware.liveness_probe.take().is_some() {
-        found.push(Unplayable::new("`liveness-probe`", "only steps kill real nodes"));
+        found.push(Unreproducible::new(
+            "`liveness-probe`",
+            "real nodes are killed only by scenario steps",
+        ));
     }
     found
 }
 
-/// Simulated brokers of all releases accept small segments, with which short runs roll them.
-fn remove_small_segments(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unplayable> {
+/// Removes segment sizes that Kafka 4 rejects. Simulated brokers of every release accept small
+/// segments, so that short runs can roll them.
+fn remove_small_segments(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unreproducible> {
     let mut settings = BTreeSet::new();
     let mut keep = |key: &str, value: &str| {
         let is_small =
-            key.ends_with("segment.bytes") && value.parse().is_ok_and(|it: u64| it < 1 << 20);
+            key.ends_with("segment.bytes") && value.parse().is_ok_and(|size: u64| size < 1 << 20);
         settings.extend(is_small.then(|| format!("setting `{key}={value}`")));
         !is_small
     };
@@ -200,21 +220,23 @@ fn remove_small_segments(plan: &mut Plan, cluster: &mut Cluster) -> Vec<Unplayab
         topic.config.retain(|key, value| keep(key, value));
     }
     for node in cluster.brokers.iter_mut().chain(&mut cluster.controllers) {
-        node.properties.retain(|it| keep(&it.key, &it.value));
+        node.properties.retain(|property| keep(&property.key, &property.value));
     }
-    let why = "the segments of Kafka 4 have at least 1 MiB";
-    settings.into_iter().map(|what| Unplayable::new(what, why)).collect()
+    let why = "Kafka 4 requires segments of at least 1 MiB";
+    settings.into_iter().map(|what| Unreproducible::new(what, why)).collect()
 }
 
 fn trigger_problem(trigger: &Trigger, never_fire: &[String]) -> Option<&'static str> {
     match trigger {
         Trigger::At(_) => None,
         Trigger::After { step, .. } => {
-            never_fire.contains(step).then_some("it follows such a step")
+            never_fire.contains(step).then_some("it depends on an unsupported step")
         }
         Trigger::When { condition, .. } => condition_problem(&condition.condition, false),
-        Trigger::OnRequest { .. } => Some("the requests of real clients are not read"),
-        Trigger::OnMark { .. } => Some("real nodes do not report the marks of `on`"),
+        Trigger::OnRequest { .. } => Some("requests from real clients are not intercepted"),
+        Trigger::OnPoint { .. } => {
+            Some("real nodes do not report the coverage points that `on` needs")
+        }
     }
 }
 
@@ -226,26 +248,29 @@ fn action_problem(
     use ActionKind::*;
     match kind {
         Nothing | Roll(_) | ZooKeeperShell(_) => None,
-        ActionKind::Request { .. } => Some("the requests of real clients are not read"),
-        Kill | Stop | Restart | Pause | Resume | Wipe | AddMembers { .. } => None,
-        Cut { .. } | Heal | HealAll | Isolate | Rejoin | Latency { .. } => {
-            (!CAN_BREAK_LINKS).then_some("real links can only be changed on Linux")
+        ActionKind::Request { .. } => Some("requests from real clients are not intercepted"),
+        Kill | Stop | Start | Restart | Pause | Resume | Wipe | AddMembers { .. } => None,
+        Partition { .. } | Heal | HealAll | Isolate | Reconnect | Latency { .. } => {
+            (!CAN_BREAK_LINKS).then_some("network faults on real nodes require Linux")
         }
-        PowerLoss => Some("the page cache would survive; `isolate` and `kill` together come close"),
-        Loss { .. } | CorruptPacket => Some("real links only drop all packets, or delay them"),
-        Disk(_) => Some("real nodes use this machine's disk as it is"),
+        PowerLoss => Some(
+            "a real node's page cache cannot be discarded; use `isolate` and `kill` together as \
+             an approximation",
+        ),
+        PacketLoss { .. } | CorruptPacket => Some("real links support only partitions and latency"),
+        Disk(_) => Some("disk faults cannot be injected into real nodes"),
         ClockJump { .. } | ClockDrift { .. } => Some("real nodes use this machine's clock"),
         ServiceTime { .. } => Some("real nodes cannot be slowed down"),
-        ForceStandalone => Some("the voters of a real quorum stay as they are"),
+        ForceStandalone => Some("voter changes are not supported"),
         Admin(admin) => admin_problem(admin, cluster, version),
     }
 }
 
 fn change_problem(change: &NodeChange) -> Option<&'static str> {
     if change.kafka_version.is_some() {
-        return Some("upgrades are not played");
+        return Some("upgrades are not supported");
     }
-    change.has_new_address.then_some("real nodes keep their addresses")
+    change.has_new_address.then_some("the address of a real node cannot be changed")
 }
 
 fn admin_problem(
@@ -255,18 +280,19 @@ fn admin_problem(
 ) -> Option<&'static str> {
     use AdminToolCommand::*;
     match admin.command {
-        AddVoter | RemoveVoter => Some("the voters of a real quorum stay as they are"),
-        UpgradeFeatures { .. } | UnregisterBroker => Some("upgrades are not played"),
+        AddVoter | RemoveVoter => Some("voter changes are not supported"),
+        UpgradeFeatures { .. } => Some("upgrades are not supported"),
+        UnregisterBroker => Some("unregistering a broker is not supported"),
         ReassignPartitions { throttle: Some(_), .. } | VerifyReassignment { .. } => {
-            Some("throttles are not played")
+            Some("throttles are not supported")
         }
         ReadBack => Some("a real cluster is only read back at the end"),
         ReassignPartitions { is_admin_client: false, .. } if version < REASSIGNMENT_TOOL => {
-            Some("the tool of this release writes to ZooKeeper; write `admin-client = true`")
+            Some("in this release the tool writes to ZooKeeper directly; set `admin-client = true`")
         }
         DescribeQuorum => None,
         _ if !are_brokers(&admin.bootstrap, cluster) => {
-            Some("its `bootstrap` has an address that is no broker's")
+            Some("its `bootstrap` contains an address that is not a broker address")
         }
         _ => None,
     }
@@ -276,8 +302,10 @@ fn selector_problem(selector: &Selector) -> Option<&'static str> {
     let mut problem = None;
     selector.map(&mut |part| {
         problem = problem.or(match part {
-            Selector::Role { seen_by: Some(_), .. } | Selector::ServerOf(_) => Some(INSIDE),
-            Selector::Marked { .. } => Some("real nodes do not report the marks of `on`"),
+            Selector::Role { seen_by: Some(_), .. } | Selector::ServerOf(_) => Some(INTERNAL_STATE),
+            Selector::TriggerNode { .. } => {
+                Some("real nodes do not report the coverage points that `on` needs")
+            }
             Selector::InState(state, _) => state_problem(*state),
             _ => None,
         });
@@ -288,18 +316,20 @@ fn selector_problem(selector: &Selector) -> Option<&'static str> {
 
 fn state_problem(state: NodeState) -> Option<&'static str> {
     use NodeState::*;
-    matches!(state, Frozen | Unattached | Prospective | Candidate | Resigned).then_some(INSIDE)
+    matches!(state, Frozen | Unattached | Prospective | Candidate | Resigned)
+        .then_some(INTERNAL_STATE)
 }
 
 fn predicate_problem(predicate: &Predicate) -> Option<&'static str> {
     match predicate {
         Predicate::Role(state) => state_problem(*state),
         Predicate::OneOf(selector) => selector_problem(selector),
-        Predicate::Session(_) | Predicate::HoldsLock => Some("it is about a ZooKeeper client"),
+        Predicate::Session(_) | Predicate::HoldsLock => Some("it refers to a ZooKeeper client"),
     }
 }
 
-/// `is_final`: it is only evaluated at the end, when the logs have been read.
+/// Why a condition cannot be evaluated on real Kafka, if it cannot. `is_final` means that it is
+/// evaluated only at the end, after the logs are read back.
 fn condition_problem(condition: &Condition, is_final: bool) -> Option<&'static str> {
     match condition {
         Condition::Quorum(_)
@@ -330,13 +360,13 @@ fn number_problem(number: &NumericExpr, is_final: bool) -> Option<&'static str> 
             (!is_final).then_some("real logs are only read at the end, for `finally`")
         }
         ClientTotal(ClientMetric::Producer(ProducerMetric::Reprocessed), _) => {
-            Some("it needs the markers of each transaction")
+            Some("evaluating it requires observing every transaction marker")
         }
         ClientTotal(_, selector) => selector_problem(selector),
         GroupMetric(self::GroupMetric::Redelivered, _) => None,
-        GroupMetric(..) => Some("what a coordinator holds cannot be seen from outside"),
+        GroupMetric(..) => Some("coordinator state cannot be observed externally"),
         PartitionMetric { metric: self::PartitionMetric::LeaderEpoch, seen_by: None, .. } => None,
-        PartitionMetric { .. } | Epoch { .. } | MetadataOffset { .. } => Some(INSIDE),
+        PartitionMetric { .. } | Epoch { .. } | MetadataOffset { .. } => Some(INTERNAL_STATE),
     }
 }
 
@@ -344,7 +374,7 @@ fn number_problem(number: &NumericExpr, is_final: bool) -> Option<&'static str> 
 pub fn needs_relays(plan: &Plan) -> bool {
     use ActionKind::*;
     let mut steps = plan.steps.iter().filter(|step| !plan.left_out.contains(&step.id));
-    steps.any(|step| matches!(step.action.kind, Cut { .. } | Isolate | Latency { .. }))
+    steps.any(|step| matches!(step.action.kind, Partition { .. } | Isolate | Latency { .. }))
 }
 
 #[cfg(test)]
@@ -358,13 +388,13 @@ mod tests {
             "name = \"test\"\nduration = \"60s\"\n[cluster]\nzookeeper = 1\nbrokers = 2\n\
              topics = [{{ name = \"t\", replication-factor = 2 }}]\n{rest}"
         );
-        let script = scenario::parse(&source, "test").expect("it parses");
-        let cluster = script.build_cluster(None).expect("it has its own");
-        (make_plan(&script, &cluster, 1), cluster)
+        let scenario = scenario::parse(&source, "test").expect("the scenario parses");
+        let cluster = scenario.build_cluster(None).expect("the cluster is defined inline");
+        (make_plan(&scenario, &cluster, 1), cluster)
     }
 
     #[test]
-    fn steps_and_conditions_are_refused_by_name() {
+    fn unsupported_steps_and_conditions_are_reported_by_name() {
         let (mut plan, mut cluster) = plan_of(
             r#"[timeline]
             steps = [
@@ -378,35 +408,35 @@ mod tests {
             never = ["lost(t) > 0"]
             finally = ["lost(t) = 0", "not high-watermark(t-0) > 0"]"#,
         );
-        let found = remove_unplayable(&mut plan, &mut cluster, KafkaVersion([3, 9, 2]));
-        let names: Vec<_> = found.iter().filter_map(|it| it.what.split('`').nth(1)).collect();
+        let found = remove_unreproducible(&mut plan, &mut cluster, KafkaVersion([3, 9, 2]));
+        let names: Vec<_> = found.iter().filter_map(|part| part.what.split('`').nth(1)).collect();
         let conditions = ["lost(t) > 0", "not high-watermark(t-0) > 0"];
         assert_eq!(names, [&["aimed", "after", "dark", "belief"][..], &conditions].concat());
         assert_eq!(plan.left_out, ["dark", "belief"]);
         assert_eq!((plan.steps.len(), plan.expectations.finally.len()), (3, 1));
-        assert_eq!(obstacles(&plan, &cluster), []);
+        assert_eq!(blockers(&plan, &cluster), []);
     }
 
     #[test]
-    fn settings_that_real_nodes_would_not_get_are_refused_by_name() {
+    fn unsupported_settings_are_reported_by_name() {
         let (mut plan, mut cluster) = plan_of(
             r#"kafka-config = { "authorizer.class.name" = "x", "log.segment.bytes" = 9000 }"#,
         );
-        let mut refused = |version| {
-            let found = remove_unplayable(&mut plan, &mut cluster, KafkaVersion(version));
-            Vec::from_iter(found.into_iter().map(|it| it.what))
+        let mut rejected = |version| {
+            let found = remove_unreproducible(&mut plan, &mut cluster, KafkaVersion(version));
+            Vec::from_iter(found.into_iter().map(|part| part.what))
         };
-        assert_eq!(refused([3, 9, 2]), ["setting `authorizer.class.name`"]);
-        assert_eq!(refused([4, 4, 0])[1..], ["setting `log.segment.bytes=9000`"]);
+        assert_eq!(rejected([3, 9, 2]), ["setting `authorizer.class.name`"]);
+        assert_eq!(rejected([4, 4, 0])[1..], ["setting `log.segment.bytes=9000`"]);
     }
 
     #[test]
-    fn a_scenario_with_a_defect_or_a_zookeeper_client_is_not_played() {
+    fn a_scenario_with_an_injected_bug_or_a_zookeeper_client_is_not_executed() {
         let (plan, cluster) = plan_of(
-            "kafka-mechanisms = { injected-defects = [\"elects-no-leader\"] }\n\
+            "kafka-mechanisms = { injected-bugs = [\"elects-no-leader\"] }\n\
              [[clients]]\nid = \"w\"\nwrite = { path = \"/a\" }",
         );
-        let found: Vec<_> = obstacles(&plan, &cluster).into_iter().map(|it| it.what).collect();
-        assert_eq!(found, ["mechanisms and injected defects", "client `w`"]);
+        let found: Vec<_> = blockers(&plan, &cluster).into_iter().map(|part| part.what).collect();
+        assert_eq!(found, ["mechanism overrides and injected bugs", "client `w`"]);
     }
 }

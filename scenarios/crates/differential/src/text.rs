@@ -1,6 +1,6 @@
-//! A real run and its simulations side by side, for a terminal.
+//! Renders a real run and its simulated runs side by side for the terminal.
 
-use invariants::{ALL_CHECKS, CHECKS_OF_REAL_RUNS};
+use invariants::{ALL_INVARIANTS, REAL_RUN_INVARIANTS};
 use render::table::table;
 use report::run::Verdict;
 use report::style::{Paint, Style, first_names, group_digits, pluralize};
@@ -8,18 +8,19 @@ use report::style::{Paint, Style, first_names, group_digits, pluralize};
 use crate::comparison::{
     Agreement, ComparedTime, Comparison, Difference, Match, Measure, Span, compare, step_key,
 };
-use crate::observation::{ClientBooks, Fact, Observation};
-use crate::recording::Recording;
+use crate::observation::{Fact, Observation, RecordAccounting};
+use crate::recording::RealRecording;
 
-/// The most rows after one step, and the most differences. `--json` has all.
+/// The maximum number of rows per step, and of differences. `--json` is not limited.
 const ROWS_MAX: usize = 12;
 
-/// A cluster that starts has this many processes for each of two cores.
+/// The load per core that starting the cluster causes by itself on a two-core machine. A higher
+/// load is reported.
 const BUSY_LOAD: u32 = 3;
 
-/// Returns the text and what it says.
+/// Returns the report and the comparison that it is based on.
 pub fn side_by_side(
-    real: &Recording,
+    real: &RealRecording,
     simulated: &[Observation],
     style: &Style,
 ) -> (String, Comparison) {
@@ -30,15 +31,16 @@ pub fn side_by_side(
     text += &style.wrap_after("  real       ", &verdict(&[&real.run]));
     text += &style.wrap_after("  simulated  ", &verdict(&closest));
     if !found.differences.is_empty() {
-        text += "\nWhere they part\n";
+        text += "\nFirst differences\n";
         let rows = found.differences.iter().take(ROWS_MAX).map(difference_row).collect();
         text += &table(["", "real", "simulated"], rows, style);
     }
-    text += "\nWhat happened, and how long after each step\n";
+    text += "\nEvents, timed from the preceding step\n";
     text += &table(["", "", "real", "simulated", ""], time_rows(&real.run, &comparison), style);
-    if !real.run.clients.is_empty() {
+    let records = record_rows(&real.run, &closest);
+    if !records.is_empty() {
         text += "\nRecords\n";
-        text += &table(["", "", "real", "simulated"], record_rows(&real.run, &closest), style);
+        text += &table(["", "", "real", "simulated"], records, style);
     }
     text += "\n";
     for remark in remarks(real) {
@@ -48,100 +50,123 @@ pub fn side_by_side(
 }
 
 fn headline(
-    real: &Recording,
+    real: &RealRecording,
     comparison: &Comparison,
     closest: &[&Observation],
     seeds: usize,
     style: &Style,
 ) -> String {
     let kafka = &real.kafka;
-    let these = format!("{} of {}", closest.len(), pluralize(seeds as u64, "seed", "seeds"));
-    let does = if closest.len() == 1 { "does" } else { "do" };
+    let these = format!(
+        "{} of {}",
+        closest.len(),
+        pluralize(seeds as u64, "simulated run", "simulated runs")
+    );
     let both_fail =
         real.run.verdict == Verdict::Fail && closest.iter().any(|run| run.verdict == Verdict::Fail);
-    let times = if comparison.agreement == Agreement::Same { "" } else { ", with other times" };
+    let times =
+        if comparison.agreement == Agreement::Same { "" } else { ", but the timing differs" };
     let (word, paint, text) = match comparison.agreement {
         Agreement::OtherOrder if both_fail => (
             "BOTH FAIL",
             Paint::Failure,
             format!(
-                "Real Kafka {kafka} fails, but none of {seeds} seeds has exactly its facts and failures."
+                "Real Kafka {kafka} and the simulation both fail, but no simulated run (out of \
+                 {seeds}) has exactly the same events and failures."
             ),
         ),
         Agreement::OtherOrder => (
             "DIFFERENT",
             Paint::Warning,
-            format!("None of {seeds} seeds does what real Kafka {kafka} did."),
+            format!("No simulated run (out of {seeds}) matches the run on real Kafka {kafka}."),
         ),
         _ if real.run.verdict == Verdict::Inconclusive => (
             "INCONCLUSIVE",
             Paint::Warning,
             format!(
-                "Real Kafka {kafka} could not be judged in full, but has the facts of {these}."
+                "The run on real Kafka {kafka} could not be fully evaluated, but its events \
+                 match {these}."
             ),
         ),
         _ if comparison.matches[0].is_unconfirmed => (
             "NOT CONFIRMED",
             Paint::Warning,
             format!(
-                "{these} have the facts of real Kafka {kafka}{times}, but only they fail. Their \
-                 failure may be one that cannot be seen from outside."
+                "The events on real Kafka {kafka} match {these}{times}. Only the simulation \
+                 fails; its failure may not be externally observable."
             ),
         ),
         _ if both_fail => (
             "CONFIRMED",
             Paint::Failure,
-            format!("Real Kafka {kafka} fails as {these} {does}{times}."),
+            format!("Real Kafka {kafka} fails in the same way as {these}{times}."),
         ),
-        _ => ("SAME", Paint::Bold, format!("Real Kafka {kafka} does what {these} {does}{times}.")),
+        _ => ("SAME", Paint::Bold, format!("Real Kafka {kafka} behaves like {these}{times}.")),
     };
     let line = style.wrap_after(&format!("{word}  "), &text);
     line.replacen(word, &style.paint(paint, word), 1)
 }
 
-/// That of the first run with the worst verdict.
+/// Describes the verdict of the first run among those with the worst verdict.
 pub fn verdict(runs: &[&Observation]) -> String {
     let worst = runs.iter().rev().max_by_key(|run| (run.breaks_guarantee(), run.verdict));
     let worst = worst.expect("there is a run");
     let Some(failure) = worst.main_failure() else {
         return match worst.verdict {
             Verdict::Pass => "PASS".to_owned(),
-            _ => format!("INCONCLUSIVE: {}", worst.doubts.join("; ")),
+            _ => format!("INCONCLUSIVE: {}", worst.inconclusive_reasons.join("; ")),
         };
     };
-    let alike = runs.iter().filter(|run| run.failures.iter().any(|it| it.check == failure.check));
+    let alike = runs
+        .iter()
+        .filter(|run| run.failures.iter().any(|other| other.invariant == failure.invariant));
     let count = alike.count();
-    let share = if count < runs.len() { format!(" in {count} of them") } else { String::new() };
-    let known = worst.failures.iter().find_map(|it| it.known.as_ref());
-    let known = known.map(|name| format!(" (the known behaviour {name})")).unwrap_or_default();
-    format!("FAIL{share}, {}: {}{known}", failure.check, failure.message)
+    let share = if count < runs.len() {
+        format!(" in {count} of {} runs", runs.len())
+    } else {
+        String::new()
+    };
+    let known = worst.failures.iter().find_map(|failure| failure.known.as_ref());
+    let known = known.map(|name| format!(" (known issue {name})")).unwrap_or_default();
+    format!("FAIL{share}, {}: {}{known}", failure.invariant, failure.message)
 }
 
 fn difference_row(difference: &Difference) -> Vec<String> {
-    let next = |facts: &[Fact]| facts.first().map_or("nothing more".to_owned(), Fact::to_string);
-    vec![difference.subject.clone(), next(&difference.real), next(&difference.simulated)]
+    let next =
+        |facts: &[Fact]| facts.first().map_or("no further event".to_owned(), Fact::to_string);
+    vec![subject_label(&difference.subject), next(&difference.real), next(&difference.simulated)]
 }
 
-/// In one line, where a real run and its closest seed part.
+/// Shortens `step step-3` to `step-3` for display. Recordings store the full form.
+fn subject_label(subject: &str) -> String {
+    subject.strip_prefix("step ").filter(|id| id.starts_with("step-")).unwrap_or(subject).to_owned()
+}
+
+/// Describes in one line where a real run first differs from its closest seed.
 pub fn first_difference(found: &Match) -> Option<String> {
     let Some(difference) = found.differences.first() else {
-        return found.misses_failure.then(|| "a failure that no seed has".to_owned());
+        return found
+            .misses_failure
+            .then(|| "the real run has a failure that no simulated run reproduces".to_owned());
     };
     let [subject, real, simulated] = &difference_row(difference)[..] else { return None };
-    Some(format!("{subject}: {real} (simulated: {simulated})"))
+    Some(format!("{subject} (real: {real}; simulated: {simulated})"))
 }
 
-/// The subject, what is measured, and both times.
+/// The table cells for a time: the subject, what is measured, the real time and the simulated time.
 pub fn time_cells(time: &ComparedTime) -> [String; 4] {
     let span = |span: Span| match time.measure {
-        Measure::Interruption if span.max == 0 => "no".to_owned(),
+        Measure::Outage if span.max == 0 => "none".to_owned(),
         _ => span.to_string(),
     };
     let what = match &time.measure {
-        Measure::Until(facts) => facts.last().expect("it is the time of a fact").to_string(),
-        Measure::Interruption => "is interrupted".to_owned(),
+        Measure::Until(facts) => {
+            facts.last().expect("a timed measure has at least one fact").to_string()
+        }
+        Measure::Outage => "outage".to_owned(),
     };
-    [time.subject.clone(), what, span(time.real), time.simulated.map_or("never".to_owned(), span)]
+    let simulated = time.simulated.map_or("never".to_owned(), span);
+    [subject_label(&time.subject), what, span(time.real), simulated]
 }
 
 fn time_rows(real: &Observation, comparison: &Comparison) -> Vec<Vec<String>> {
@@ -155,7 +180,7 @@ fn time_rows(real: &Observation, comparison: &Comparison) -> Vec<Vec<String>> {
         let mut times: Vec<_> = comparison.times.iter().filter(|time| time.step == key).collect();
         let more = times.len().saturating_sub(ROWS_MAX);
         if more > 0 {
-            times.sort_by_key(|time| (time.measure != Measure::Interruption, time.agrees()));
+            times.sort_by_key(|time| (time.measure != Measure::Outage, time.agrees()));
         }
         for time in times.into_iter().take(ROWS_MAX) {
             let mark = if time.agrees() { "" } else { "differs" };
@@ -169,18 +194,18 @@ fn time_rows(real: &Observation, comparison: &Comparison) -> Vec<Vec<String>> {
 }
 
 fn record_rows(real: &Observation, simulated: &[&Observation]) -> Vec<Vec<String>> {
-    type Count = fn(&ClientBooks) -> u64;
+    type Count = fn(&RecordAccounting) -> u64;
     let counts: [(&str, Count); 4] = [
         ("acknowledged", |client| client.acknowledged),
         ("lost", |client| client.lost),
-        ("written twice", |client| client.duplicated),
+        ("duplicated", |client| client.duplicated),
         ("read", |client| client.read),
     ];
     let mut rows = Vec::new();
     for (index, client) in real.clients.iter().enumerate() {
         for (what, count) in counts {
             let span = Span::of(simulated.iter().map(|run| count(&run.clients[index])));
-            let Span { min, max } = span.expect("some seeds come closest");
+            let Span { min, max } = span.expect("there is a closest seed");
             let is_of_interest = what == "lost" && client.acknowledged > 0;
             if count(client) > 0 || max > 0 || is_of_interest {
                 let to =
@@ -198,25 +223,34 @@ fn record_rows(real: &Observation, simulated: &[&Observation]) -> Vec<Vec<String
     rows
 }
 
-fn remarks(real: &Recording) -> Vec<String> {
+fn remarks(real: &RealRecording) -> Vec<String> {
     let mut remarks = vec![format!(
-        "Evaluated on the real run: its expectations, and the {} of {} invariants that need no \
-         internal broker state.",
-        CHECKS_OF_REAL_RUNS.len(),
-        ALL_CHECKS.len()
+        "The real run was checked against the scenario's expectations and the {} invariants (out \
+         of {}) that need no internal broker state.",
+        REAL_RUN_INVARIANTS.len(),
+        ALL_INVARIANTS.len()
     )];
     let unmet = real.run.unmet.iter();
-    remarks.extend(unmet.map(|it| format!("Unmet, but written for another platform: {it}.")));
+    remarks.extend(unmet.map(|message| {
+        format!("Expectation not met (written for another Kafka version or mode): {message}.")
+    }));
     if let Some(load) = real.load.filter(|load| *load > BUSY_LOAD) {
         remarks.push(format!(
-            "The machine was busy, with {load} processes for each core. Real nodes may have been \
-             late or timed out for that reason."
+            "The machine was under heavy load ({load} processes per core), which may have caused \
+             delays or timeouts on the real nodes."
         ));
     }
     if !real.unread.is_empty() {
         let names = first_names(&real.unread, 3);
-        remarks.push(format!("Not read back at the end, so that losses are unknown: {names}."));
+        remarks.push(format!(
+            "It is unknown whether {names} lost records, because reading the records back at the \
+             end of the run failed."
+        ));
     }
-    remarks.extend(real.left_out.iter().map(|it| format!("Left out on both sides: {it}.")));
+    remarks.extend(
+        real.left_out
+            .iter()
+            .map(|part| format!("Skipped in both the real and simulated runs: {part}.")),
+    );
     remarks
 }

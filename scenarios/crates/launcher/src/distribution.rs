@@ -1,6 +1,7 @@
-//! The jars of a release of Apache Kafka, and the Java that runs them.
+//! The JARs of an Apache Kafka release, and the JVM that runs them.
 //!
-//! Maven downloads them once. They stay in `$REHEARSAL_CACHE`, by default `~/.cache/rehearsal`.
+//! Maven downloads the JARs once. They are cached in `$REHEARSAL_CACHE`, which defaults to
+//! `~/.cache/rehearsal`.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -12,16 +13,16 @@ use process::Sandbox;
 
 use crate::error::LaunchError;
 
-/// A release as Maven names it: `4.4.0`.
+/// A release version in Maven's format, such as `4.4.0`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KafkaVersion(pub [u32; 3]);
 
 impl KafkaVersion {
-    /// The clients of earlier releases lack calls that we need, and their ZooKeeper client cannot
-    /// resolve addresses on Java 14 or later (ZOOKEEPER-3779).
+    /// The oldest supported release. Earlier clients lack APIs that we need, and their ZooKeeper
+    /// client cannot resolve addresses on Java 14 or later (ZOOKEEPER-3779).
     pub const OLDEST: Self = Self([2, 5, 0]);
 
-    /// The oldest Java that runs its brokers, and our own programs.
+    /// The minimum Java version for this release's brokers and for our own programs.
     fn java_needed(self) -> u32 {
         if self >= Self([4, 0, 0]) { 17 } else { 11 }
     }
@@ -44,19 +45,21 @@ impl FromStr for KafkaVersion {
     fn from_str(text: &str) -> Result<Self, String> {
         let numbers: Result<Vec<u32>, _> = text.split('.').map(str::parse).collect();
         let numbers = numbers.ok().and_then(|numbers| numbers.try_into().ok());
-        numbers.map(Self).ok_or_else(|| "a release has three numbers, as in 4.4.0".to_owned())
+        numbers.map(Self).ok_or_else(|| "expected a three-part version such as 4.4.0".to_owned())
     }
 }
 
-/// Releases log through SLF4J, each with another backend or none. This one serves them all.
+/// The SLF4J backend used for all releases, which otherwise ship with different backends or none.
 const LOGGER: &str = "slf4j-simple";
 const OTHER_LOGGERS: [&str; 4] = ["slf4j-log4j12", "slf4j-reload4j", "log4j-slf4j", "logback-"];
 
-/// Short-lived processes on a shared machine: they start sooner and need less memory with these.
+/// JVM options for short-lived processes on a shared machine. They reduce startup time and memory
+/// use.
 const JVM_OPTIONS: [&str; 4] =
     ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"];
 
-/// Those of `kafka-server-start.sh` and `kafka-run-class.sh` that matter for speed and memory.
+/// The options from `kafka-server-start.sh` and `kafka-run-class.sh` that affect speed and memory
+/// use.
 const PRODUCTION_JVM_OPTIONS: [&str; 5] = [
     "-Xmx1G",
     "-Xms1G",
@@ -65,13 +68,13 @@ const PRODUCTION_JVM_OPTIONS: [&str; 5] = [
     "-XX:InitiatingHeapOccupancyPercent=35",
 ];
 
-const INSTALL_JAVA: &str = "install a JDK 17 or later, such as Debian's `default-jdk-headless` or \
+const INSTALL_JAVA: &str = "install JDK 17 or later, such as Debian's `default-jdk-headless` or \
     Homebrew's `openjdk`, or set JAVA_HOME. Nothing else in rehearsal needs Java";
 
 #[derive(Clone, Debug)]
 pub struct Distribution {
     version: KafkaVersion,
-    /// `17.0.15`
+    /// The Java version, such as `17.0.15`.
     java_version: String,
     dir: PathBuf,
     classpath: Vec<PathBuf>,
@@ -79,20 +82,21 @@ pub struct Distribution {
 }
 
 impl Distribution {
-    /// Downloads the release unless it is in the cache, and calls `on_download` before that.
+    /// Returns the release from the cache, downloading it if necessary. Calls `on_download` before
+    /// a download starts.
     ///
     /// # Errors
-    /// Java or Maven is missing or too old, or Maven does not find the release.
+    /// Fails if Java or Maven is missing or too old, or if Maven cannot find the release.
     pub fn get(
         version: KafkaVersion,
         sandbox: &Sandbox,
         on_download: &dyn Fn(),
     ) -> Result<Self, LaunchError> {
         if version < KafkaVersion::OLDEST {
-            let message = format!("real Kafka {version} is too old to be run");
+            let message = format!("real Kafka {version} is too old to run");
             return Err(LaunchError::new(
                 message,
-                format!("{} is the oldest", KafkaVersion::OLDEST),
+                format!("the oldest supported version is {}", KafkaVersion::OLDEST),
             ));
         }
         let java_version = check_java(version, sandbox)?;
@@ -114,7 +118,7 @@ impl Distribution {
         Ok(Self { version, java_version, dir, classpath, jvm_options: &JVM_OPTIONS })
     }
 
-    /// For measurements: the JVMs get the options of Kafka's own scripts.
+    /// Uses the JVM options from Kafka's own scripts, for performance measurements.
     #[must_use]
     pub fn with_production_jvm(self) -> Self {
         Self { jvm_options: &PRODUCTION_JVM_OPTIONS, ..self }
@@ -128,11 +132,10 @@ impl Distribution {
         &self.java_version
     }
 
-    /// Compiles a class of the default package, unless that is in the cache, and adds it to the
-    /// class path.
+    /// Compiles a class in the default package, unless it is cached, and adds it to the class path.
     ///
     /// # Errors
-    /// There is no compiler, or the source does not fit this release.
+    /// Fails if no compiler is installed or the source does not compile against this release.
     pub fn add_class(
         &mut self,
         name: &str,
@@ -161,7 +164,8 @@ impl Distribution {
         Ok(())
     }
 
-    /// `java` with the class path. Options and the main class may follow.
+    /// Creates a `java` command with the class path set. The caller can append options and the main
+    /// class.
     pub fn java(&self, sandbox: &Sandbox) -> Command {
         let mut java = sandbox.command(&jdk_program("java"));
         java.args(self.jvm_options).env("CLASSPATH", self.joined_classpath());
@@ -189,25 +193,26 @@ fn run(command: &mut Command, name: &str, help: &str) -> Result<Output, LaunchEr
     command.output().map_err(|error| {
         let why = match error.kind() {
             io::ErrorKind::NotFound => "was not found".to_owned(),
-            _ => format!("does not start: {error}"),
+            _ => format!("failed to start: {error}"),
         };
         LaunchError::new(format!("real Kafka needs `{name}`, which {why}"), help)
     })
 }
 
-/// Returns the version of Java.
+/// Checks that Java is recent enough and returns its version.
 fn check_java(kafka: KafkaVersion, sandbox: &Sandbox) -> Result<String, LaunchError> {
     let output = run(sandbox.command(&jdk_program("java")).arg("-version"), "java", INSTALL_JAVA)?;
     let text = String::from_utf8_lossy(&output.stderr);
     let line = text.lines().find(|line| line.contains(" version \""));
     let Some(version) = line.and_then(|line| line.split('"').nth(1)) else {
-        let message = format!("`java -version` tells no version: {}", text.trim());
+        let message = format!("`java -version` did not report a version: {}", text.trim());
         return Err(LaunchError::new(message, INSTALL_JAVA));
     };
     let major = version.split(|symbol: char| !symbol.is_ascii_digit()).next();
     let needed = kafka.java_needed();
     if major.and_then(|major| major.parse().ok()) < Some(needed) {
-        let message = format!("Kafka {kafka} needs Java {needed} or later, and this is {version}");
+        let message =
+            format!("Kafka {kafka} needs Java {needed} or later, but found Java {version}");
         return Err(LaunchError::new(message, INSTALL_JAVA));
     }
     Ok(version.to_owned())
@@ -217,20 +222,23 @@ fn cache_dir() -> Result<PathBuf, LaunchError> {
     let variable = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let of_user = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")));
     let Some(dir) = variable("REHEARSAL_CACHE").or(of_user.map(|dir| dir.join("rehearsal"))) else {
-        return Err(LaunchError::new("there is no folder for downloads", "set REHEARSAL_CACHE"));
+        return Err(LaunchError::new(
+            "cannot determine the cache directory",
+            "set REHEARSAL_CACHE",
+        ));
     };
     Ok(std::path::absolute(dir)?)
 }
 
-/// Creates a folder that is either complete or absent, also if another process does the same.
+/// Creates and fills a directory atomically, even if another process does the same concurrently.
 fn create_atomically(
     dir: &Path,
     fill: impl FnOnce(&Path) -> Result<(), LaunchError>,
 ) -> Result<(), LaunchError> {
-    let parent = dir.parent().expect("it is in the cache");
+    let parent = dir.parent().expect("the directory is inside the cache");
     let unwritable = |error: io::Error| {
         let message = format!("cannot write to `{}`: {error}", parent.display());
-        LaunchError::new(message, "REHEARSAL_CACHE names another folder")
+        LaunchError::new(message, "set REHEARSAL_CACHE to a writable directory")
     };
     fs::create_dir_all(parent).map_err(unwritable)?;
     let partial = tempfile::Builder::new().prefix("partial-").tempdir_in(parent);
@@ -266,7 +274,7 @@ fn download(version: KafkaVersion, target: &Path, sandbox: &Sandbox) -> Result<(
     let mut maven = sandbox.command(Path::new("mvn"));
     maven.args(["--batch-mode", "--quiet", "dependency:copy-dependencies"]);
     maven.arg(format!("-DoutputDirectory={}", target.display()));
-    let output = run(&mut maven, "mvn", "install Apache Maven: it downloads Kafka, once")?;
+    let output = run(&mut maven, "mvn", "install Apache Maven, which is needed to download Kafka")?;
     if output.status.success() {
         return Ok(());
     }
@@ -274,5 +282,5 @@ fn download(version: KafkaVersion, target: &Path, sandbox: &Sandbox) -> Result<(
     let error = text.lines().find_map(|line| line.split_once("[ERROR] ")).unwrap_or_default().1;
     let error: String = error.chars().take(400).collect();
     let message = format!("Maven could not download Kafka {version}: {error}");
-    Err(LaunchError::new(message, "kafka.apache.org/downloads lists the releases"))
+    Err(LaunchError::new(message, "see kafka.apache.org/downloads for available releases"))
 }

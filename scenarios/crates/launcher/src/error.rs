@@ -1,11 +1,11 @@
-//! Why real Kafka could not be run.
+//! The error type for failures to run real Kafka.
 
 use std::{fmt, io};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LaunchError {
     pub message: String,
-    /// What to try; empty if nothing is known.
+    /// A suggested fix, or empty if there is none.
     pub help: String,
 }
 

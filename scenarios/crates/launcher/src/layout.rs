@@ -1,7 +1,7 @@
-//! Where the nodes of a cluster are on this machine, and the files with their settings.
+//! The layout of a real cluster on the local machine: node addresses, directories and config files.
 //!
-//! A node keeps the settings that the simulation uses. Its addresses and folders are replaced, and
-//! it has one listener for clients, without TLS.
+//! Each node keeps the config that the simulation uses, except that its addresses and directories
+//! are replaced and it has a single client listener without TLS.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -15,21 +15,21 @@ use kraft::raft::InitialControllers;
 
 use crate::relay::{Route, relay_address};
 
-/// The node in which admin tools run.
+/// The name of the node that runs admin tools.
 pub const TOOLS: &str = "admin tools";
 
-/// Each needs a JVM with up to 200 MB.
+/// The maximum number of nodes. Each needs a JVM that uses up to 200 MB.
 const NODES_MAX: usize = 48;
-/// A broker has a port for clients and one as a controller. A ZooKeeper server has one for clients,
-/// one for its followers and one for elections.
+/// A Kafka node has a client port and a controller port. A ZooKeeper server has a client port, a
+/// quorum port and an election port.
 const PORTS_PER_NODE: u16 = 3;
-/// Below those that systems give to outgoing connections, which could take the port of a node that
-/// is down.
+/// These ports are below the ephemeral range, because an outgoing connection could otherwise take
+/// the port of a node that is down.
 const PORTS: std::ops::Range<u16> = 10_000..32_000;
 
 const CLUSTER_ID: &str = "cmVoZWFyc2FsLWthZmthAA";
 
-/// Keys that begin so are about addresses, folders and security.
+/// The prefixes of config keys for addresses, directories and security, which are replaced.
 const REPLACED_KEYS: [&str; 14] = [
     "advertised.",
     "broker.id",
@@ -52,13 +52,13 @@ fn is_replaced(key: &str) -> bool {
     REPLACED_KEYS.iter().any(|start| line.starts_with(start))
 }
 
-/// Whether a real node does not get this setting of a broker or a controller. Those that are not
-/// simulated often name classes, files or hosts that this machine lacks.
+/// Whether this broker or controller config is withheld from the real node. Configs that are not
+/// simulated often refer to classes, files or hosts that do not exist locally.
 pub fn is_withheld(key: &str, node: &Broker) -> bool {
     !is_replaced(key) && !broker::config::is_modelled_key(key, node.release)
 }
 
-/// The keys of `zoo.cfg` that are kept.
+/// The `zoo.cfg` keys that are kept.
 const ZOOKEEPER_KEYS: [&str; 10] = [
     "autopurge.purgeInterval",
     "autopurge.snapRetainCount",
@@ -76,14 +76,14 @@ const ZOOKEEPER_KEYS: [&str; 10] = [
 pub enum Role {
     ZooKeeper(Box<ZooKeeper>),
     Kafka(Box<Broker>),
-    /// It only connects to others.
+    /// A node that only makes outgoing connections.
     Client,
 }
 
 #[derive(Clone, Debug)]
 pub struct Node {
     pub name: String,
-    /// From 1.
+    /// The node number, starting at 1.
     pub number: u8,
     pub role: Role,
     pub dir: PathBuf,
@@ -91,7 +91,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// Names in users' files need not be valid host names.
+    /// A generated host name, because node names in user files may not be valid host names.
     pub fn host(&self) -> String {
         format!("node-{}", self.number)
     }
@@ -100,7 +100,7 @@ impl Node {
         self.first_port..self.first_port + PORTS_PER_NODE
     }
 
-    /// Where this node finds a server.
+    /// The address at which this node reaches `server`.
     pub fn resolve(&self, server: &Self, has_relays: bool) -> Ipv4Addr {
         if has_relays && server.number != self.number {
             relay_address(self.number, server.number)
@@ -150,12 +150,12 @@ impl Node {
     }
 }
 
-/// A further listener of every KRaft broker, on `localhost`.
+/// An additional listener on every KRaft broker, bound to `localhost`.
 #[derive(Clone, Debug)]
 pub struct SecureListener {
-    /// `SASL_SSL`, for example.
+    /// The security protocol, such as `SASL_SSL`.
     pub protocol: String,
-    /// Without the prefix `listener.name.NAME.`
+    /// The listener's configs, without the `listener.name.NAME.` prefix.
     pub settings: BTreeMap<String, String>,
 }
 
@@ -173,14 +173,15 @@ impl SecureListener {
 
 pub struct Layout {
     pub nodes: Vec<Node>,
-    /// With which disks are formatted.
+    /// The cluster id used to format storage.
     pub cluster_id: String,
-    /// Keeps other clusters on this machine away from the ports that follow.
+    /// Keeps other clusters on this machine from using the block of ports that follows this
+    /// listener's port.
     _reservation: TcpListener,
 }
 
 impl Layout {
-    /// `clients` are the names of further nodes.
+    /// Creates the layout. `clients` lists the names of additional client nodes.
     pub fn new(cluster: &Cluster, clients: &[String], dir: &Path) -> io::Result<Self> {
         let mut roles = Vec::new();
         for server in &cluster.zookeepers {
@@ -193,7 +194,9 @@ impl Layout {
         roles.extend(clients.map(|name| (name.to_owned(), Role::Client)));
         if roles.len() > NODES_MAX {
             let count = roles.len();
-            return Err(io::Error::other(format!("{count} processes are more than {NODES_MAX}")));
+            return Err(io::Error::other(format!(
+                "the cluster needs {count} processes, but the limit is {NODES_MAX}"
+            )));
         }
         let reservation = reserve_ports()?;
         let base = reservation.local_addr()?.port();
@@ -232,7 +235,7 @@ impl Layout {
         })
     }
 
-    /// From every node to every port of the other servers.
+    /// The routes from every node to every port of the other servers.
     pub fn routes(&self) -> Vec<Route> {
         let mut routes = Vec::new();
         for from in &self.nodes {
@@ -244,7 +247,7 @@ impl Layout {
         routes
     }
 
-    /// The file from which a JVM resolves all names (`jdk.net.hosts.file`).
+    /// The content of the hosts file that a JVM uses to resolve all names (`jdk.net.hosts.file`).
     pub fn hosts(&self, of: &Node, has_relays: bool) -> String {
         let machine = nix::unistd::gethostname().unwrap_or_default();
         let mut text = format!("127.0.0.1 localhost {}\n", machine.display());
@@ -255,7 +258,7 @@ impl Layout {
         text
     }
 
-    /// The text of `zoo.cfg` or `server.properties`.
+    /// The content of `zoo.cfg` or `server.properties`.
     pub fn settings(&self, node: &Node, secure: Option<&SecureListener>) -> String {
         let mut settings = match &node.role {
             Role::ZooKeeper(server) => self.zookeeper_settings(node, server),
@@ -269,20 +272,22 @@ impl Layout {
         }
         let mut text = String::new();
         for (key, value) in settings {
-            writeln!(text, "{key}={}", value.replace('\\', "\\\\")).expect("it is a string");
+            writeln!(text, "{key}={}", value.replace('\\', "\\\\"))
+                .expect("writing to a string cannot fail");
         }
         text
     }
 
-    /// The content of the file `myid`.
+    /// The content of the `myid` file.
     pub fn myid(&self, node: &Node) -> Option<usize> {
         self.zookeepers().find(|(_, server)| server.number == node.number).map(|(id, _)| id)
     }
 
     fn zookeeper_settings(&self, node: &Node, server: &ZooKeeper) -> BTreeMap<String, String> {
-        let kept = server.properties.iter().filter(|it| ZOOKEEPER_KEYS.contains(&&*it.key));
+        let kept =
+            server.properties.iter().filter(|property| ZOOKEEPER_KEYS.contains(&&*property.key));
         let mut settings: BTreeMap<_, _> =
-            kept.map(|it| (it.key.clone(), it.value.clone())).collect();
+            kept.map(|property| (property.key.clone(), property.value.clone())).collect();
         let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
         set("dataDir", node.data_dir().display().to_string());
         set("clientPortAddress", Ipv4Addr::LOCALHOST.to_string());
@@ -297,7 +302,7 @@ impl Layout {
     }
 
     fn kafka_settings(&self, node: &Node, kafka: &Broker) -> BTreeMap<String, String> {
-        // The default takes 128 MB of each broker.
+        // The default would use 128 MB per broker.
         let mut settings =
             BTreeMap::from([("log.cleaner.dedupe.buffer.size".to_owned(), "4194304".to_owned())]);
         let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
@@ -317,7 +322,8 @@ impl Layout {
         set("log.dirs", node.data_dir().display().to_string());
         let id = kafka.id().unwrap_or_default().to_string();
         if !kafka.is_kraft() || kafka.has_migration_flag() {
-            let servers: Vec<_> = self.zookeepers().map(|(_, it)| it.client_address()).collect();
+            let servers: Vec<_> =
+                self.zookeepers().map(|(_, server)| server.client_address()).collect();
             set("zookeeper.connect", servers.join(","));
         }
         if kafka.is_kraft() {
@@ -334,7 +340,8 @@ impl Layout {
             "listener.security.protocol.map",
             "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT".to_owned(),
         );
-        let controllers = self.controllers().map(|(id, it)| (id, it.controller_address()));
+        let controllers =
+            self.controllers().map(|(id, controller)| (id, controller.controller_address()));
         if has_static_voters(kafka) {
             let voters: Vec<_> =
                 controllers.map(|(id, address)| format!("{id}@{address}")).collect();
@@ -346,12 +353,12 @@ impl Layout {
         settings
     }
 
-    /// The arguments of `kafka-storage`; `None` with ZooKeeper. A disk that `is_replaced` gets no
-    /// initial voters, as Kafka's documentation says.
+    /// The arguments for `kafka-storage`, or `None` in ZooKeeper mode. If `is_replaced` is set, the
+    /// disk is formatted without initial voters, as the Kafka documentation specifies.
     pub fn format_arguments(&self, node: &Node, is_replaced: bool) -> Option<Vec<String>> {
         let kafka = node.kafka().filter(|kafka| kafka.is_kraft())?;
         let file = node.settings_file().display().to_string();
-        // In one word, since an id may begin with a dash.
+        // Passed as a single argument, because an id may start with a dash.
         let id = format!("--cluster-id={}", self.cluster_id);
         let mut arguments = ["format", &id, "-c", &file].map(str::to_owned).to_vec();
         if has_static_voters(kafka) || !kafka.is_controller() {
@@ -377,7 +384,7 @@ fn has_static_voters(kafka: &Broker) -> bool {
     kafka.list("controller.quorum.voters").next().is_some()
 }
 
-/// Finds a block of free ports, and listens on its first one.
+/// Finds a block of free ports and reserves it by listening on its first port.
 fn reserve_ports() -> io::Result<TcpListener> {
     let size = (NODES_MAX as u16 + 1) * PORTS_PER_NODE;
     let blocks: Vec<u16> = (PORTS.start..PORTS.end - size).step_by(size.into()).collect();
@@ -390,5 +397,5 @@ fn reserve_ports() -> io::Result<TcpListener> {
             return Ok(reservation);
         }
     }
-    Err(io::Error::other(format!("no {size} ports in a row are free on loopback")))
+    Err(io::Error::other(format!("cannot find {size} consecutive free ports on loopback")))
 }

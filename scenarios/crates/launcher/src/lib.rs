@@ -1,8 +1,9 @@
-//! Runs real Apache Kafka on this machine: without root, without Docker, and on loopback only.
+//! Runs real Apache Kafka locally, on the loopback interface only and without root or Docker.
 //!
-//! A [`Distribution`] has the jars of a release, from Maven. A [`RealCluster`] starts them with the
-//! settings of a [`cluster::Cluster`], and kills, pauses, wipes and disconnects its nodes. All
-//! processes and files are in a [`Sandbox`], which removes them however this program ends.
+//! A [`Distribution`] holds the JARs of a release, downloaded with Maven. A [`RealCluster`] runs
+//! them with the configuration of a [`cluster::Cluster`], and can kill, pause, wipe and partition
+//! its nodes. All processes and files live in a [`Sandbox`], which cleans them up however this
+//! program exits.
 
 mod distribution;
 mod error;

@@ -1,4 +1,5 @@
-//! A running process: signals and input go in, its lines and its exit come out.
+//! A running child process that accepts signals and input, and reports its output lines and exit
+//! code.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
@@ -10,9 +11,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 pub enum ProcessOutput {
-    /// Of stdout.
+    /// A line of stdout.
     Line(String),
-    /// The exit code, or 128 and the signal. It comes after all lines.
+    /// The exit code, or 128 plus the signal number. Reported after all output lines.
     Exited(i32),
 }
 
@@ -23,7 +24,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// `on_output` is called in another thread.
+    /// Starts the process. `on_output` is called on another thread.
     pub fn spawn(
         command: &mut Command,
         stderr: File,
@@ -32,16 +33,16 @@ impl Process {
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(stderr).spawn()?;
         let pid = Pid::from_raw(child.id().cast_signed());
-        let stdin = child.stdin.take().expect("it is piped");
-        let mut stdout = BufReader::new(child.stdout.take().expect("it is piped"));
+        let stdin = child.stdin.take().expect("stdin is piped");
+        let mut stdout = BufReader::new(child.stdout.take().expect("stdout is piped"));
         let reader = thread::spawn(move || {
             let mut line = Vec::new();
-            // A process that is killed may leave half a line.
+            // A killed process may leave an incomplete line.
             while stdout.read_until(b'\n', &mut line).is_ok() && line.pop() == Some(b'\n') {
                 on_output(ProcessOutput::Line(String::from_utf8_lossy(&line).into_owned()));
                 line.clear();
             }
-            let status = child.wait().expect("it is our child");
+            let status = child.wait().expect("the child can be waited for");
             let code = status.code().unwrap_or(128 + status.signal().unwrap_or_default());
             on_output(ProcessOutput::Exited(code));
         });
@@ -52,19 +53,20 @@ impl Process {
         self.pid.as_raw().cast_unsigned()
     }
 
-    /// Does nothing if the process has exited.
+    /// Sends a signal. Does nothing if the process has exited.
     pub fn signal(&self, signal: Signal) {
         if !self.reader.is_finished() {
             let _ = kill(self.pid, signal);
         }
     }
 
-    /// Does nothing if the process has exited.
+    /// Writes a line to stdin. Does nothing if the process has exited.
     pub fn send_line(&mut self, line: &str) {
         let _ = self.stdin.write_all(format!("{line}\n").as_bytes());
     }
 
-    /// Returns when its ports and files are closed, and all its output was passed on.
+    /// Kills the process. Returns once its ports and files are closed and all its output has been
+    /// reported.
     pub fn kill(self) {
         self.signal(Signal::SIGKILL);
         self.reader.join().expect("the reader does not panic");

@@ -1,4 +1,4 @@
-//! The processes of a real cluster, and what can be done to them.
+//! Manages the processes of a real cluster and injects faults into them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File};
@@ -19,14 +19,14 @@ use crate::layout::{Layout, Node, Role, SecureListener, TOOLS};
 use crate::process::{Process, ProcessOutput};
 use crate::relay::{LinkState, Relays};
 
-/// How long servers may take to start, or disks to be formatted, on a busy machine.
+/// The timeout for starting servers or formatting storage, sized for a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(180);
 
 #[derive(Clone, Debug, Default)]
 pub struct LaunchOptions {
     /// The names of the nodes on which [`RealCluster::start_program`] may be called.
     pub clients: Vec<String>,
-    /// Whether [`RealCluster::set_link`] may be called. All bytes then pass a relay.
+    /// Whether [`RealCluster::set_link`] may be called. If so, all traffic passes through relays.
     pub has_relays: bool,
     pub secure_listener: Option<SecureListener>,
 }
@@ -34,7 +34,7 @@ pub struct LaunchOptions {
 #[derive(Clone, Debug)]
 pub struct ClusterEvent {
     pub at: Instant,
-    /// The name of a node, or the one given to [`RealCluster::run_tool`].
+    /// The node name, or the `source` passed to [`RealCluster::run_tool`].
     pub source: String,
     pub kind: EventKind,
     /// The number of the node's process.
@@ -43,15 +43,15 @@ pub struct ClusterEvent {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EventKind {
-    /// A server has started. A broker serves clients from now on.
+    /// A server started. A broker now serves clients.
     Started,
-    /// The migration driver of a controller has logged a new state.
+    /// A controller's migration driver logged a state transition.
     DriverTransitioned(DriverState),
-    /// A program has printed a line.
+    /// A program printed a line.
     Printed(String),
-    /// It did so before it was killed, but the line has arrived only now.
+    /// A program printed a line before it was killed, but the line only arrived afterwards.
     PrintedBeforeKill(String),
-    /// A process has ended, other than by [`RealCluster::kill`].
+    /// A process exited for a reason other than [`RealCluster::kill`].
     Exited {
         code: i32,
     },
@@ -66,12 +66,12 @@ pub struct RealCluster {
     layout: Layout,
     secure_listener: Option<SecureListener>,
     relays: Option<Relays>,
-    /// By node: its process, with the number of that.
+    /// Each node's incarnation number and process, keyed by node name.
     processes: BTreeMap<String, (u64, Process)>,
     next_incarnation: u64,
     sender: Sender<ClusterEvent>,
     events: Receiver<ClusterEvent>,
-    /// Events that came while another one was awaited.
+    /// Events that arrived while waiting for a different event.
     postponed: VecDeque<ClusterEvent>,
     /// Until all servers have started, the exit of any process is an error.
     is_starting: bool,
@@ -79,11 +79,12 @@ pub struct RealCluster {
 }
 
 impl RealCluster {
-    /// Formats the disks and starts all servers but the new nodes. Returns when they have started;
-    /// their events are still to be read.
+    /// Formats the storage and starts all servers except the cluster's new nodes. Returns once they
+    /// have started, leaving their events unread.
     ///
     /// # Errors
-    /// A server exits or takes too long. The message has the last error in its log.
+    /// Fails if a server exits or takes too long to start. The message includes the last error in
+    /// its log.
     pub fn start(
         cluster: &Cluster,
         mut distribution: Distribution,
@@ -117,13 +118,14 @@ impl RealCluster {
         };
         this.start_program(TOOLS, "Tools")?;
         let (new_nodes, servers): (Vec<_>, Vec<_>) =
-            this.layout.servers().cloned().partition(|it| cluster.new_nodes.contains(&it.name));
+            this.layout.servers().cloned().partition(|node| cluster.new_nodes.contains(&node.name));
         for node in &servers {
             this.format(node, false)?;
         }
-        // A broker gives up if ZooKeeper takes long.
+        // Start ZooKeeper first, because a broker gives up if ZooKeeper is slow to start.
         let is_zookeeper = |node: &Node| matches!(node.role, Role::ZooKeeper(_));
-        for group in servers.chunk_by(|one, next| is_zookeeper(one) == is_zookeeper(next)) {
+        for group in servers.chunk_by(|previous, next| is_zookeeper(previous) == is_zookeeper(next))
+        {
             for node in group {
                 this.start_server(&node.name)?;
             }
@@ -143,7 +145,7 @@ impl RealCluster {
         Ok(this)
     }
 
-    /// Where clients reach a broker or a ZooKeeper server, as `host:port`.
+    /// The `host:port` at which clients reach a broker or ZooKeeper server.
     pub fn client_address(&self, name: &str) -> String {
         self.layout.node(name).client_address()
     }
@@ -152,17 +154,19 @@ impl RealCluster {
         self.layout.node(name).controller_address()
     }
 
-    /// Where this machine reaches the [`SecureListener`] of a broker.
+    /// The local address of a broker's [`SecureListener`].
     pub fn secure_address(&self, name: &str) -> String {
         self.layout.node(name).secure_address()
     }
 
-    /// The same as [`Self::client_address`] for this process, which no cut affects.
+    /// Like [`Self::client_address`], but for direct connections from this process, which network
+    /// partitions do not affect.
     pub fn direct_address(&self, name: &str) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, self.layout.node(name).client_port()).into()
     }
 
-    /// Each host and port of the servers, and where a tool reaches it. Cuts apply there.
+    /// Each server's host and port, with the address at which a tool reaches it. Network partitions
+    /// apply to these addresses.
     pub fn addresses_for_tools(&self) -> Vec<(String, SocketAddr)> {
         let mut addresses = Vec::new();
         for server in self.layout.servers() {
@@ -172,12 +176,12 @@ impl RealCluster {
         addresses
     }
 
-    /// `log.dirs` or `dataDir`
+    /// The node's `log.dirs` or `dataDir`.
     pub fn data_dir(&self, name: &str) -> PathBuf {
         self.layout.node(name).data_dir()
     }
 
-    /// A folder for further files.
+    /// A directory for miscellaneous files.
     pub fn scratch_dir(&self) -> PathBuf {
         self.layout.node(TOOLS).dir.clone()
     }
@@ -186,29 +190,30 @@ impl RealCluster {
         self.processes.contains_key(name)
     }
 
-    /// `None` if the node is not running.
+    /// The node's process id, or `None` if it is not running.
     pub fn process_id(&self, name: &str) -> Option<u32> {
         self.processes.get(name).map(|(_, process)| process.id())
     }
 
     // -- processes
 
-    /// Replaces the settings of a broker or a controller, for its next process.
+    /// Replaces the config of a broker or controller, effective from its next start.
     pub fn reconfigure(&mut self, kafka: &Broker) -> std::io::Result<()> {
         let node = self.layout.nodes.iter_mut().find(|node| node.name == kafka.name);
-        node.expect("it is of this cluster").role = Role::Kafka(Box::new(kafka.clone()));
+        node.expect("the node belongs to this cluster").role = Role::Kafka(Box::new(kafka.clone()));
         let node = self.layout.node(&kafka.name);
         fs::write(node.settings_file(), self.layout.settings(node, self.secure_listener.as_ref()))
     }
 
-    /// Does nothing if it is running.
+    /// Starts a server. Does nothing if it is already running.
     pub fn start_server(&mut self, name: &str) -> Result<(), LaunchError> {
         let node = self.layout.node(name);
         let mut arguments = vec!["-Dorg.slf4j.simpleLogger.logFile=System.out".to_owned()];
         if node.kafka().is_some() {
             arguments.push("kafka.Kafka".to_owned());
         } else {
-            // Its log then has neither 64 MB of padding nor digests, and can be followed.
+            // Disable the 64 MB preallocation and the digests, so that the transaction log can be
+            // tailed.
             arguments.push("-Dzookeeper.preAllocSize=64".to_owned());
             arguments.push("-Dzookeeper.digest.enabled=false".to_owned());
             arguments.push("org.apache.zookeeper.server.quorum.QuorumPeerMain".to_owned());
@@ -217,7 +222,7 @@ impl RealCluster {
         let mut log = open_log(node)?;
         let mut has_started = false;
         self.spawn(name, &arguments, move |line| {
-            // A full disk will show in other ways.
+            // Ignore write errors. A full disk will surface elsewhere.
             let _ = writeln!(log, "{line}");
             if let Some(state) = parse_driver_state(&line) {
                 return Some((None, EventKind::DriverTransitioned(state)));
@@ -230,7 +235,8 @@ impl RealCluster {
         })
     }
 
-    /// Runs a class that was added to the distribution. Does nothing if the node has a process.
+    /// Runs a class that was added to the distribution. Does nothing if the node is already
+    /// running.
     pub fn start_program(&mut self, name: &str, class: &str) -> Result<(), LaunchError> {
         let is_tools = name == TOOLS;
         self.spawn(name, &[class.to_owned()], move |line| {
@@ -238,7 +244,8 @@ impl RealCluster {
         })
     }
 
-    /// `parse` makes an event of a line, with its source if that is not the node.
+    /// Starts a JVM. `parse` converts an output line into an event, with a source if it differs
+    /// from the node.
     fn spawn(
         &mut self,
         name: &str,
@@ -270,38 +277,38 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Writes a line to the input of a program.
+    /// Writes a line to a program's stdin.
     pub fn send_line(&mut self, name: &str, line: &str) {
         if let Some((_, process)) = self.processes.get_mut(name) {
             process.send_line(line);
         }
     }
 
-    /// Runs one of Kafka's tools, in a JVM that has already started. `classes` are the names that
-    /// its main class has had. The result is an event from `source`.
+    /// Runs one of Kafka's tools in an already running JVM. `classes` lists the names of its main
+    /// class across releases. The result is reported as an event from `source`.
     pub fn run_tool(&mut self, source: &str, classes: &[&str], arguments: &[String]) {
         let line = [&[source.to_owned(), classes.join(" ")], arguments].concat().join("\t");
         self.send_line(TOOLS, &line.replace('\n', " "));
     }
 
-    /// SIGKILL. Returns when the process is gone.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self, name: &str) {
         if let Some((_, process)) = self.processes.remove(name) {
             process.kill();
         }
     }
 
-    /// SIGTERM
+    /// Sends SIGTERM.
     pub fn stop(&self, name: &str) {
         self.signal(name, Signal::SIGTERM);
     }
 
-    /// SIGSTOP
+    /// Sends SIGSTOP.
     pub fn pause(&self, name: &str) {
         self.signal(name, Signal::SIGSTOP);
     }
 
-    /// SIGCONT
+    /// Sends SIGCONT.
     pub fn resume(&self, name: &str) {
         self.signal(name, Signal::SIGCONT);
     }
@@ -314,7 +321,7 @@ impl RealCluster {
 
     // -- disks and links
 
-    /// Kills a node, and gives it an empty disk that is formatted.
+    /// Kills a node and replaces its disk with an empty, formatted one.
     pub fn wipe(&mut self, name: &str) -> Result<(), LaunchError> {
         self.kill(name);
         let node = self.layout.node(name).clone();
@@ -347,15 +354,15 @@ impl RealCluster {
     }
 
     /// # Panics
-    /// Without [`LaunchOptions::has_relays`].
+    /// If [`LaunchOptions::has_relays`] was not set.
     pub fn set_link(&self, from: &str, to: &str, state: LinkState) {
-        let relays = self.relays.as_ref().expect("the options have asked for relays");
+        let relays = self.relays.as_ref().expect("`has_relays` is set");
         relays.set(self.layout.node(from).number, self.layout.node(to).number, state);
     }
 
     // -- events
 
-    /// Waits for the next event, at most for this time.
+    /// Waits up to `timeout` for the next event.
     pub fn next_event(&mut self, timeout: Duration) -> Option<ClusterEvent> {
         let deadline = Instant::now() + timeout;
         loop {
@@ -377,15 +384,16 @@ impl RealCluster {
         self.events.recv_timeout(deadline.saturating_duration_since(Instant::now())).ok()
     }
 
-    /// Whether its process was not killed.
+    /// Whether the event comes from a process that has not been killed.
     fn is_current(&self, event: &ClusterEvent) -> bool {
         self.processes.values().any(|(incarnation, _)| *incarnation == event.incarnation)
     }
 
-    /// Waits for an event, which [`Self::next_event`] still returns later, like all before it.
+    /// Waits for a matching event without consuming it. [`Self::next_event`] still returns that
+    /// event and all earlier ones.
     ///
     /// # Errors
-    /// The source or the JVM of the tools exits, or it takes minutes.
+    /// Fails if the source or the tools JVM exits, or if the wait times out after a few minutes.
     pub fn await_event(
         &mut self,
         source: &str,
@@ -396,8 +404,8 @@ impl RealCluster {
         loop {
             if index == self.postponed.len() {
                 let event = self.receive(deadline).ok_or_else(|| {
-                    let message = format!("{source} has not started after {START_TIMEOUT:?}");
-                    LaunchError::new(message, "is the machine very busy?")
+                    let message = format!("{source} did not start within {START_TIMEOUT:?}");
+                    LaunchError::new(message, "check whether the machine is overloaded")
                 })?;
                 self.postponed.push_back(event);
             }
@@ -407,7 +415,10 @@ impl RealCluster {
                 && (self.is_starting || [source, TOOLS].contains(&&*event.source))
             {
                 let name = &event.source;
-                let message = format!("the real {name} exits {code}: {}", self.last_error(name));
+                let message = format!(
+                    "{name} (real Kafka) exited with code {code}: {}",
+                    self.last_error(name)
+                );
                 return Err(LaunchError::new(message, ""));
             }
             if event.source == source && is_awaited(&event.kind) {
@@ -417,7 +428,7 @@ impl RealCluster {
         }
     }
 
-    /// The last line about an exception or an error in the log of a node.
+    /// The last line in a node's log that reports an exception or error.
     pub fn last_error(&self, name: &str) -> String {
         let log = fs::read(self.layout.node(name).log_file()).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
@@ -425,7 +436,7 @@ impl RealCluster {
             !line.starts_with('\t') && (line.contains("Exception: ") || line.contains(" ERROR "))
         };
         let line = log.lines().rfind(is_error).or(log.lines().next_back());
-        line.unwrap_or("it has logged nothing").chars().take(300).collect()
+        line.unwrap_or("no log output").chars().take(300).collect()
     }
 }
 
@@ -433,27 +444,27 @@ fn open_log(node: &Node) -> std::io::Result<File> {
     File::options().create(true).append(true).open(node.log_file())
 }
 
-/// Whether it is what Kafka on KRaft, Kafka on ZooKeeper or ZooKeeper logs when it has started.
+/// Whether `line` is the startup message of Kafka (in KRaft or ZooKeeper mode) or of ZooKeeper.
 fn is_start_message(line: &str) -> bool {
     line.ends_with("Kafka Server started")
         || line.contains("[KafkaServer id=") && line.ends_with("] started")
         || line.contains("NIOServerCnxnFactory") && line.contains("binding to port")
 }
 
-/// Reads `… 100 transitioning from ZK_MIGRATION to SYNC_KRAFT_TO_ZK state`.
+/// Parses `… 100 transitioning from ZK_MIGRATION to SYNC_KRAFT_TO_ZK state`.
 fn parse_driver_state(line: &str) -> Option<DriverState> {
     let (_, message) = line.split_once("[KRaftMigrationDriver id=")?;
     let (_, name) = message.strip_suffix(" state")?.rsplit_once(" to ")?;
     DriverState::ALL.into_iter().find(|state| state.name() == name)
 }
 
-/// The id that a broker has got from ZooKeeper.
+/// The cluster id that a broker obtained from ZooKeeper.
 fn stored_cluster_id(node: &Node) -> Option<String> {
     let text = fs::read_to_string(node.data_dir().join("meta.properties")).ok()?;
     text.lines().find_map(|line| line.strip_prefix("cluster.id=")).map(str::to_owned)
 }
 
-/// Reads a line of `Tools.java`.
+/// Parses an output line from `Tools.java`.
 fn parse_tool_result(line: &str) -> Option<(Option<String>, EventKind)> {
     let (source, rest) = line.split_once('\t')?;
     let (code, output) = rest.split_once('\t')?;

@@ -1,8 +1,8 @@
-//! Links between processes that can be cut and slowed down, without root.
+//! Relays that can partition and delay the links between processes, without root.
 //!
-//! Node *a* finds node *b* at `127.a.0.b`, where a relay listens. A cut attaches a filter to the
-//! relay's sockets that drops every packet. So the kernels behave as on a real network: connections
-//! hang, and are retransmitted with a growing back-off.
+//! Node *a* reaches node *b* at `127.a.0.b`, where a relay listens. A network partition attaches a
+//! filter to the relay's sockets that drops every packet. The kernel therefore behaves as on a real
+//! network: connections hang, and segments are retransmitted with increasing back-off.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,20 +18,20 @@ use tokio::runtime::Builder;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// Only Linux has all of 127.0.0.0/8, and filters for sockets.
+/// Only Linux provides all of 127.0.0.0/8 as loopback and supports socket filters.
 pub const CAN_BREAK_LINKS: bool = cfg!(target_os = "linux");
 
-/// One direction between two nodes.
+/// The state of a one-way link between two nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkState {
     pub is_cut: bool,
     pub latency: Duration,
 }
 
-/// By the numbers of the sender and the receiver. Links that are missing work.
+/// Link states, keyed by sender and receiver node number. Links without an entry are healthy.
 type Links = BTreeMap<(u8, u8), LinkState>;
 
-/// A port of node `to`, as node `from` reaches it.
+/// A route from node `from` to a port on node `to`.
 #[derive(Clone, Copy, Debug)]
 pub struct Route {
     pub from: u8,
@@ -91,7 +91,7 @@ impl RouteWatcher {
         self.links.borrow().get(&(self.route.to, self.route.from)).copied().unwrap_or_default()
     }
 
-    /// Returns when any link has changed.
+    /// Waits until any link changes.
     async fn changed(&mut self) {
         if self.links.changed().await.is_err() {
             std::future::pending().await
@@ -115,7 +115,8 @@ async fn accept(listener: TcpListener, mut watcher: RouteWatcher) {
     }
 }
 
-/// If nothing listens behind the relay, the client gets a reset instead of a refusal.
+/// Relays one connection. If the target is not listening, the client gets a reset instead of
+/// "connection refused".
 async fn relay(mut client: TcpStream, watcher: RouteWatcher) {
     let handshake = watcher.forward().latency + watcher.backward().latency;
     if !handshake.is_zero() {
@@ -155,7 +156,7 @@ async fn relay_both_ways(
     }
 }
 
-/// Passes on all bytes, and then the end of the stream, each after the latency.
+/// Forwards all bytes and then the end of the stream, each delayed by the link latency.
 async fn copy(
     mut from: ReadHalf<'_>,
     mut to: WriteHalf<'_>,
@@ -174,7 +175,7 @@ async fn copy(
     };
     let write = async {
         while let Some((arrival, result)) = in_flight.recv().await {
-            // Timers have a resolution of a millisecond, which would add to every hop.
+            // Avoid unnecessary sleeps: the 1 ms timer resolution would add latency to every hop.
             if arrival > Instant::now() {
                 sleep_until(arrival).await;
             }
@@ -188,12 +189,12 @@ async fn copy(
     tokio::try_join!(read, write).map(drop)
 }
 
-/// Closing the stream then sends RST.
+/// Makes closing the stream send an RST.
 fn reset(stream: &TcpStream) {
     let _ = SockRef::from(stream).set_linger(Some(Duration::ZERO));
 }
 
-/// Whether the kernel drops all packets that arrive for this socket.
+/// Sets whether the kernel drops all incoming packets for this socket.
 #[cfg(target_os = "linux")]
 fn set_dropping(socket: &socket2::Socket, is_dropping: bool) {
     /// `BPF_RET | BPF_K`, whose operand is the number of bytes to accept.
@@ -202,14 +203,14 @@ fn set_dropping(socket: &socket2::Socket, is_dropping: bool) {
         let program = [socket2::SockFilter::new(RETURN, 0, 0, 0)];
         socket.attach_filter(&program).expect("any user may filter their own sockets");
     } else {
-        // It fails if there is no filter.
+        // This fails harmlessly if no filter is attached.
         let _ = socket.detach_filter();
     }
 }
 
 #[cfg(not(target_os = "linux"))]
 fn set_dropping(_: &socket2::Socket, is_dropping: bool) {
-    assert!(!is_dropping, "links can only be cut on Linux");
+    assert!(!is_dropping, "network partitions are only supported on Linux");
 }
 
 #[cfg(all(test, target_os = "linux"))]
@@ -220,26 +221,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cut_holds_up_connections_and_loses_no_bytes() {
+    fn a_partition_stalls_connections_and_loses_no_bytes() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-        let port = listener.local_addr().expect("it is bound").port();
-        let relays = Relays::start([Route { from: 1, to: 2, port }]).expect("loopback is ours");
+        let port = listener.local_addr().expect("the listener is bound").port();
+        let relays = Relays::start([Route { from: 1, to: 2, port }])
+            .expect("the relay can bind to loopback");
         let address = SocketAddr::from((relay_address(1, 2), port));
         let mut client = TcpStream::connect(address).expect("the link works");
         let (mut server, _) = listener.accept().expect("the relay connects");
 
         relays.set(1, 2, LinkState { is_cut: true, ..LinkState::default() });
-        // The relay's thread applies the cut a moment later.
+        // The relay's thread applies the partition asynchronously.
         let hangs = |_| TcpStream::connect_timeout(&address, Duration::from_millis(100)).is_err();
         assert!((0..1000).any(hangs));
-        client.write_all(b"late").expect("the kernel takes it");
+        client.write_all(b"late").expect("the kernel buffers the data");
         let mut received = [0; 4];
-        server.set_read_timeout(Some(Duration::from_millis(100))).expect("it is not zero");
+        server.set_read_timeout(Some(Duration::from_millis(100))).expect("the timeout is not zero");
         assert!(server.read(&mut received).is_err());
 
         relays.set(1, 2, LinkState::default());
-        server.set_read_timeout(None).expect("that is allowed");
-        server.read_exact(&mut received).expect("it is retransmitted");
+        server.set_read_timeout(None).expect("the timeout can be cleared");
+        server.read_exact(&mut received).expect("the data is retransmitted");
         assert_eq!(&received, b"late");
     }
 }

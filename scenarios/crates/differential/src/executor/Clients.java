@@ -24,19 +24,19 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * The application of one client of a scenario, on Kafka's own producer and consumer. It does what
- * the simulated one does. {@code clients.rs} writes its settings to the input, and reads its events
- * from the output. It compiles with every release since 2.5.
+ * Runs the workload of one scenario client on Kafka's Java producer and consumer, mirroring the
+ * simulated client. {@code clients.rs} writes the settings to stdin and reads events from stdout.
+ * Compiles against every release since 2.5.
  */
 public class Clients {
     static final Map<String, String> SETTINGS = new HashMap<>();
-    /** The partitions that fetches have found unchanged, and that were not reported yet. */
+    /** Partitions that were fetched without changes and have not been reported yet. */
     static final Set<String> UNCHANGED = ConcurrentHashMap.newKeySet();
 
     public static void main(String[] unused) throws Exception {
         watchFetchSessions();
         loadClasses();
-        say("ready");
+        emit("ready");
         var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String setting : input.readLine().split("\t")) {
             String[] pair = setting.split("=", 2);
@@ -55,8 +55,8 @@ public class Clients {
     }
 
     /**
-     * The response to an incremental fetch leaves out the partitions that have nothing new. Only
-     * the consumer's log tells of them, so those lines are taken from it.
+     * An incremental fetch response omits unchanged partitions. They appear only in the consumer's
+     * log output, so this method intercepts those log lines.
      */
     static void watchFetchSessions() {
         String handler = "org.apache.kafka.clients.FetchSessionHandler";
@@ -82,22 +82,22 @@ public class Clients {
         new KafkaConsumer<>(nowhere, new StringDeserializer(), new StringDeserializer()).close();
     }
 
-    static void say(Object... fields) {
+    static void emit(Object... fields) {
         var words = Arrays.stream(fields).map(String::valueOf);
         System.out.println(words.collect(Collectors.joining("\t")));
     }
 
-    static void sayAll(List<Object> first, Collection<TopicPartition> partitions) {
+    static void emitAll(List<Object> first, Collection<TopicPartition> partitions) {
         List<Object> fields = new ArrayList<>(first);
         fields.addAll(partitions);
-        say(fields.toArray());
+        emit(fields.toArray());
     }
 
     static long number(String key, long otherwise) {
         return SETTINGS.containsKey(key) ? Long.parseLong(SETTINGS.get(key)) : otherwise;
     }
 
-    /** The settings of one of Kafka's clients: those whose keys have this prefix. */
+    /** Builds a Kafka client configuration from the settings with this key prefix. */
     static Map<String, Object> settingsOf(String prefix) {
         Map<String, Object> settings = new HashMap<>();
         settings.put("client.id", SETTINGS.get("id"));
@@ -110,7 +110,7 @@ public class Clients {
         return settings;
     }
 
-    /** A record in four fields. The value is without its padding. */
+    /** Formats a record as four fields: timestamp, key, value length and unpadded value. */
     static String describe(long timestamp, String key, String value) {
         int end = value == null ? 0 : value.length();
         while (end > 0 && value.charAt(end - 1) == '.') {
@@ -129,7 +129,7 @@ public class Clients {
     static class Writer {
         final String topic = SETTINGS.get("output");
         final boolean isTransactional = SETTINGS.containsKey("producer.transactional.id");
-        /** Makes the values of this process differ from all others. */
+        /** A suffix that makes record values unique to this process. */
         final String origin = " " + ProcessHandle.current().pid();
         final KafkaProducer<String, String> producer;
         long records;
@@ -141,14 +141,14 @@ public class Clients {
 
         Writer() {
             var settings = settingsOf("producer.");
-            // Without this setting, the application repeats a call that times out.
+            // Without this setting, the application retries a call that times out.
             settings.putIfAbsent("max.block.ms", Integer.MAX_VALUE);
-            say("blocked");
+            emit("blocked");
             var text = new StringSerializer();
             producer = new KafkaProducer<>(settings, text, text);
             if (isTransactional) {
                 producer.initTransactions();
-                say("initialized");
+                emit("initialized");
             }
         }
 
@@ -162,7 +162,7 @@ public class Clients {
                 for (long count = 0; count < number("records", 1); count++) {
                     send(partition);
                 }
-                // It does not catch up after `send` has blocked.
+                // Do not send a burst to catch up after `send` has blocked.
                 long now = System.nanoTime();
                 next = next + interval > now ? next + interval : now + interval;
             }
@@ -203,24 +203,24 @@ public class Clients {
             String record = describe(timestamp, key, value);
             Callback callback = (metadata, error) -> {
                 if (error == null) {
-                    say("acknowledged", partition, index, metadata.offset(), record);
+                    emit("acknowledged", partition, index, metadata.offset(), record);
                 } else {
                     hasFailed = true;
-                    say("failed", partition, index, reason(error));
+                    emit("failed", partition, index, reason(error));
                 }
             };
-            say("sent", partition, index, record);
+            emit("sent", partition, index, record);
             try {
                 int number = partition.partition();
                 producer.send(new ProducerRecord<>(topic, number, timestamp, key, value), callback);
             } catch (KafkaException e) {
-                // The transaction has failed already. Its end will tell whether that is fatal.
+                // The transaction has already failed. Ending it shows whether the error is fatal.
                 boolean isWrapped = e.getCause() instanceof ApiException;
                 callback.onCompletion(null, isWrapped ? (Exception) e.getCause() : e);
             }
         }
 
-        /** Its number, as far as there is room, the origin, and dots. */
+        /** Builds a value: the record index (truncated to fit), the origin, and dots as padding. */
         String value(long index) {
             int bytes = (int) number("bytes", 0);
             String text = String.format("%012d", index).substring(Math.max(0, 12 - bytes)) + origin;
@@ -240,11 +240,11 @@ public class Clients {
             return Errors.forException(error).code();
         }
 
-        /** Returns whether it was committed. A fatal error, such as being fenced, is thrown. */
+        /** Returns whether the transaction committed. Throws on a fatal error such as fencing. */
         boolean endTransaction(Runnable sendOffsets) {
             boolean commits =
                 ++transactions % number("abort.every", Long.MAX_VALUE) != 0 && !hasFailed;
-            say("ending", commits);
+            emit("ending", commits);
             try {
                 producer.flush();
                 if (commits) {
@@ -259,7 +259,7 @@ public class Clients {
             if (!commits) {
                 producer.abortTransaction();
             }
-            say("ended", commits);
+            emit("ended", commits);
             isInTransaction = false;
             hasFailed = false;
             return commits;
@@ -270,14 +270,14 @@ public class Clients {
         final String topic = SETTINGS.get("input");
         final boolean isMember = SETTINGS.containsKey("consumer.group.id");
         final Writer output = SETTINGS.containsKey("output") ? new Writer() : null;
-        /** Whether it keeps some of its partitions in a rebalance. */
+        /** Whether the consumer keeps some of its partitions during a rebalance. */
         final boolean isIncremental = SETTINGS.containsKey("consumer.group.protocol")
             || SETTINGS.containsKey("consumer.partition.assignment.strategy");
         final long processingNanos = 1_000 * number("processing.micros", 0);
         KafkaConsumer<String, String> consumer;
-        /** The positions that were told, or follow from the records that were. */
+        /** The positions reported so far, explicitly or implied by reported records. */
         final Map<TopicPartition, Long> positions = new HashMap<>();
-        /** The first and the next offsets of the input of the open transaction. */
+        /** The first and next input offsets of the open transaction. */
         final Map<TopicPartition, Long> firstInput = new HashMap<>();
         final Map<TopicPartition, OffsetAndMetadata> nextInput = new HashMap<>();
         volatile boolean isStopping;
@@ -301,7 +301,7 @@ public class Clients {
                     poll();
                 } catch (UnreleasedInstanceIdException | FencedInstanceIdException
                         | GroupIdNotFoundException e) {
-                    say("replaced", Errors.forException(e).code());
+                    emit("replaced", Errors.forException(e).code());
                     consumer.close(Duration.ZERO);
                     positions.clear();
                     sleepUntil(System.nanoTime() + 1_000_000_000);
@@ -328,7 +328,7 @@ public class Clients {
                 }
             } else {
                 try {
-                    // Once the topic is known, this looks into the consumer's metadata.
+                    // Once the topic is known, this reads the consumer's cached metadata.
                     List<PartitionInfo> known = consumer.partitionsFor(topic);
                     for (PartitionInfo info : known == null ? List.<PartitionInfo>of() : known) {
                         partitions.add(new TopicPartition(topic, info.partition()));
@@ -352,13 +352,13 @@ public class Clients {
                 var partition = new TopicPartition(topic, record.partition());
                 moveTo(partition, record.offset());
                 String described = describe(record.timestamp(), record.key(), record.value());
-                say("consumed", partition, record.offset(), described);
+                emit("consumed", partition, record.offset(), described);
                 positions.put(partition, record.offset() + 1);
             }
             reportFetches();
             if (processingNanos > 0 && !records.isEmpty()) {
                 long busyMicros = processingNanos * records.count() / 1_000;
-                sayAll(List.of("busy", busyMicros), consumer.assignment());
+                emitAll(List.of("busy", busyMicros), consumer.assignment());
             }
             long doneAt = System.nanoTime();
             for (ConsumerRecord<String, String> record : records) {
@@ -381,14 +381,14 @@ public class Clients {
         void moveTo(TopicPartition partition, long offset) {
             Long before = positions.put(partition, offset);
             if (before == null || before != offset) {
-                say("position", partition, offset, before != null && offset < before);
+                emit("position", partition, offset, before != null && offset < before);
             }
         }
 
         /**
-         * A consumer does not tell when a fetch has succeeded without records. But it sets the
-         * metric of the lag for each partition of a response, so this clears that metric and waits
-         * for it to change.
+         * The consumer API does not report a successful fetch that returns no records. However, the
+         * consumer updates the lag metric for each partition in a response, so this method clears
+         * the metric and watches for it to change.
          */
         void reportFetches() {
             Set<String> fetched = new HashSet<>(UNCHANGED);
@@ -406,7 +406,7 @@ public class Clients {
                 }
                 try {
                     moveTo(partition, consumer.position(partition, Duration.ZERO));
-                    say("fetched", partition);
+                    emit("fetched", partition);
                 } catch (TimeoutException e) {
                     // The position is being validated or reset.
                 }
@@ -415,13 +415,13 @@ public class Clients {
 
         void process(TopicPartition source, long offset) {
             TopicPartition to = output.choosePartition();
-            say("processed", source, offset, to, output.records);
+            emit("processed", source, offset, to, output.records);
             output.send(to);
             firstInput.putIfAbsent(source, offset);
             nextInput.put(source, new OffsetAndMetadata(offset + 1));
         }
 
-        /** The input of a transaction that is aborted is processed again. */
+        /** Ends the open transaction. The input of an aborted transaction is reprocessed. */
         void endTransaction() {
             if (output == null || !output.isInTransaction) {
                 return;
@@ -441,7 +441,7 @@ public class Clients {
             endTransaction();
             positions.keySet().removeAll(partitions);
             if (isIncremental && !partitions.isEmpty()) {
-                sayAll(List.of("revoked"), partitions);
+                emitAll(List.of("revoked"), partitions);
             }
         }
 
@@ -457,21 +457,21 @@ public class Clients {
         @Override
         public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
             int generation = consumer.groupMetadata().generationId();
-            sayAll(List.of("assigned", generation), consumer.assignment());
+            emitAll(List.of("assigned", generation), consumer.assignment());
             if (output != null && output.isTransactional) {
-                // The check of exactly-once needs to know where the group has left off.
+                // The exactly-once invariant needs the group's committed offsets.
                 var committed = consumer.committed(new HashSet<>(partitions), Duration.ofDays(1));
                 for (TopicPartition partition : partitions) {
                     OffsetAndMetadata found = committed.get(partition);
-                    say("committed", partition, found == null ? -1 : found.offset());
+                    emit("committed", partition, found == null ? -1 : found.offset());
                 }
             }
         }
     }
 
     /**
-     * Sends AlterPartitionReassignments, and nothing else. The arguments are the options for the
-     * brokers and for the settings, the topic, and each partition with its replicas or none.
+     * Sends only an AlterPartitionReassignments request. The arguments are the bootstrap server and
+     * command config options, the topic, and then each partition with its replicas (empty cancels).
      */
     public static class Reassignment {
         public static void main(String[] arguments) throws Exception {

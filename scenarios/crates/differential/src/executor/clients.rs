@@ -1,4 +1,4 @@
-//! The lines that go to `Clients.java` and come from it.
+//! The line protocol between the executor and `Clients.java`.
 
 use std::str::{FromStr, Split};
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResu
 use kafka_wire::record_batch::{Record, RecordBatchHeader, build_batch};
 use machine::Duration;
 
-/// The line that starts a client: `key=value`, separated by tabs. Keys that begin with `producer.`
-/// and `consumer.` are settings of Kafka's clients.
+/// Builds the line that starts a client: tab-separated `key=value` pairs. Keys prefixed with
+/// `producer.` or `consumer.` are Kafka client settings.
 pub fn start_line(client: &ClientConfig, bootstrap: &str) -> String {
     let mut settings = Settings(Vec::new());
     settings.set("id", &client.id);
@@ -20,7 +20,7 @@ pub fn start_line(client: &ClientConfig, bootstrap: &str) -> String {
     match &client.kind {
         ClientKind::Producer(producer) => settings.add_producer(producer, &client.id),
         ClientKind::Consumer(consumer) => settings.add_consumer(consumer, &client.id),
-        ClientKind::Admin(_) => unreachable!("tools have command lines"),
+        ClientKind::Admin(_) => unreachable!("admin tools are started with a command line"),
     }
     settings.0.join("\t")
 }
@@ -57,7 +57,7 @@ impl Settings {
         self.set("producer.delivery.timeout.ms", config.delivery_timeout.as_millis());
         self.set("producer.batch.size", config.batch_bytes);
         self.set("producer.buffer.memory", config.buffer_bytes);
-        self.set_if_some("producer.max.block.ms", config.block_max.map(|it| it.as_millis()));
+        self.set_if_some("producer.max.block.ms", config.block_max.map(|time| time.as_millis()));
         self.set("producer.metadata.max.age.ms", config.metadata_age_max.as_millis());
         if let Some(transactions) = &config.transactions {
             self.set("producer.transactional.id", transactions.id.as_deref().unwrap_or(id));
@@ -83,7 +83,10 @@ impl Settings {
         self.set("processing.micros", config.processing_time.as_micros());
         let auto_commit = config.group.as_ref().and_then(|group| group.auto_commit);
         self.set("consumer.enable.auto.commit", auto_commit.is_some());
-        self.set_if_some("consumer.auto.commit.interval.ms", auto_commit.map(|it| it.as_millis()));
+        self.set_if_some(
+            "consumer.auto.commit.interval.ms",
+            auto_commit.map(|time| time.as_millis()),
+        );
         if let Some(group) = &config.group {
             self.set("consumer.group.id", &group.id);
             self.set_if_some("consumer.group.instance.id", group.instance_id.as_ref());
@@ -106,7 +109,7 @@ impl Settings {
     }
 }
 
-/// The events that a line stands for; `None` if it is malformed.
+/// Parses a line into client events. Returns `None` if the line is malformed.
 pub fn parse_line(line: &str, client: &ClientConfig) -> Option<Vec<KafkaClientEvent>> {
     use KafkaClientEvent::*;
     let (producer, consumer) = match &client.kind {
@@ -214,7 +217,7 @@ impl Fields<'_> {
         Some(if self.next()? { TransactionResult::Commit } else { TransactionResult::Abort })
     }
 
-    /// A timestamp, a key, the length of the value or -1, and the value without its padding.
+    /// Parses a record: timestamp, key, value length (-1 for null) and unpadded value.
     fn record(&mut self) -> Option<(Bytes, u32)> {
         let timestamp = self.next()?;
         let key = Some(self.0.next()?).filter(|key| !key.is_empty());
@@ -229,9 +232,10 @@ impl Fields<'_> {
     }
 }
 
-/// The batch that has only this record, and its checksum. Real clients do not tell of theirs.
+/// Builds a single-record batch and returns it with its checksum. Real clients do not expose their
+/// own batches.
 pub fn batch_of(record: Record) -> (Bytes, u32) {
     let bytes = build_batch(&[record]);
-    let crc = RecordBatchHeader::read(&bytes).expect("it was built here").crc;
+    let crc = RecordBatchHeader::read(&bytes).expect("the batch was just built").crc;
     (bytes, crc)
 }

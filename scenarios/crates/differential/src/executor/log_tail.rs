@@ -20,13 +20,14 @@ impl LogTail {
         Self { dir, last: None, end: None }
     }
 
-    /// As of the last poll; `None` without a segment.
+    /// The log end offset at the last poll; `None` if there was no segment.
     pub fn end(&self) -> Option<Offset> {
         self.end
     }
 
-    /// The complete batches since the last poll. If the last one of those is gone, all are returned
-    /// again. So each batch replaces what was known from its offset on.
+    /// Returns the complete batches written since the last poll. If the last batch read has
+    /// disappeared, returns the whole log again. Each batch therefore replaces everything
+    /// previously read from its offset onwards.
     pub fn poll(&mut self) -> Vec<EncodedBatch> {
         let segments = self.segments();
         let mut batches = Vec::new();
@@ -52,7 +53,7 @@ impl LogTail {
         batches
     }
 
-    /// What follows the last batch, with its position; `None` if that batch is not there any more.
+    /// The position and bytes after the last batch read; `None` if that batch no longer exists.
     fn rest_of_last_segment(&self) -> Option<(u64, Bytes)> {
         let (segment, position, batch) = self.last.as_ref()?;
         let bytes = self.read(*segment, *position);
@@ -61,7 +62,7 @@ impl LogTail {
             .then(|| (position + batch.len() as u64, bytes.slice(batch.len()..)))
     }
 
-    /// Their base offsets, in order.
+    /// The base offsets of the segments, in ascending order.
     fn segments(&self) -> Vec<Offset> {
         let entries = fs::read_dir(&self.dir).into_iter().flatten().flatten();
         let base =
@@ -71,7 +72,7 @@ impl LogTail {
         segments
     }
 
-    /// A file that has just been deleted is empty.
+    /// Reads a segment from `position`. A file that was just deleted reads as empty.
     fn read(&self, segment: Offset, position: u64) -> Bytes {
         let mut bytes = Vec::new();
         if let Ok(mut file) = File::open(self.dir.join(format!("{:020}.log", segment.0))) {
@@ -95,13 +96,15 @@ mod tests {
 
     #[test]
     fn follows_appends_rolls_and_a_truncation_that_keeps_the_size() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let mut tail = LogTail::new(dir.path().to_owned());
         let mut write = |segment: i64, batches: &[Vec<u8>]| {
             let path = dir.path().join(format!("{segment:020}.log"));
-            fs::write(path, batches.concat()).expect("it can be written");
-            let found =
-                tail.poll().into_iter().map(|it| (it.header.base_offset.0, it.end().epoch.0));
+            fs::write(path, batches.concat()).expect("the segment is writable");
+            let found = tail
+                .poll()
+                .into_iter()
+                .map(|batch| (batch.header.base_offset.0, batch.end().epoch.0));
             (found.collect::<Vec<_>>(), tail.end().map(|end| end.0))
         };
         let half = batch(1, 1)[..30].to_vec();

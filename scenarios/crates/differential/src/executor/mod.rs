@@ -1,10 +1,10 @@
-//! Plays a plan on real Kafka, with Kafka's own Java clients and tools.
+//! Runs a plan on real Kafka, using Kafka's own Java clients and tools.
 //!
 //! ```text
-//!             faults: signals, cuts, starts of clients and tools
+//!             faults: signals, partitions, client and tool starts
 //! RealRun  ──────────────────────────────────────────────────────►  RealCluster
 //!          ◄──────────────────────────────────────────────────────
-//!             events: lines of clients, exits, the servers' files
+//!             events: client output, process exits, server files
 //! ```
 
 mod clients;
@@ -41,16 +41,17 @@ use world::{Fault, HostId, NodeId};
 use zookeeper::client::ConnectString;
 
 use crate::observation::{Observation, Observer};
-use crate::playable;
+use crate::reproducible;
 use own_tool::OwnTool;
 use server_files::ServerFiles;
 use zk_modes::ZkModes;
 
-/// How often the servers' files are read. Their facts have this resolution.
+/// How often the servers' files are read. This is also the time resolution of the facts derived
+/// from them.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// A step that is later than this was not the one of the plan.
+/// A step that is delayed by more than this makes the run inconclusive.
 const LATENESS_MAX: Duration = Duration::from_secs(1);
-/// How often the logs are read, if a leader has not answered.
+/// The maximum number of attempts to read back the logs if a leader does not respond.
 const READ_BACK_ATTEMPTS: u32 = 3;
 const CATCH_UP_TIME: Duration = Duration::from_secs(5);
 /// The exit code of a JVM after SIGTERM.
@@ -58,36 +59,36 @@ const TERMINATED: i32 = 143;
 
 pub enum Progress {
     Starting,
-    /// At this time of the run.
-    Playing(Duration),
+    /// The scenario is running. Holds the elapsed time.
+    Running(Duration),
     ReadingBack,
 }
 
-pub struct PlayedRun {
+pub struct ExecutedRun {
     pub observation: Observation,
     /// The partitions that could not be read after the run.
     pub unread: Vec<String>,
-    /// See [`crate::recording::Recording::load`].
+    /// See [`crate::recording::RealRecording::load`].
     pub load: Option<u32>,
 }
 
-/// Takes as long as the plan, and some seconds to start. The plan must be [`playable`].
+/// Runs the plan in real time, after a few seconds of startup. The plan must be [`reproducible`].
 ///
 /// # Errors
-/// The cluster does not start, or this machine refuses a process or a file.
-pub fn play(
+/// The cluster fails to start, or a process or file cannot be created.
+pub fn execute(
     plan: &Plan,
     cluster: &Cluster,
     mut distribution: Distribution,
     sandbox: Sandbox,
     on_progress: &mut dyn FnMut(Progress),
-) -> Result<PlayedRun, LaunchError> {
+) -> Result<ExecutedRun, LaunchError> {
     on_progress(Progress::Starting);
     distribution.add_class("Clients", include_str!("Clients.java"), &sandbox)?;
     let options = LaunchOptions {
         secure_listener: None,
         clients: plan.clients.iter().map(|client| client.id.clone()).collect(),
-        has_relays: playable::needs_relays(plan),
+        has_relays: reproducible::needs_relays(plan),
     };
     let mut real = RealCluster::start(cluster, distribution, sandbox, &options)?;
     warm_up(plan, cluster, &mut real)?;
@@ -97,9 +98,11 @@ pub fn play(
         observer.on_event(node, event, history);
     };
     let callbacks = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
-    let zookeepers =
-        cluster.zookeepers.iter().map(|it| (it.name.clone(), real.direct_address(&it.name)));
-    let mut player = Player {
+    let zookeepers = cluster
+        .zookeepers
+        .iter()
+        .map(|server| (server.name.clone(), real.direct_address(&server.name)));
+    let mut executor = Executor {
         plan,
         cluster,
         run: RealRun::new(plan, cluster, callbacks),
@@ -110,16 +113,16 @@ pub fn play(
         has_relays: options.has_relays,
         latencies: BTreeMap::new(),
         sent: BTreeMap::new(),
-        doubts: BTreeSet::new(),
+        inconclusive_reasons: BTreeSet::new(),
         load: None,
         started_at: Instant::now(),
     };
-    player.run_to_end(on_progress)?;
+    executor.run_to_end(on_progress)?;
     on_progress(Progress::ReadingBack);
-    let unread = player.read_back()?;
-    let load = player.load;
-    let run = player.finish();
-    Ok(PlayedRun { observation: observer.finish(&run), unread, load })
+    let unread = executor.read_back()?;
+    let load = executor.load;
+    let run = executor.finish();
+    Ok(ExecutedRun { observation: observer.finish(&run), unread, load })
 }
 
 fn load_per_core() -> Option<u32> {
@@ -128,7 +131,8 @@ fn load_per_core() -> Option<u32> {
     u32::try_from(load / std::thread::available_parallelism().ok()?).ok()
 }
 
-/// Loads the classes of clients and tools. A simulated one acts at once, when its step comes.
+/// Preloads the Java classes of clients and tools, so that they act as promptly as their simulated
+/// counterparts.
 fn warm_up(plan: &Plan, cluster: &Cluster, real: &mut RealCluster) -> Result<(), LaunchError> {
     for client in &plan.clients {
         real.start_program(&client.id, "Clients")?;
@@ -147,7 +151,7 @@ fn warm_up(plan: &Plan, cluster: &Cluster, real: &mut RealCluster) -> Result<(),
         }
     }
     for (classes, arguments) in commands {
-        // No node has such a name, so the result is ignored.
+        // No node has this name, so the result is ignored.
         let source = format!("warming up {}", classes[0]);
         real.run_tool(&source, classes, &arguments);
         real.await_event(&source, |_| true)?;
@@ -158,7 +162,7 @@ fn warm_up(plan: &Plan, cluster: &Cluster, real: &mut RealCluster) -> Result<(),
     Ok(())
 }
 
-struct Player<'a> {
+struct Executor<'a> {
     plan: &'a Plan,
     cluster: &'a Cluster,
     run: RealRun<'a>,
@@ -168,17 +172,17 @@ struct Player<'a> {
     zk_modes: ZkModes,
     has_relays: bool,
     latencies: BTreeMap<(HostId, HostId), Duration>,
-    /// By partition and checksum: the client that has sent a record, and the number of that.
+    /// The sender and sequence number of each record, keyed by partition and checksum.
     sent: BTreeMap<(TopicPartition, u32), (NodeId, u64)>,
-    /// Why the run may not be the one of the plan.
-    doubts: BTreeSet<String>,
+    /// Reasons why the run may have deviated from the plan.
+    inconclusive_reasons: BTreeSet<String>,
     load: Option<u32>,
     started_at: Instant,
 }
 
-impl Player<'_> {
+impl Executor<'_> {
     fn run_to_end(&mut self, on_progress: &mut dyn FnMut(Progress)) -> Result<(), LaunchError> {
-        // What the servers have done while they started, before any step.
+        // Collect the events from server startup, before any step runs.
         self.poll_servers();
         let mut poll_at = Instant::now();
         while !self.run.is_over() {
@@ -194,11 +198,11 @@ impl Player<'_> {
                 self.poll_own_tools();
                 poll_at = Instant::now() + POLL_INTERVAL;
                 self.load = self.load.max(load_per_core());
-                on_progress(Progress::Playing(self.started_at.elapsed()));
+                on_progress(Progress::Running(self.started_at.elapsed()));
             }
             if due.elapsed() > LATENESS_MAX {
-                self.doubts
-                    .insert("this machine was too busy to keep the times of the steps".into());
+                self.inconclusive_reasons
+                    .insert("this machine was too busy to run the steps on schedule".into());
             }
         }
         Ok(())
@@ -221,12 +225,13 @@ impl Player<'_> {
                     have_links_changed = true
                 }
                 Fault::Latency { from, to, low, high } => {
-                    // Loopback has the default already, and a timer cannot be so short.
+                    // Round down to ms: loopback already has the default latency, and timers are
+                    // not more precise.
                     let millis = (low + high).as_millis() / 2;
                     self.latencies.insert((from, to), Duration::from_millis(millis));
                     have_links_changed = true;
                 }
-                other => unreachable!("{other:?} is not playable"),
+                other => unreachable!("{other:?} is not supported on real Kafka"),
             }
         }
         if have_links_changed && self.has_relays {
@@ -239,13 +244,14 @@ impl Player<'_> {
         self.run.deployment().world.name_of(node).to_owned()
     }
 
-    /// Gives the real links the state that they have in the world.
+    /// Applies the link state of the simulated world to the real links.
     fn update_links(&self) {
         let deployment = self.run.deployment();
         let world = &deployment.world;
-        let names = self.plan.cluster_nodes().chain(self.plan.clients.iter().map(|it| &it.id));
+        let names =
+            self.plan.cluster_nodes().chain(self.plan.clients.iter().map(|client| &client.id));
         let mut nodes: Vec<_> = names.map(|name| (name.as_str(), deployment.nodes[name])).collect();
-        // No step can name a tool, so all have the same links.
+        // Steps cannot select a tool, so all tools share the same links.
         nodes.extend(deployment.step_admins.first().map(|(_, node)| (TOOLS, *node)));
         for (from_name, from) in &nodes {
             for (to_name, to) in &nodes {
@@ -283,7 +289,7 @@ impl Player<'_> {
             self.real.run_tool(&name, tools::main_classes(&admin.command), &arguments);
             self.run.report(node, &NodeEvent::KafkaClient(command_started(admin)));
         } else {
-            // A client that is running ignores further lines.
+            // A client that is already running ignores the repeated start line.
             self.real.start_program(&name, "Clients")?;
             self.real.send_line(&name, &clients::start_line(&client, &bootstrap));
         }
@@ -295,7 +301,8 @@ impl Player<'_> {
         node: NodeId,
         command: ShellCommand,
     ) -> Result<(), LaunchError> {
-        let servers = self.cluster.zookeepers.iter().map(|it| self.real.client_address(&it.name));
+        let servers =
+            self.cluster.zookeepers.iter().map(|server| self.real.client_address(&server.name));
         let Ok(connect) = Vec::from_iter(servers).join(",").parse::<ConnectString>() else {
             return Err(LaunchError::new("a step edits a znode, but there is no ZooKeeper", ""));
         };
@@ -317,7 +324,7 @@ impl Player<'_> {
         });
     }
 
-    /// The list for `bootstrap.servers` that stands for these addresses of the scenario.
+    /// Maps the scenario's addresses to a real `bootstrap.servers` list.
     fn real_addresses(&self, addresses: &[String]) -> String {
         let real = |address: &String| {
             self.cluster.kafka_nodes().find_map(|node| {
@@ -350,12 +357,13 @@ impl Player<'_> {
         let Some(node) = self.run.deployment().nodes.get(&event.source).copied() else {
             if event.source == TOOLS {
                 let message =
-                    format!("the JVM of the tools has ended: {}", self.real.last_error(TOOLS));
+                    format!("the admin tools JVM exited: {}", self.real.last_error(TOOLS));
                 return Err(LaunchError::new(message, ""));
             }
             return Ok(());
         };
-        // A step that was due before this event is only executed now, and may end its process.
+        // Steps that were due before this event are only executed now, and may kill the process
+        // that sent the event.
         let incarnation = self.run.deployment().world.incarnation(node);
         self.advance_to(event.at)?;
         let world = &self.run.deployment().world;
@@ -383,7 +391,7 @@ impl Player<'_> {
                 let finished =
                     KafkaClientEvent::AdminCommandFinished { id: event.source.into(), result };
                 self.run.report(node, &NodeEvent::KafkaClient(finished));
-                self.run.process_exited(node, code, "the command has ended".into());
+                self.run.process_exited(node, code, "the command finished".into());
             }
         }
         Ok(())
@@ -392,10 +400,11 @@ impl Player<'_> {
     fn handle_line(&mut self, node: NodeId, line: &str, is_late: bool) {
         let client = self.run.deployment().client_config(node).expect("only clients print");
         let Some(events) = clients::parse_line(line, &client) else {
-            self.doubts.insert(format!("{} has printed `{line}`", client.id));
+            self.inconclusive_reasons
+                .insert(format!("{} printed an unexpected line: `{line}`", client.id));
             return;
         };
-        // The checks take what comes from now on for the work of the next process.
+        // After a restart, invariants would attribute late events to the new process.
         let has_successor = is_late && self.real.is_running(&client.id);
         for event in events {
             let is_produced = matches!(event, KafkaClientEvent::Produced { .. });
@@ -410,7 +419,7 @@ impl Player<'_> {
         }
     }
 
-    /// Ends the clients, and reads everything. Returns the partitions that could not be read.
+    /// Kills the clients and reads back all logs. Returns the partitions that could not be read.
     fn read_back(&mut self) -> Result<Vec<String>, LaunchError> {
         for client in &self.plan.clients {
             self.real.kill(&client.id);
@@ -422,7 +431,8 @@ impl Player<'_> {
             return Ok(Vec::new());
         }
         let node = self.run.add_final_read_back();
-        let client = self.run.deployment().client_config(node).expect("it is a client");
+        let client =
+            self.run.deployment().client_config(node).expect("the read-back node is a client");
         let mut attempt = 1;
         let (contents, unread) = loop {
             let mut contents = read_back::read_back(client.clone(), self.cluster, &self.real)?;
@@ -435,31 +445,37 @@ impl Player<'_> {
         };
         self.report_retries(&contents);
         self.run.report(node, &NodeEvent::Real(RealEvent::LogsRead(contents.clone())));
-        let ClientKind::Admin(admin) = &client.kind else { unreachable!("it is a tool") };
+        let ClientKind::Admin(admin) = &client.kind else {
+            unreachable!("the read-back client is an admin tool")
+        };
         self.run.report_late(node, &command_started(admin));
         self.run.report_late(node, &KafkaClientEvent::ReadBack(contents));
-        let earlier = self.run.take_outdated_answers();
+        let earlier = self.run.take_stale_responses();
         if !earlier.is_empty() {
-            // A broker that is only behind has caught up by then.
+            // Give a broker that is merely lagging time to catch up.
             self.wait(CATCH_UP_TIME);
             let mut contents = read_back::read_back(client.clone(), self.cluster, &self.real)?;
             self.drop_outdated_logs(&mut contents);
             self.run.report_late(node, &command_started(admin));
             self.run.report_late(node, &KafkaClientEvent::ReadBack(Arc::new(contents)));
-            let mut answers = self.run.take_outdated_answers();
-            answers.retain(|answer| earlier.iter().any(|it| it.is_like(answer)));
-            for message in self.run.judge_outdated_answers(answers) {
-                self.doubts.insert(format!("a broker that may be cut off answers: {message}"));
+            let mut answers = self.run.take_stale_responses();
+            answers.retain(|answer| earlier.iter().any(|old| old.is_like(answer)));
+            for message in self.run.evaluate_stale_responses(answers) {
+                self.inconclusive_reasons.insert(format!(
+                    "a possibly partitioned broker returned stale data: {message}"
+                ));
             }
         }
         let has_records = |name: &&TopicPartition| self.sent.keys().any(|(to, _)| to == *name);
         if let Some(name) = unread.iter().find(has_records) {
-            self.doubts.insert(format!("{name} could not be read back, so its losses are unknown"));
+            self.inconclusive_reasons.insert(format!(
+                "{name} could not be read back, so it is unknown whether records were lost"
+            ));
         }
         Ok(unread.iter().map(ToString::to_string).collect())
     }
 
-    /// Lets time pass after the run. What happens in it is not a part of the run.
+    /// Waits after the run has ended, discarding any events.
     fn wait(&mut self, time: Duration) {
         let until = Instant::now() + time;
         while self.real.next_event(until.saturating_duration_since(Instant::now())).is_some()
@@ -467,16 +483,22 @@ impl Player<'_> {
         {}
     }
 
-    /// Keeps the logs that were read from the brokers that led them at the end of the run. Returns
-    /// the other partitions, and whether the leader of any of them is up.
+    /// Discards every log that was not read from the broker that leads the partition at the end of
+    /// the run. Returns the partitions that are left without a log, and whether any of them has a
+    /// running leader.
     fn drop_outdated_logs(&self, contents: &mut ClusterContents) -> (Vec<TopicPartition>, bool) {
         let deployment = self.run.deployment();
         let kafka = &deployment.history.kafka;
         let described = contents.topics.values().next();
         contents.logs.retain(|name, _| {
             let partitions = described.and_then(|topics| topics.get(&name.topic));
-            let partition = partitions.into_iter().flatten().find(|it| it.number == name.partition);
-            partition.is_some_and(|it| Some(it.leader) == kafka.leader(&name.topic, name.partition))
+            let partition = partitions
+                .into_iter()
+                .flatten()
+                .find(|partition| partition.number == name.partition);
+            partition.is_some_and(|partition| {
+                Some(partition.leader) == kafka.leader(&name.topic, name.partition)
+            })
         });
         let names = kafka.active_partitions().map(|(_, partition)| &partition.name);
         let unread: Vec<_> = names
@@ -485,12 +507,12 @@ impl Player<'_> {
             .collect();
         let leaders = unread.iter().filter_map(|name| kafka.leader(&name.topic, name.partition));
         let may_improve =
-            leaders.filter_map(|id| kafka.node_of(id)).any(|it| deployment.world.is_up(it));
+            leaders.filter_map(|id| kafka.node_of(id)).any(|node| deployment.world.is_up(node));
         (unread.into_iter().cloned().collect(), may_improve)
     }
 
-    /// Java's producer does not tell when it sends a record again. Each further copy in a log is
-    /// taken for a retry, if the producer makes any.
+    /// The Java producer does not report retries, so each duplicate in a log is treated as a retry
+    /// unless retries are disabled.
     fn report_retries(&mut self, contents: &ClusterContents) {
         for (partition, log) in &contents.logs {
             let mut seen = BTreeSet::new();
@@ -498,8 +520,8 @@ impl Player<'_> {
                 let Some(&(node, batch)) = self.sent.get(&(partition.clone(), copy.crc)) else {
                     continue;
                 };
-                let client = self.plan.clients.iter().find(|it| it.id == self.name(node));
-                if client.and_then(|it| it.work.producer()?.retries) != Some(0) {
+                let client = self.plan.clients.iter().find(|client| client.id == self.name(node));
+                if client.and_then(|client| client.work.producer()?.retries) != Some(0) {
                     let reason = RequestFailure::Disconnected;
                     let retry =
                         KafkaClientEvent::Retrying { partition: partition.clone(), batch, reason };
@@ -511,9 +533,9 @@ impl Player<'_> {
 
     fn finish(self) -> Run {
         let (mut run, _) = self.run.finish();
-        let doubts = self.doubts.into_iter().chain(self.files.problems);
+        let inconclusive_reasons = self.inconclusive_reasons.into_iter().chain(self.files.problems);
         run.inconclusive_reasons
-            .extend(doubts.map(|text| InconclusiveKind::RealCluster.with(text)));
+            .extend(inconclusive_reasons.map(|text| InconclusiveKind::RealCluster.with(text)));
         run.conclude();
         run
     }

@@ -1,5 +1,5 @@
-//! Runs a tool of the simulation against real servers, where Kafka has none that does the same: for
-//! the gates of a roll, the edits of znodes, and the read-back.
+//! Runs one of the simulator's own tools against real servers for tasks that no Kafka tool covers:
+//! rolling restart gates, znode edits and the final read-back.
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,14 +12,14 @@ use kafka_client::{Client, ClientConfig, KafkaClientView};
 use live::{ExitCause, LiveCluster, NodeSpec, Options};
 use machine::{Context, Input, Instant, Machine};
 
-/// It has a thread of its own, and is killed when it is dropped.
+/// A tool that runs on its own thread and is killed on drop.
 pub struct OwnTool {
     live: LiveCluster,
     events: Receiver<KafkaClientEvent>,
 }
 
 impl OwnTool {
-    /// `addresses` tell where it reaches the hosts of servers.
+    /// Starts the tool. `addresses` maps server host names to real socket addresses.
     pub fn start<M: Machine + 'static>(
         make: impl Fn(Sender<KafkaClientEvent>) -> M + Send + Sync + 'static,
         addresses: &[(String, SocketAddr)],
@@ -43,7 +43,7 @@ impl OwnTool {
         Self::start(make, addresses, dir)
     }
 
-    /// Its exit code and the reason, if it ends within this time.
+    /// Returns the exit code and reason if the tool exits within `timeout`.
     pub fn wait(&mut self, timeout: Duration) -> Option<(i32, String)> {
         Some(match self.live.wait_any_exit(timeout)?.cause {
             ExitCause::Exited { code, reason } => (code, reason),
@@ -51,13 +51,13 @@ impl OwnTool {
         })
     }
 
-    /// Those since the last call.
+    /// The events since the last call.
     pub fn events(&self) -> impl Iterator<Item = KafkaClientEvent> {
         self.events.try_iter()
     }
 }
 
-/// Passes on the events of a client.
+/// Wraps a client and forwards its events to a channel.
 struct ReportingClient {
     client: Client,
     events: Sender<KafkaClientEvent>,

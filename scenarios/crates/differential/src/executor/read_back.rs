@@ -1,4 +1,4 @@
-//! Reads a real cluster after the run, with the client that reads a simulated one.
+//! Reads back a real cluster after the run, using the same client as for a simulated cluster.
 
 use std::io;
 use std::time::Duration;
@@ -14,7 +14,8 @@ use launcher::RealCluster;
 use super::clients::batch_of;
 use super::own_tool::OwnTool;
 
-/// Each record of the result is a batch of its own. No cut is in the way of this client.
+/// Reads all logs, returning each record as a separate batch. This client bypasses network
+/// partitions.
 pub fn read_back(
     mut config: ClientConfig,
     cluster: &Cluster,
@@ -24,7 +25,7 @@ pub fn read_back(
     config.bootstrap.clear();
     for broker in &cluster.brokers {
         let address = real.client_address(&broker.name);
-        let (host, _) = address.split_once(':').expect("it has a port");
+        let (host, _) = address.split_once(':').expect("the address has a port");
         addresses.push((host.to_owned(), real.direct_address(&broker.name)));
         config.bootstrap.push(address);
     }

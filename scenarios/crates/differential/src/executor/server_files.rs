@@ -1,5 +1,5 @@
-//! Reads from the files of real servers what they have decided. That asks nothing of them, and also
-//! works while they are cut off or have no quorum.
+//! Reads committed state from the files of real servers. This puts no load on the servers, and
+//! works while they are partitioned or have no quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -21,20 +21,20 @@ use zookeeper::txn::TxnLogEntry;
 
 use super::log_tail::LogTail;
 
-/// Each with the name of its node.
+/// Events, each with the name of its node.
 type Events = Vec<(String, RealEvent)>;
 
 pub struct ServerFiles {
     voters: Vec<Voter>,
-    /// The end of the committed metadata log.
+    /// The end offset of the committed metadata log.
     committed: Offset,
     zookeepers: Vec<ZkServer>,
     last_zxid: Zxid,
-    /// By broker: its name and its `log.dirs`.
+    /// The name and `log.dirs` of each broker.
     brokers: BTreeMap<BrokerId, (String, PathBuf)>,
-    /// By partition: the log of its leader.
+    /// The leader of each partition, and the leader's log.
     leaders: BTreeMap<TopicPartition, (BrokerId, LogTail)>,
-    /// What could not be understood. A run with any of it is inconclusive.
+    /// Errors in reading the files. Any entry makes the run inconclusive.
     pub problems: BTreeSet<String>,
 }
 
@@ -42,7 +42,7 @@ struct Voter {
     name: String,
     id: BrokerId,
     log: LogTail,
-    /// By base offset.
+    /// Uncommitted batches, keyed by base offset.
     uncommitted: BTreeMap<Offset, Batch>,
     state_file: PathBuf,
     state_written_at: Option<SystemTime>,
@@ -84,14 +84,14 @@ impl ServerFiles {
             zookeepers: zookeepers.collect(),
             last_zxid: Zxid::ZERO,
             brokers: brokers
-                .map(|it| (id(it), (it.name.clone(), real.data_dir(&it.name))))
+                .map(|broker| (id(broker), (broker.name.clone(), real.data_dir(&broker.name))))
                 .collect(),
             leaders: BTreeMap::new(),
             problems: BTreeSet::new(),
         }
     }
 
-    /// What has changed since the last call. `kafka` tells who leads.
+    /// Returns the events since the last call. `kafka` supplies the current partition leaders.
     pub fn poll(&mut self, kafka: &KafkaState) -> Events {
         let mut events = Events::new();
         self.poll_election_states(&mut events);
@@ -104,10 +104,11 @@ impl ServerFiles {
     fn poll_election_states(&mut self, events: &mut Events) {
         let voters: Arc<[BrokerId]> = self.voters.iter().map(|voter| voter.id).collect();
         for voter in &mut self.voters {
-            // A controller that starts writes the same state again.
+            // A restarting controller rewrites the same state, so also compare the modification
+            // time.
             let written_at = modified_at(&voter.state_file);
             let state =
-                fs::read(&voter.state_file).ok().and_then(|it| ElectionState::from_json(&it));
+                fs::read(&voter.state_file).ok().and_then(|json| ElectionState::from_json(&json));
             if let Some(state) = state
                 && (Some(state), written_at) != (voter.state, voter.state_written_at)
             {
@@ -119,7 +120,8 @@ impl ServerFiles {
         }
     }
 
-    /// A batch counts as committed when a majority has written it. Its leader knows a moment later.
+    /// A batch counts as committed once a majority has written it, which is slightly before the
+    /// leader considers it committed.
     fn poll_metadata_logs(&mut self, events: &mut Events) {
         for voter in &mut self.voters {
             for batch in voter.log.poll() {
@@ -130,11 +132,17 @@ impl ServerFiles {
                 }
             }
         }
-        if self.committed > Offset::ZERO && self.voters.iter().all(|it| it.log.end().is_none()) {
-            self.problems.insert("a metadata log that begins again cannot be followed".to_owned());
+        if self.committed > Offset::ZERO
+            && self.voters.iter().all(|voter| voter.log.end().is_none())
+        {
+            self.problems
+                .insert("the metadata log was reset and can no longer be tracked".to_owned());
         }
         loop {
-            let next = self.voters.iter().map(|it| (&it.name, it.uncommitted.get(&self.committed)));
+            let next = self
+                .voters
+                .iter()
+                .map(|voter| (&voter.name, voter.uncommitted.get(&self.committed)));
             let Some((name, batch)) = majority(&next.collect::<Vec<_>>()) else { break };
             let batch = Box::new(batch.clone());
             let name = name.clone();
@@ -142,7 +150,8 @@ impl ServerFiles {
             for voter in &mut self.voters {
                 voter.uncommitted = voter.uncommitted.split_off(&self.committed);
             }
-            let errors = batch.records.iter().filter_map(|it| MetadataRecord::decode(it).err());
+            let errors =
+                batch.records.iter().filter_map(|record| MetadataRecord::decode(record).err());
             self.problems.extend(errors.map(|error| format!("in the real metadata log: {error}")));
             events.push((name, RealEvent::MetadataCommitted(batch)));
         }
@@ -157,14 +166,17 @@ impl ServerFiles {
                     }
                     Ok(_) => {}
                     Err(error) => {
-                        _ = self.problems.insert(format!("in ZooKeeper's real log: {error}"))
+                        _ = self
+                            .problems
+                            .insert(format!("in the real ZooKeeper transaction log: {error}"))
                     }
                 }
             }
         }
         let zxids = self.zookeepers.iter().flat_map(|server| server.uncommitted.keys().copied());
         for zxid in BTreeSet::from_iter(zxids) {
-            let copies = self.zookeepers.iter().map(|it| (&it.name, it.uncommitted.get(&zxid)));
+            let copies =
+                self.zookeepers.iter().map(|server| (&server.name, server.uncommitted.get(&zxid)));
             if let Some((name, entry)) = majority(&copies.collect::<Vec<_>>()) {
                 events.push((name.clone(), RealEvent::TxnCommitted(entry.clone())));
                 self.last_zxid = zxid;
@@ -202,7 +214,7 @@ impl ServerFiles {
 impl ZkServer {
     /// The contents of the logs that may have been written since the last call.
     fn changed_logs(&mut self) -> Vec<Vec<u8>> {
-        // The times of files come from a coarse clock.
+        // File modification times come from a coarse clock.
         let since =
             std::mem::replace(&mut self.read_at, SystemTime::now() - Duration::from_millis(30));
         let entries = fs::read_dir(&self.log_dir).into_iter().flatten().flatten();
@@ -217,11 +229,14 @@ fn modified_at(path: &Path) -> Option<SystemTime> {
     fs::metadata(path).and_then(|file| file.modified()).ok()
 }
 
-/// The value that more than half of all nodes have, with one of them.
+/// Returns the value held by a majority of nodes, with the name of one such node.
 fn majority<'a, T: PartialEq>(
     nodes: &[(&'a String, Option<&'a T>)],
 ) -> Option<(&'a String, &'a T)> {
     let has_majority =
-        |value| 2 * nodes.iter().filter(|(_, it)| *it == value).count() > nodes.len();
-    nodes.iter().filter(|(_, it)| has_majority(*it)).find_map(|(name, it)| Some((*name, (*it)?)))
+        |value| 2 * nodes.iter().filter(|(_, other)| *other == value).count() > nodes.len();
+    nodes
+        .iter()
+        .filter(|(_, value)| has_majority(*value))
+        .find_map(|(name, value)| Some((*name, (*value)?)))
 }

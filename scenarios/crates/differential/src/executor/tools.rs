@@ -1,4 +1,4 @@
-//! The command lines of Kafka's own tools for the admin commands of steps.
+//! Builds the command lines of Kafka's own tools for admin steps.
 
 use std::fs;
 use std::io;
@@ -8,7 +8,7 @@ use kafka_client::{AdminConfig, Command};
 use machine::SortedMap;
 use serde_json::json;
 
-/// The names that the main class of each tool has had.
+/// The main class names of each tool across Kafka releases.
 pub const TOPICS: &[&str] = &["org.apache.kafka.tools.TopicCommand", "kafka.admin.TopicCommand"];
 const CONFIGS: &[&str] = &["org.apache.kafka.tools.ConfigCommand", "kafka.admin.ConfigCommand"];
 const REASSIGN_PARTITIONS: &[&str] = &[
@@ -22,7 +22,7 @@ const CONSUMER_GROUPS: &[&str] = &[
     "kafka.admin.ConsumerGroupCommand",
 ];
 const METADATA_QUORUM: &[&str] = &["org.apache.kafka.tools.MetadataQuorumCommand"];
-/// Our own, in `Clients.java`.
+/// A helper class in `Clients.java`.
 const ADMIN_CLIENT: &[&str] = &["Clients$Reassignment"];
 
 pub fn main_classes(command: &Command) -> &'static [&'static str] {
@@ -37,7 +37,8 @@ pub fn main_classes(command: &Command) -> &'static [&'static str] {
     }
 }
 
-/// Writes the files that the arguments name. Their paths begin with `files`.
+/// Builds the tool's arguments and writes the files that they refer to. `files` is the path of
+/// those files without an extension.
 pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Result<Vec<String>> {
     let write = |extension: &str, text: String| {
         let path = files.with_extension(extension);
@@ -104,7 +105,7 @@ pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Resu
             if let Some(partitions) = partitions {
                 let named = partitions
                     .iter()
-                    .map(|it| json!({ "topic": it.topic, "partition": it.partition }));
+                    .map(|name| json!({ "topic": name.topic, "partition": name.partition }));
                 let file = json!({ "partitions": Vec::from_iter(named) });
                 add(&["--path-to-json-file", &write("json", file.to_string())?]);
             } else {
@@ -118,7 +119,7 @@ pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Resu
             line[0] = "--bootstrap-controller".to_owned();
         }
         Command::CheckPartitions(_) | Command::CheckQuorum(_) => {
-            unreachable!("our own client asks")
+            unreachable!("the built-in client runs these checks")
         }
         Command::ReadBack
         | Command::VerifyReassignment { .. }
@@ -126,13 +127,14 @@ pub fn arguments(admin: &AdminConfig, bootstrap: &str, files: &Path) -> io::Resu
         | Command::RemoveVoter { .. }
         | Command::UpgradeFeatures { .. }
         | Command::UnregisterBroker { .. } => {
-            unreachable!("these steps are not played")
+            unreachable!("these steps are not supported on real Kafka")
         }
     }
     Ok(line)
 }
 
-/// To cancel, the tool also wants a list of replicas, which it ignores.
+/// Builds the reassignment file. The tool requires a replica list even for a cancellation, but then
+/// ignores it.
 fn reassignment_json(topic: &str, replicas: &SortedMap<i32, Option<Vec<i32>>>) -> String {
     let partitions = replicas.iter().map(|(number, ids)| {
         json!({ "topic": topic, "partition": number, "replicas": ids.as_deref().unwrap_or(&[0]) })

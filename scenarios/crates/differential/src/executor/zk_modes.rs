@@ -1,5 +1,5 @@
-//! Asks real ZooKeeper servers for their mode, with the command `srvr`. Their files do not tell who
-//! leads.
+//! Queries real ZooKeeper servers for their mode with the `srvr` command, because their files do
+//! not identify the leader.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -13,21 +13,21 @@ use zookeeper::id::Epoch;
 const INTERVAL: Duration = Duration::from_millis(200);
 
 pub struct ZkModes {
-    answers: Receiver<(String, ZkServerMode)>,
+    responses: Receiver<(String, ZkServerMode)>,
     /// Each thread ends when its sender is dropped.
     _stops: Vec<Sender<()>>,
 }
 
 impl ZkModes {
-    /// Each server has a thread, since one that is paused does not answer.
+    /// Starts one polling thread per server, because a paused server does not respond.
     pub fn start(servers: impl Iterator<Item = (String, SocketAddr)>) -> Self {
-        let (sender, answers) = channel();
+        let (sender, responses) = channel();
         let start = |(name, address): (String, SocketAddr)| {
             let (stop, stopped) = channel();
             let sender = sender.clone();
             thread::spawn(move || {
                 loop {
-                    if let Some(mode) = ask(address) {
+                    if let Some(mode) = query_mode(address) {
                         let _ = sender.send((name.clone(), mode));
                     }
                     if stopped.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Timeout) {
@@ -37,21 +37,21 @@ impl ZkModes {
             });
             stop
         };
-        Self { _stops: servers.map(start).collect(), answers }
+        Self { _stops: servers.map(start).collect(), responses }
     }
 
-    /// The answers since the last call, each with the name of its server.
+    /// The responses since the last call, each with the name of its server.
     pub fn poll(&self) -> Vec<(String, ZkServerMode)> {
-        self.answers.try_iter().collect()
+        self.responses.try_iter().collect()
     }
 }
 
-fn ask(address: SocketAddr) -> Option<ZkServerMode> {
+fn query_mode(address: SocketAddr) -> Option<ZkServerMode> {
     let mut stream = TcpStream::connect(address).ok()?;
     stream.write_all(b"srvr").ok()?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).ok()?;
-    let field = |name| answer.lines().find_map(|line| line.strip_prefix(name));
+    let mut response = String::new();
+    stream.read_to_string(&mut response).ok()?;
+    let field = |name| response.lines().find_map(|line| line.strip_prefix(name));
     Some(match field("Mode: ") {
         Some("standalone") => ZkServerMode::Standalone,
         Some("leader") => {
