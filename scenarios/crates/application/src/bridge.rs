@@ -1,7 +1,7 @@
-//! A process as a machine: its sockets lead into the simulated network.
+//! Wraps a real process as a simulated node, connecting its sockets to the simulated network.
 //!
-//! The process has a port on loopback for each broker, and the addresses in responses are replaced
-//! by these. One more port takes the reports that it makes by HTTP.
+//! The process gets one loopback port per broker, and broker addresses in responses are rewritten
+//! to these ports. An additional port receives the application's HTTP reports.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -25,29 +25,30 @@ use crate::wire::{InFlightRequest, WireReader};
 const LOOPBACK: &str = "127.0.0.1";
 const BOOTSTRAP_VARIABLES: [&str; 2] =
     ["KAFKA_BOOTSTRAP_SERVERS", "SPRING_KAFKA_BOOTSTRAP_SERVERS"];
-/// `socket.request.max.bytes`. The first bytes of TLS announce more.
+/// The default `socket.request.max.bytes`. A TLS handshake, read as a length prefix, exceeds it.
 const REQUEST_BYTES_MAX: usize = 100 << 20;
-/// The timeline gets one line in this time, and may be ahead of that by [`LINE_BURST`].
+/// Rate limit for application output in the timeline: one line per interval, with a burst allowance
+/// of [`LINE_BURST`].
 const LINE_INTERVAL: Duration = Duration::from_millis(200);
 const LINE_BURST: Duration = Duration::from_secs(10);
-const NOT_PLAINTEXT: &str = "connects with TLS or SASL, which the simulated cluster does not have: \
-    set security.protocol=PLAINTEXT for the test";
+const NOT_PLAINTEXT: &str = "connects with TLS or SASL, which the simulated cluster does not \
+     support: set security.protocol=PLAINTEXT for the test";
 
 type Cx<'a> = Context<'a, NodeEvent>;
 
-/// What all processes of one run share. None of them outlives it.
+/// The state shared by all application processes in one run. No process outlives this state.
 pub struct BridgeConfig {
     pub application: Application,
     pub journal: RefCell<Journal>,
-    /// Where clients reach the brokers.
+    /// The client addresses of the brokers.
     brokers: Vec<String>,
     sandbox: io::Result<Sandbox>,
-    /// Masked in all text from the program, before it reaches the journal or the timeline.
+    /// Secrets to mask in all application output before it reaches the journal or the timeline.
     secrets: Secrets,
 }
 
 impl BridgeConfig {
-    /// Runs the application's `reset`.
+    /// Creates the sandbox and runs the application's `reset` command.
     pub fn new(application: Application, brokers: Vec<String>) -> Self {
         let sandbox = prepare(&application);
         let secrets = Secrets::of(&application);
@@ -63,32 +64,36 @@ fn expand(word: &str) -> io::Result<String> {
 fn prepare(application: &Application) -> io::Result<Sandbox> {
     let sandbox = Sandbox::new()?;
     std::fs::create_dir(sandbox.dir().join("state"))?;
-    if let Some(script) = &application.reset {
-        let script = expand(script)?;
+    if let Some(scenario) = &application.reset {
+        let scenario = expand(scenario)?;
         let mut shell = sandbox.command("/bin/sh".as_ref());
-        let output = shell.current_dir(std::env::current_dir()?).args(["-c", &script]).output()?;
+        let output =
+            shell.current_dir(std::env::current_dir()?).args(["-c", &scenario]).output()?;
         if !output.status.success() {
             let printed = String::from_utf8_lossy(&output.stderr);
-            return Err(io::Error::other(format!("its `reset` has failed: {}", printed.trim())));
+            return Err(io::Error::other(format!(
+                "the `reset` command failed: {}",
+                printed.trim()
+            )));
         }
     }
     Ok(sandbox)
 }
 
 pub struct Bridge {
-    /// `None` until it has started.
+    /// `None` until the process has started.
     process: Option<Process>,
-    site: Rc<BridgeConfig>,
-    copy: u32,
-    /// In the journal.
+    config: Rc<BridgeConfig>,
+    instance: u32,
+    /// The index of this process in the journal.
     index: usize,
     reader: WireReader,
-    /// One for each broker, then that of HTTP.
+    /// One port per broker, followed by the HTTP port.
     ports: Vec<u16>,
     connections: BTreeMap<Socket, Connection>,
-    /// The bytes so far.
+    /// The bytes received so far for each incomplete HTTP request.
     http_requests: BTreeMap<Socket, Vec<u8>>,
-    /// `first-effect-takes`, until a report has come by HTTP.
+    /// The `first-effect-takes` delay. Cleared when the first HTTP report arrives.
     first_report_delay: Option<Duration>,
     delayed_report: Option<DelayedReport>,
     now: Instant,
@@ -110,18 +115,18 @@ struct Connection {
 }
 
 impl Bridge {
-    /// `copy` counts from 1.
-    pub fn new(site: Rc<BridgeConfig>, node: &str, copy: u32) -> Self {
-        let index = site.journal.borrow().processes.len();
+    /// `instance` is numbered from 1.
+    pub fn new(config: Rc<BridgeConfig>, node: &str, instance: u32) -> Self {
+        let index = config.journal.borrow().processes.len();
         let record = ProcessRecord { node: node.to_owned(), ..ProcessRecord::default() };
-        site.journal.borrow_mut().processes.push(record);
+        config.journal.borrow_mut().processes.push(record);
         Self {
             process: None,
-            reader: WireReader::new(site.application.clone(), index),
-            first_report_delay: site.application.first_effect_takes.filter(|_| index == 0),
+            reader: WireReader::new(config.application.clone(), index),
+            first_report_delay: config.application.first_effect_takes.filter(|_| index == 0),
             delayed_report: None,
-            site,
-            copy,
+            config,
+            instance,
             index,
             ports: Vec::new(),
             connections: BTreeMap::new(),
@@ -131,9 +136,10 @@ impl Bridge {
         }
     }
 
-    /// The world only holds back the inputs of a paused node. A real process has to be told.
+    /// Suspends the process. The simulator only withholds inputs from a paused node, so a real
+    /// process must be paused explicitly.
     pub fn pause(&self) {
-        self.site.journal.borrow_mut().processes[self.index].was_paused = true;
+        self.config.journal.borrow_mut().processes[self.index].was_paused = true;
         self.process.iter().for_each(Process::pause);
     }
 
@@ -142,7 +148,7 @@ impl Bridge {
     }
 
     fn start(&mut self, seed: u64) -> io::Result<Process> {
-        let BridgeConfig { application, brokers, sandbox, .. } = &*self.site;
+        let BridgeConfig { application, brokers, sandbox, .. } = &*self.config;
         let sandbox = sandbox.as_ref().map_err(|error| io::Error::other(error.to_string()))?;
         let clock = if application.has_real_clock { Clock::Real } else { Clock::Simulated };
         let ports = Ports::open(clock, brokers.len() + 1)?;
@@ -151,7 +157,7 @@ impl Bridge {
             self.ports.iter().map(|port| format!("{LOOPBACK}:{port}")).collect();
         let bootstrap = addresses[..brokers.len()].join(",");
         let mut variables = vec![
-            ("REHEARSAL_COPY", self.copy.to_string()),
+            ("REHEARSAL_INSTANCE", self.instance.to_string()),
             ("REHEARSAL_PROCESS", (self.index + 1).to_string()),
             ("REHEARSAL_STATE", sandbox.dir().join("state").display().to_string()),
             ("REHEARSAL_URL", format!("http://{}", addresses[brokers.len()])),
@@ -174,9 +180,9 @@ impl Bridge {
     }
 
     fn give_up(&self, problem: String, cx: &mut Cx<'_>) {
-        let problem = self.site.secrets.mask(problem);
+        let problem = self.config.secrets.mask(problem);
         cx.exit(1, &problem);
-        self.site.journal.borrow_mut().problem.get_or_insert(problem);
+        self.config.journal.borrow_mut().problem.get_or_insert(problem);
     }
 
     fn process(&mut self) -> &mut Process {
@@ -184,13 +190,16 @@ impl Bridge {
     }
 
     fn socket_of(&self, conn: Conn) -> Option<Socket> {
-        self.connections.iter().find(|(_, it)| it.conn == conn).map(|(socket, _)| *socket)
+        self.connections
+            .iter()
+            .find(|(_, connection)| connection.conn == conn)
+            .map(|(socket, _)| *socket)
     }
 
     fn apply(&mut self, effect: Effect, cx: &mut Cx<'_>) {
         match effect {
             Effect::Connected { socket, port_index } => {
-                let Some(address) = self.site.brokers.get(port_index) else {
+                let Some(address) = self.config.brokers.get(port_index) else {
                     self.http_requests.insert(socket, Vec::new());
                     return;
                 };
@@ -212,7 +221,7 @@ impl Bridge {
             },
             Effect::Closed { socket } => {
                 self.http_requests.remove(&socket);
-                self.release_report_if(|it| it.socket == socket);
+                self.release_report_if(|report| report.socket == socket);
                 if let Some(connection) = self.connections.remove(&socket) {
                     cx.close(connection.conn);
                 }
@@ -220,23 +229,26 @@ impl Bridge {
             Effect::Printed(line) => {
                 if !self.record_line(&line) && self.lines_shown_until < self.now + LINE_BURST {
                     self.lines_shown_until = self.lines_shown_until.max(self.now) + LINE_INTERVAL;
-                    let line = self.site.secrets.mask(line);
+                    let line = self.config.secrets.mask(line);
                     cx.emit(NodeEvent::Guest(format!("prints: {line}")));
                 }
             }
             Effect::Exited { code } => {
-                self.site.journal.borrow_mut().processes[self.index].exit = Some((self.now, code));
+                self.config.journal.borrow_mut().processes[self.index].exit =
+                    Some((self.now, code));
                 cx.exit(code, "the program has ended");
             }
             Effect::Escaped(how) => {
-                self.site.journal.borrow_mut().has_escaped = true;
+                self.config.journal.borrow_mut().has_escaped = true;
                 self.give_up(how, cx);
             }
         }
     }
 
     fn forward_requests(&mut self, socket: Socket, cx: &mut Cx<'_>) {
-        while let Some(connection) = self.connections.get_mut(&socket).filter(|it| it.is_open) {
+        while let Some(connection) =
+            self.connections.get_mut(&socket).filter(|connection| connection.is_open)
+        {
             let frame = match connection.requests.next_frame() {
                 Ok(Some(frame)) => frame,
                 Ok(None) => return,
@@ -244,7 +256,7 @@ impl Bridge {
             };
             let mut bytes = frames::with_length_prefix(&frame);
             if let Some(mut request) = frames::decode_request(&frame) {
-                match (&mut request.body, self.site.application.session_timeout) {
+                match (&mut request.body, self.config.application.session_timeout) {
                     (Request::SaslHandshake(_), _) => {
                         return self.give_up(NOT_PLAINTEXT.to_owned(), cx);
                     }
@@ -259,7 +271,7 @@ impl Bridge {
                     _ => {}
                 }
                 let call =
-                    self.reader.request(request, &mut self.site.journal.borrow_mut(), self.now);
+                    self.reader.request(request, &mut self.config.journal.borrow_mut(), self.now);
                 if frames::expects_response(&call.request.body) {
                     connection.in_flight.push_back(call);
                 }
@@ -275,7 +287,7 @@ impl Bridge {
             let id = kafka_wire::correlation_id(&frame);
             let mut bytes = frames::with_length_prefix(&frame);
             if let Some(call) =
-                connection.in_flight.pop_front_if(|it| Some(it.request.correlation_id) == id)
+                connection.in_flight.pop_front_if(|call| Some(call.request.correlation_id) == id)
                 && let Some(mut response) = frames::decode_response(&frame, &call.request)
             {
                 if self.replace_addresses(&mut response) {
@@ -284,7 +296,7 @@ impl Bridge {
                 self.reader.response(
                     call,
                     &response,
-                    &mut self.site.journal.borrow_mut(),
+                    &mut self.config.journal.borrow_mut(),
                     self.now,
                 );
             }
@@ -292,17 +304,20 @@ impl Bridge {
         }
     }
 
-    /// Returns whether there were any. An address that is not ours must not get through: with the
-    /// files of a production cluster, it could lead there.
+    /// Rewrites broker addresses to loopback ports, and returns whether the response had any. An
+    /// unknown address must never be passed through: with imported production files, it could point
+    /// at the real cluster.
     fn replace_addresses(&self, response: &mut Response) -> bool {
         let mut addresses = addresses_in(response);
         addresses.retain(|(host, _)| !host.is_empty());
         for (host, port) in &mut addresses {
             let address = format!("{host}:{port}");
-            let broker = self.site.brokers.iter().position(|known| *known == address);
+            let broker = self.config.brokers.iter().position(|known| *known == address);
             if broker.is_none() {
-                let problem = format!("is sent to {address}, where clients reach no broker");
-                self.site.journal.borrow_mut().problem.get_or_insert(problem);
+                let problem = format!(
+                    "was directed to {address}, which is not the client address of any broker"
+                );
+                self.config.journal.borrow_mut().problem.get_or_insert(problem);
             }
             **host = LOOPBACK.into();
             **port = self.ports[broker.unwrap_or(0)].into();
@@ -310,29 +325,32 @@ impl Bridge {
         !addresses.is_empty()
     }
 
-    /// Returns whether the line is a report. A logger may have put something around it.
+    /// Records a line of output, and returns whether it is a `rehearsal:` report. A logger may have
+    /// added text around the report.
     fn record_line(&self, line: &str) -> bool {
         let mut words = line.split_once("rehearsal: ").unwrap_or_default().1.split([' ', '"']);
         let is_report = self.report(words.next(), words.next());
         if !is_report {
-            let line = self.site.secrets.mask(line.to_owned());
-            self.site.journal.borrow_mut().print(self.index, line, self.now);
+            let line = self.config.secrets.mask(line.to_owned());
+            self.config.journal.borrow_mut().print(self.index, line, self.now);
         }
         is_report
     }
 
     fn report(&self, word: Option<&str>, id: Option<&str>) -> bool {
-        let application = &self.site.application;
+        let application = &self.config.application;
         let id = id.and_then(|id| ids::normalize(id, application));
         let (Some(word), Some(id)) = (word, id) else { return false };
-        // A program's word is no substitute for a record in its output.
+        // If the application has an output topic, a `done` report is no substitute for a record in
+        // that topic.
         if word == "done" && application.output.is_some() {
             return false;
         }
-        self.site.journal.borrow_mut().report(self.index, word, &id, self.now)
+        self.config.journal.borrow_mut().report(self.index, word, &id, self.now)
     }
 
-    /// Answers `POST /done/17`, and leaves it to the client to close the connection.
+    /// Handles an HTTP report such as `POST /done/17`. The client is responsible for closing the
+    /// connection.
     fn receive_http(&mut self, socket: Socket, bytes: &Bytes) {
         let Some(mut received) = self.http_requests.remove(&socket) else { return };
         received.extend_from_slice(bytes);
@@ -343,22 +361,22 @@ impl Bridge {
             return;
         }
         let path = request.path.unwrap_or_default().to_owned();
-        self.site.journal.borrow_mut().client.reports_by_http = true;
+        self.config.journal.borrow_mut().client.reports_by_http = true;
         match self.first_report_delay.take() {
             Some(delay) => {
                 self.delayed_report = Some(DelayedReport { socket, path, due: self.now + delay })
             }
-            None => self.answer_http(socket, &path),
+            None => self.respond_to_http(socket, &path),
         }
     }
 
     fn release_report_if(&mut self, condition: impl FnOnce(&mut DelayedReport) -> bool) {
         if let Some(report) = self.delayed_report.take_if(condition) {
-            self.answer_http(report.socket, &report.path);
+            self.respond_to_http(report.socket, &report.path);
         }
     }
 
-    fn answer_http(&mut self, socket: Socket, path: &str) {
+    fn respond_to_http(&mut self, socket: Socket, path: &str) {
         let mut words = path.splitn(3, '/').skip(1);
         let status =
             if self.report(words.next(), words.next()) { "200 OK" } else { "404 Not Found" };
@@ -371,20 +389,28 @@ impl Bridge {
 fn addresses_in(response: &mut Response) -> Vec<(&mut StrBytes, &mut i32)> {
     let endpoints = match response {
         Response::Metadata(body) => {
-            return body.brokers.iter_mut().map(|it| (&mut it.host, &mut it.port)).collect();
+            return body
+                .brokers
+                .iter_mut()
+                .map(|broker| (&mut broker.host, &mut broker.port))
+                .collect();
         }
         Response::DescribeCluster(body) => {
-            return body.brokers.iter_mut().map(|it| (&mut it.host, &mut it.port)).collect();
+            return body
+                .brokers
+                .iter_mut()
+                .map(|broker| (&mut broker.host, &mut broker.port))
+                .collect();
         }
         Response::FindCoordinator(body) => {
-            let listed = body.coordinators.iter_mut().map(|it| (&mut it.host, &mut it.port));
+            let listed = body.coordinators.iter_mut().map(|node| (&mut node.host, &mut node.port));
             return listed.chain([(&mut body.host, &mut body.port)]).collect();
         }
         Response::Produce(body) => &mut body.node_endpoints,
         Response::Fetch(body) => &mut body.node_endpoints,
         _ => return Vec::new(),
     };
-    endpoints.iter_mut().map(|it| (&mut it.host, &mut it.port)).collect()
+    endpoints.iter_mut().map(|endpoint| (&mut endpoint.host, &mut endpoint.port)).collect()
 }
 
 impl Machine for Bridge {
@@ -397,19 +423,21 @@ impl Machine for Bridge {
             Input::Booted => match self.start(cx.rng("process").next_u64()) {
                 Ok(process) => self.process = Some(process),
                 Err(error) => {
-                    let program = &self.site.application.command[0];
+                    let program = &self.config.application.command[0];
                     return self
                         .give_up(format!("cannot be started with `{program}`: {error}"), cx);
                 }
             },
             Input::Opened { conn, .. } => {
                 let Some(socket) = self.socket_of(conn) else { return };
-                self.connections.entry(socket).and_modify(|it| it.is_open = true);
+                self.connections.entry(socket).and_modify(|connection| connection.is_open = true);
                 self.forward_requests(socket, cx);
             }
             Input::Received { conn, bytes } => {
                 let Some(socket) = self.socket_of(conn) else { return };
-                self.connections.entry(socket).and_modify(|it| it.responses.push(&bytes));
+                self.connections
+                    .entry(socket)
+                    .and_modify(|connection| connection.responses.push(&bytes));
                 self.forward_responses(socket);
             }
             Input::Closed { conn, .. } => {
@@ -418,19 +446,19 @@ impl Machine for Bridge {
                 self.process().close(socket);
             }
             Input::Stop => {
-                self.site.journal.borrow_mut().processes[self.index].got_sigterm = true;
+                self.config.journal.borrow_mut().processes[self.index].got_sigterm = true;
                 self.process().terminate();
             }
             _ => {}
         }
-        self.release_report_if(|it| it.due <= cx.now());
+        self.release_report_if(|report| report.due <= cx.now());
         for effect in self.process().run(cx.now(), cx.wall_time()) {
             self.apply(effect, cx);
         }
     }
 
     fn wake_at(&self) -> Option<Instant> {
-        let report_due = self.delayed_report.as_ref().map(|it| it.due);
+        let report_due = self.delayed_report.as_ref().map(|report| report.due);
         Instant::earliest([self.process.as_ref()?.wake_at(), report_due])
     }
 
@@ -443,6 +471,6 @@ impl Drop for Bridge {
         for line in self.process.as_mut().map(Process::kill).unwrap_or_default() {
             self.record_line(&line);
         }
-        self.site.journal.borrow_mut().processes[self.index].ended_at = Some(self.now);
+        self.config.journal.borrow_mut().processes[self.index].ended_at = Some(self.now);
     }
 }

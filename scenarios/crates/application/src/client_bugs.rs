@@ -1,31 +1,32 @@
-//! Bugs of librdkafka that stall a correct program, recognised by the request that never comes.
-//! Both were reproduced with librdkafka 2.16.0 on real Kafka 4.1.2, and so were their remedies.
+//! Detects librdkafka bugs that stall a correct application. Each bug is recognised by the request
+//! that the client fails to send. Both bugs and their workarounds were verified with librdkafka
+//! 2.16.0 on real Kafka 4.1.2.
 
 use kafka_wire::{Request, Response, error};
 
 pub struct ClientBug {
     pub description: &'static str,
-    pub remedy: &'static str,
+    pub mitigation: &'static str,
 }
 
 const OFFSET_FETCH: ClientBug = ClientBug {
-    description: "librdkafka does not ask again for its offsets after NOT_COORDINATOR, and reads \
-        nothing (librdkafka #5586)",
-    remedy: "when poll returns that error, assign the partitions again, or exit",
+    description: "librdkafka does not retry OffsetFetch after NOT_COORDINATOR, and stops consuming \
+         (librdkafka #5586)",
+    mitigation: "when poll returns that error, reassign the partitions or exit",
 };
 const SEND_OFFSETS: ClientBug = ClientBug {
-    description: "librdkafka waits in send_offsets_to_transaction for a coordinator that has left \
-        the cluster, until any of its connections closes (librdkafka #5511)",
-    remedy: "connections.max.idle.ms=10000 for the producer",
+    description: "librdkafka blocks in send_offsets_to_transaction waiting for a coordinator \
+         that has left the cluster, until any of its connections closes (librdkafka #5511)",
+    mitigation: "connections.max.idle.ms=10000 for the producer",
 };
 
-/// For one process.
+/// Tracks the requests and responses of one process.
 #[derive(Default)]
 pub struct ClientBugDetector {
     is_librdkafka: bool,
     owes_offset_fetch: bool,
     owes_txn_offset_commit: bool,
-    /// How many the last Metadata response has listed.
+    /// The number of brokers in the last Metadata response.
     brokers: usize,
     has_seen_broker_leave: bool,
 }
@@ -35,7 +36,8 @@ impl ClientBugDetector {
         match request {
             Request::ApiVersions(body) => {
                 let names = ["rdkafka", "confluent-kafka"];
-                self.is_librdkafka |= names.iter().any(|it| body.client_software_name.contains(it));
+                self.is_librdkafka |=
+                    names.iter().any(|name| body.client_software_name.contains(name));
             }
             Request::OffsetFetch(_) | Request::Fetch(_) => self.owes_offset_fetch = false,
             Request::TxnOffsetCommit(_) | Request::EndTxn(_) => self.owes_txn_offset_commit = false,
@@ -60,7 +62,8 @@ impl ClientBugDetector {
         }
     }
 
-    /// The bug in which the process is caught, given that it makes no progress.
+    /// The bug that explains why the process makes no progress, if any. Only meaningful for a
+    /// stalled process.
     pub fn cause_of_stall(&self) -> Option<&'static ClientBug> {
         if !self.is_librdkafka {
             None
@@ -79,14 +82,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_librdkafka_is_excused_and_only_until_it_asks_again() {
-        for (library, is_excused) in [("confluent-kafka-python", true), ("kgo", false)] {
+    fn only_librdkafka_is_exempted_and_only_until_it_retries() {
+        for (library, is_exempted) in [("confluent-kafka-python", true), ("kgo", false)] {
             let mut detector = ClientBugDetector::default();
             let hello = m::ApiVersionsRequest::default().with_client_software_name(library.into());
             detector.on_request(&hello.into());
-            let refusal = m::OffsetFetchResponse::default().with_error_code(error::NOT_COORDINATOR);
-            detector.on_response(&refusal.into());
-            assert_eq!(detector.cause_of_stall().is_some(), is_excused);
+            let rejection =
+                m::OffsetFetchResponse::default().with_error_code(error::NOT_COORDINATOR);
+            detector.on_response(&rejection.into());
+            assert_eq!(detector.cause_of_stall().is_some(), is_exempted);
             detector.on_request(&m::OffsetFetchRequest::default().into());
             detector.on_response(&m::AddOffsetsToTxnResponse::default().into());
             assert!(detector.cause_of_stall().is_none(), "no broker has left");

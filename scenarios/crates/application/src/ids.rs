@@ -1,20 +1,23 @@
-//! Finds the input that a result names.
+//! Extracts the input record id from a result.
 
 use bytes::Bytes;
 use kafka_wire::record_batch::{self, Record, RecordBatchHeader};
 use scenario::application::{Application, IdLocation};
 use serde_json::Value;
 
-/// Inputs are numbered, so `invoice-0017` names input 17. Without an input, any text is an id.
+/// Input records are numbered, so `invoice-0017` refers to input 17. Without an input topic, any
+/// text is an id.
 pub fn normalize(text: &str, application: &Application) -> Option<String> {
     if application.input.is_none() {
         return Some(text.trim().to_owned());
     }
-    let digits = text.rsplit(|letter: char| !letter.is_ascii_digit()).find(|it| !it.is_empty())?;
+    let digits =
+        text.rsplit(|letter: char| !letter.is_ascii_digit()).find(|digits| !digits.is_empty())?;
     Some(digits.parse::<u64>().ok()?.to_string())
 }
 
-/// The id in each record of a batch of results. For a record without one, its key and value.
+/// Returns the id of each record in a batch of results. For a record without an id, the error
+/// describes its key and value.
 pub fn of_batch(batch: &Bytes, application: &Application) -> Vec<Result<String, String>> {
     let mut ids = Vec::new();
     let read = RecordBatchHeader::read(batch).and_then(|header| {

@@ -1,4 +1,5 @@
-//! What the processes of an application have sent, received and printed. It judges nothing.
+//! Records what the application's processes sent, received and printed. Evaluation happens in
+//! `verdict`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -10,41 +11,43 @@ use report::time::duration;
 
 use crate::client_bugs::{ClientBug, ClientBugDetector};
 
-/// How many of the last lines are kept.
+/// The maximum number of output lines kept. The oldest are dropped first.
 const OUTPUT_LINES_MAX: usize = 5_000;
 
 #[derive(Default)]
 pub struct Journal {
-    /// In the order in which they were started.
+    /// The processes, in start order.
     pub processes: Vec<ProcessRecord>,
     pub client: ClientProfile,
-    /// Why the run cannot go on, as a predicate of the application.
+    /// The reason why the run cannot continue, phrased to follow the application's name.
     pub problem: Option<String>,
-    /// Whether that problem is one of the simulated clock.
+    /// Whether `problem` was caused by an operation that the simulated clock does not support.
     pub has_escaped: bool,
-    /// When it first asked for records of each partition of its input.
+    /// The time of the application's first fetch from each input partition.
     pub first_fetches: BTreeMap<i32, Instant>,
-    /// When a result was last acknowledged or reported: any, and one that it did not have before.
+    /// The last time that any result was acknowledged or reported. `last_new_result_at` ignores
+    /// duplicates.
     pub last_result_at: Option<Instant>,
     pub last_new_result_at: Instant,
 
     pub(crate) results: BTreeMap<String, ResultRecord>,
-    /// The ids of those, in the order in which it first sent or named them.
+    /// The keys of `results`, in the order in which the application first sent or reported them.
     pub(crate) ids_in_order: Vec<String>,
-    /// The ids of `rehearsal: done`.
+    /// The ids reported with `rehearsal: done`.
     pub(crate) effects: Vec<String>,
-    /// Of offsets of its input, outside of transactions.
+    /// The successful non-transactional offset commits for the input topic.
     pub(crate) commits: Vec<Commit>,
-    /// The same for those that have had no answer, and may have been executed.
+    /// The offset commits that got no response, and may have been applied.
     pub(crate) commits_in_doubt: Vec<Commit>,
-    /// By partition of its input: the last offset that it has put into a transaction.
+    /// The last offset sent in a transaction, keyed by input partition.
     pub(crate) transactional_offsets: BTreeMap<i32, Offset>,
     /// The processes that have received each input batch, by partition and base offset.
     pub(crate) readers: BTreeMap<(i32, Offset), Vec<usize>>,
     pub(crate) has_asked_for_log_end: bool,
-    /// Whether it has written to a topic that is not judged.
+    /// Whether the application wrote to a topic that is not verified.
     pub(crate) has_other_output: bool,
-    /// Whether it has put offsets into a transaction without its generation (KIP-447).
+    /// Whether the application sent offsets to a transaction without its group generation
+    /// (KIP-447).
     pub(crate) has_unfenced_commit: bool,
     pub(crate) output: VecDeque<OutputLine>,
     pub(crate) printed_lines: u64,
@@ -53,13 +56,13 @@ pub struct Journal {
 #[derive(Default)]
 pub struct ProcessRecord {
     pub node: String,
-    /// `None` while it runs, and if it was killed.
+    /// The exit time and code; `None` while the process is running, or if it was killed.
     pub exit: Option<(Instant, i32)>,
-    /// The time of its last input, once it has exited or was killed.
+    /// The time of the process's last input. Set once it has exited or been killed.
     pub(crate) ended_at: Option<Instant>,
     pub(crate) got_sigterm: bool,
     pub(crate) was_paused: bool,
-    /// When it told its coordinator that it leaves, before any SIGTERM.
+    /// The time at which the process left its consumer group, if it did so before any SIGTERM.
     pub(crate) left_group_at: Option<Instant>,
     /// The API and the code of the last error in a response to Produce, OffsetCommit or EndTxn.
     pub(crate) last_error: Option<(&'static str, i16)>,
@@ -69,9 +72,9 @@ pub struct ProcessRecord {
 #[derive(Default)]
 pub(crate) struct ResultRecord {
     pub writes: Vec<Write>,
-    /// When the program first knew that the result is there.
+    /// The time at which the result was first acknowledged or reported as done.
     pub completed_at: Option<Instant>,
-    /// What each process has last said about it.
+    /// The last claim that each process made about the result.
     pub claims: BTreeMap<usize, Claim>,
 }
 
@@ -89,7 +92,7 @@ pub(crate) struct Write {
 pub(crate) enum WriteState {
     Unanswered,
     Refused(i16),
-    /// Appended, and the program has not learned how the transaction has ended.
+    /// Appended, but the application does not know the outcome of the transaction yet.
     InTransaction,
     Aborted,
     Acknowledged,
@@ -117,8 +120,8 @@ impl ProcessRecord {
 }
 
 impl Journal {
-    /// Whether nothing more is to be expected for this input: its result is there, or was on its
-    /// way when its process ended.
+    /// Whether nothing more is expected for this input: its result is complete, or was in flight
+    /// when its process ended.
     pub fn is_settled(&self, id: &str) -> bool {
         let Some(result) = self.results.get(id) else { return false };
         let is_in_doubt = |write: &Write| {
@@ -132,11 +135,12 @@ impl Journal {
         self.results.get(id).is_some_and(|result| result.completed_at.is_some())
     }
 
-    /// A bug of its library that has held a process until the end of the run.
+    /// A client library bug that stalled a process until the end of the run.
     pub(crate) fn client_bug(&self) -> Option<&'static ClientBug> {
-        let last_by_node: BTreeMap<_, _> = self.processes.iter().map(|it| (&it.node, it)).collect();
-        let mut running = last_by_node.into_values().filter(|it| it.got_sigterm);
-        running.find_map(|it| it.client_bugs.cause_of_stall())
+        let last_by_node: BTreeMap<_, _> =
+            self.processes.iter().map(|process| (&process.node, process)).collect();
+        let mut running = last_by_node.into_values().filter(|process| process.got_sigterm);
+        running.find_map(|process| process.client_bugs.cause_of_stall())
     }
 
     pub(crate) fn writes_of(&self, id: &str) -> &[Write] {
@@ -158,7 +162,7 @@ impl Journal {
         }
     }
 
-    /// Takes `rehearsal: WORD ID`. Returns whether the word is one of ours.
+    /// Records a `rehearsal: WORD ID` report. Returns whether `word` is a known keyword.
     pub(crate) fn report(&mut self, process: usize, word: &str, id: &str, now: Instant) -> bool {
         let claim = match word {
             "accepted" => Claim::Accepted,
@@ -172,7 +176,7 @@ impl Journal {
             _ => return false,
         };
         let known = self.result_mut(id).claims.entry(process).or_insert(claim);
-        // A callback can be quicker than the line after `send`.
+        // The delivery callback can run before the `accepted` line that follows `send`.
         if claim != Claim::Accepted {
             *known = claim;
         }

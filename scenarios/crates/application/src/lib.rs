@@ -1,18 +1,18 @@
-//! A user's program in a run.
+//! Runs a user's application against the simulated cluster, and verifies its results.
 //!
 //! ```text
 //! process ◄─sockets─► Bridge ◄─simulated TCP─► brokers ──read back──┐
-//!                       └─ requests, responses, lines ─► Journal ─► judge
+//!                       └─ requests, responses, lines ─► Journal ─► verdict
 //! ```
 //!
-//! What is lost or duplicated is decided by the logs that a client reads back at the end. The
-//! journal tells why, and what the program has promised.
+//! Losses and duplicates are determined from the logs that a client reads back at the end of the
+//! run. The journal explains their causes, and records what the application claimed to have done.
 //!
-//! The bridge is the only machine that is not a plain value: it owns a process. For each input it
-//! lets the process run, and turns its socket calls into `cx.connect` and `cx.send`. On the real
-//! clock it also sleeps, which keeps the world in step with the process. The runner therefore needs
-//! no second event loop. The journal is separate from the history, and no invariant of the cluster
-//! reads it.
+//! Unlike all other simulated nodes, the bridge is not a plain value, because it owns a process.
+//! For each input, it lets the process run and translates its socket calls into `cx.connect` and
+//! `cx.send`. On the real clock it also sleeps, which keeps the simulation in step with the
+//! process, so the runner needs no second event loop. The journal is separate from the history, and
+//! no cluster invariant reads it.
 
 mod bridge;
 mod client_bugs;

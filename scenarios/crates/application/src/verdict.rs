@@ -1,8 +1,8 @@
-//! Compares the results of an application with its input and its promise.
+//! Verifies the results of an application against its input and its delivery guarantee.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use invariants::CheckDescription;
+use invariants::InvariantDescription;
 use kafka_client::cluster_contents::{FetchedLog, Visibility};
 use kafka_wire::id::TopicPartition;
 use machine::SortedMap;
@@ -14,103 +14,115 @@ use crate::ids;
 use crate::journal::{Claim, Journal, WriteState};
 use crate::reasons::{self, InputRecord, Reason};
 
-/// What to do about a program that the simulated clock has stopped.
-pub const REAL_CLOCK_HINT: &str = "The simulated clock does not allow that. Make sure that the \
-    program takes its brokers from KAFKA_BOOTSTRAP_SERVERS, or name its variable with \
-    --bootstrap-variable. `--clock real` (in a scenario, `clock = \"real\"`) runs it unconfined: \
-    it can then reach any real cluster or database";
+/// The advice for an application that cannot run on the simulated clock.
+pub const REAL_CLOCK_HINT: &str = "That is not allowed on the simulated clock. Make sure that \
+     the application reads its bootstrap servers from KAFKA_BOOTSTRAP_SERVERS, or name its own \
+     variable with --bootstrap-variable. `--clock real` (`clock = \"real\"` in a scenario) runs \
+     it without the sandbox, so it can reach any real cluster or database";
 
-pub const LOST: CheckDescription = CheckDescription {
+pub const LOST: InvariantDescription = InvariantDescription {
     name: "result-lost",
-    rule: "Every input of the application has a result.",
-    explanation: "A result is a record that a read_committed consumer of its output gets, or a \
-        line `rehearsal: done ID`. Without an input, every record that it has announced or that \
-        was acknowledged to it must be in its output.",
+    rule: "The application produces a result for every input record.",
+    explanation: "A result is an output record that is visible to a read_committed consumer, or a \
+         `rehearsal: done ID` line. Without an input topic, the output must contain every record \
+         that the application reported as sent, or that a broker acknowledged.",
     exemptions: &[],
-    suspended_by: &[],
+    exempt_during: &[],
 };
-pub const DUPLICATED: CheckDescription = CheckDescription {
+pub const DUPLICATED: InvariantDescription = InvariantDescription {
     name: "result-duplicated",
-    rule: "No input of the application has a second result.",
-    explanation: "Only if it promises exactly once.",
+    rule: "The application produces at most one result per input record.",
+    explanation: "Applies only if the application guarantees exactly-once processing.",
     exemptions: &[],
-    suspended_by: &[],
+    exempt_during: &[],
 };
-pub const REORDERED: CheckDescription = CheckDescription {
+pub const REORDERED: InvariantDescription = InvariantDescription {
     name: "result-reordered",
-    rule: "The results of the application keep the order of their inputs.",
-    explanation: "Only if it promises that. It applies to the first results of inputs from one \
-        partition that are in one partition of the output.",
+    rule: "The application's results preserve the order of the input records.",
+    explanation: "Applies only if the application guarantees ordering. The order is compared among \
+         records that come from the same input partition and go to the same output partition. \
+         Only the first result of each record counts.",
     exemptions: &[],
-    suspended_by: &[],
+    exempt_during: &[],
 };
-pub const ABORTED: CheckDescription = CheckDescription {
+pub const ABORTED: InvariantDescription = InvariantDescription {
     name: "result-of-aborted-input",
-    rule: "No record of an aborted transaction has a result.",
-    explanation: "With `transactional-input`, one transaction in four is aborted.",
+    rule: "The application produces no result for records from aborted transactions.",
+    explanation: "Applies only with `transactional-input`, which produces the input records in \
+         transactions and aborts one transaction in four.",
     exemptions: &[],
-    suspended_by: &[],
+    exempt_during: &[],
 };
-pub const AT_RISK: CheckDescription = CheckDescription {
+pub const AT_RISK: InvariantDescription = InvariantDescription {
     name: "result-at-risk",
-    rule: "The application commits no offset before the results up to it are acknowledged.",
-    explanation: "A crash at that moment would lose them. It is only a note with `allow-at-risk`, \
-        or if the program also writes to other topics, where the records may be safe.",
+    rule: "The application commits an offset only after all earlier results are acknowledged.",
+    explanation: "A crash after an early commit would lose those results. An early commit is \
+         reported as a note instead of a failure if `allow-at-risk` is set, or if the \
+         application also writes to other topics, because it may have stored the records there.",
     exemptions: &[],
-    suspended_by: &[],
+    exempt_during: &[],
 };
-pub const RECOVERS: CheckDescription = CheckDescription {
+pub const RECOVERS: InvariantDescription = InvariantDescription {
     name: "application-recovers",
-    rule: "After the faults, the application gets going again.",
-    explanation: "Each partition of its input then gets one more record. Until all have their \
-        results, it must have a new one within `recovers-within`, and five minutes more if its \
-        input has got new partitions.",
+    rule: "The application recovers after the faults are healed.",
+    explanation: "After the faults have ended, the test produces one more record to each input \
+         partition. While any input record still has no result, the application must not go \
+         longer than `recovers-within` without producing a new result. If partitions were added \
+         to the input topic, this limit is extended by five minutes (the default \
+         `metadata.max.age.ms`), so that the application can discover them.",
     exemptions: &[],
-    suspended_by: &[],
+    exempt_during: &[],
 };
 
-pub const CHECKS: [&CheckDescription; 6] =
+pub const INVARIANTS: [&InvariantDescription; 6] =
     [&LOST, &DUPLICATED, &REORDERED, &ABORTED, &AT_RISK, &RECOVERS];
 
-/// How many ids a message names.
+/// The maximum number of ids listed in a message.
 const IDS_MAX: usize = 5;
 
-/// What the runner knows at the end.
+/// The state at the end of the run, provided by the runner.
 pub struct RunEnd<'a> {
-    /// All partitions of the application's topics, complete and without open transactions; or else
-    /// why the run cannot be judged.
+    /// The complete logs of all partitions of the application's topics, with no open transactions;
+    /// or the reason why the run cannot be evaluated.
     pub logs: Result<&'a SortedMap<TopicPartition, FetchedLog>, String>,
-    /// Whether it had not caught up when it had made no progress for `recovers-within`.
+    /// Whether the application made no progress for `recovers-within` while it still had work to
+    /// do.
     pub has_stalled: bool,
-    /// What would have stopped any program then.
-    pub obstacle: Option<String>,
+    /// A cluster problem that would have stalled any application at that time.
+    pub blocker: Option<String>,
 }
 
 #[derive(Default)]
-pub struct Judgement {
-    pub violations: Vec<(&'static CheckDescription, String)>,
-    pub undecided: Vec<String>,
+pub struct OutputVerdict {
+    pub violations: Vec<(&'static InvariantDescription, String)>,
+    pub inconclusive: Vec<String>,
     pub report: ApplicationReport,
 }
 
-pub fn judge(application: &Application, journal: &Journal, ending: &RunEnd<'_>) -> Judgement {
-    let mut judge = ResultChecker { application, journal, ending, judgement: Judgement::default() };
-    judge.describe_processes();
+pub fn evaluate(
+    application: &Application,
+    journal: &Journal,
+    ending: &RunEnd<'_>,
+) -> OutputVerdict {
+    let mut checker =
+        ResultChecker { application, journal, ending, output_verdict: OutputVerdict::default() };
+    checker.describe_processes();
     match &ending.logs {
-        Err(why) => judge.judgement.undecided.push(why.clone()),
+        Err(why) => checker.output_verdict.inconclusive.push(why.clone()),
         Ok(logs) => {
             let results = Results::read(logs, application, journal);
             match &application.input {
-                Some(topic) => judge.compare_with_input(topic, logs, &results),
-                None => judge.compare_with_claims(&results),
+                Some(topic) => checker.compare_with_input(topic, logs, &results),
+                None => checker.compare_with_claims(&results),
             }
         }
     }
-    judge.judgement
+    checker.output_verdict
 }
 
 struct Results {
-    /// The ids in each partition of the output, and those of the effects elsewhere.
+    /// The sequence of ids in each output partition, and the sequence of ids reported as side
+    /// effects.
     sequences: Vec<Vec<String>>,
     counts: BTreeMap<String, usize>,
 }
@@ -123,7 +135,8 @@ impl Results {
     ) -> Self {
         let mut sequences = vec![journal.effects.clone()];
         for (_, log) in logs.iter().filter(|(name, _)| application.has_results_in(&name.topic)) {
-            let batches = log.batches.iter().filter(|it| it.visibility == Visibility::Committed);
+            let batches =
+                log.batches.iter().filter(|batch| batch.visibility == Visibility::Committed);
             let ids = batches.flat_map(|batch| ids::of_batch(&batch.bytes, application));
             sequences.push(ids.flatten().collect());
         }
@@ -143,7 +156,7 @@ impl Results {
     }
 }
 
-/// In the order of their numbers.
+/// Reads the input records with the given visibility, sorted by id.
 fn read_input(
     topic: &str,
     logs: &SortedMap<TopicPartition, FetchedLog>,
@@ -172,46 +185,48 @@ struct ResultChecker<'a> {
     application: &'a Application,
     journal: &'a Journal,
     ending: &'a RunEnd<'a>,
-    judgement: Judgement,
+    output_verdict: OutputVerdict,
 }
 
 impl ResultChecker<'_> {
     fn note(&mut self, text: String) {
-        self.judgement.report.notes.push(text);
+        self.output_verdict.report.notes.push(text);
     }
 
-    fn fail(&mut self, check: &'static CheckDescription, message: String, reason: Reason) {
-        let Judgement { violations, report, .. } = &mut self.judgement;
+    fn fail(&mut self, invariant: &'static InvariantDescription, message: String, reason: Reason) {
+        let OutputVerdict { violations, report, .. } = &mut self.output_verdict;
         if violations.is_empty() {
             report.reason = Some(reason.text);
-            report.remedy = reason.remedy.map(str::to_owned);
+            report.mitigation = reason.mitigation.map(str::to_owned);
         }
-        violations.push((check, message));
+        violations.push((invariant, message));
     }
 
-    /// `what` follows `3 of 240 records`.
+    /// Reports a violation for the given records. The message starts with `3 of 240 records`,
+    /// followed by `what`.
     fn fail_records(
         &mut self,
-        check: &'static CheckDescription,
+        invariant: &'static InvariantDescription,
         ids: Vec<String>,
         what: &str,
         reason: Reason,
     ) {
         let count = group_digits(ids.len() as u64);
-        let all = group_digits(self.judgement.report.records);
+        let all = group_digits(self.output_verdict.report.records);
         self.fail(
-            check,
-            format!("{count} of {all} records {what}; ids {}", first_names(&ids, IDS_MAX)),
+            invariant,
+            format!("{count} of {all} records {what} (ids: {})", first_names(&ids, IDS_MAX)),
             reason,
         );
-        self.judgement.report.failed_records.insert(check.name, ids);
+        self.output_verdict.report.failed_records.insert(invariant.name, ids);
     }
 
     fn describe_processes(&mut self) {
         let journal = self.journal;
-        let unasked = journal.processes.iter().filter(|it| !it.got_sigterm);
-        let crashes =
-            unasked.filter(|it| it.exit.is_some_and(|(_, code)| code != 0)).count() as u64;
+        let without_sigterm = journal.processes.iter().filter(|process| !process.got_sigterm);
+        let crashes = without_sigterm
+            .filter(|process| process.exit.is_some_and(|(_, code)| code != 0))
+            .count() as u64;
         let mut report = ApplicationReport::default();
         report.name = self.application.name.clone();
         report.has_real_clock = self.application.has_real_clock;
@@ -219,18 +234,23 @@ impl ResultChecker<'_> {
         report.crashes = crashes;
         report.client = journal.client.clone();
         report.output = journal.output.iter().cloned().collect();
-        self.judgement.report = report;
+        self.output_verdict.report = report;
         if crashes > 0 && self.ending.logs.is_ok() {
-            self.note(format!("it exited with an error {}", pluralize(crashes, "time", "times")));
+            self.note(format!(
+                "the application exited with an error {}",
+                pluralize(crashes, "time", "times")
+            ));
         }
-        if journal.processes.iter().any(|it| it.got_sigterm && it.was_killed()) {
-            self.note("it did not exit in time after SIGTERM, and was killed".to_owned());
+        if journal.processes.iter().any(|process| process.got_sigterm && process.was_killed()) {
+            self.note(
+                "the application did not exit in time after SIGTERM and was killed".to_owned(),
+            );
         }
         let kept = journal.output.len() as u64;
         if journal.printed_lines > kept {
             let printed = group_digits(journal.printed_lines);
             self.note(format!(
-                "it printed {printed} lines; the last {} are kept",
+                "the application printed {printed} lines; only the last {} are kept",
                 group_digits(kept)
             ));
         }
@@ -245,51 +265,62 @@ impl ResultChecker<'_> {
         let Self { application, journal, .. } = *self;
         let inputs = read_input(topic, logs, Visibility::Committed);
         let aborted = read_input(topic, logs, Visibility::Aborted);
-        let place = application.output.as_ref().map_or(String::new(), |it| format!(" in {it}"));
-        self.judgement.report.records = inputs.len() as u64;
-        self.judgement.report.summary = format!(
-            "{} of {topic} had {}{place}",
+        let place =
+            application.output.as_ref().map_or(String::new(), |output| format!(" in {output}"));
+        self.output_verdict.report.records = inputs.len() as u64;
+        self.output_verdict.report.summary = format!(
+            "{} in {topic} produced {}{place}",
             pluralize(inputs.len() as u64, "record", "records"),
             pluralize(results.total(), "result", "results")
         );
         let known: BTreeSet<_> = inputs.iter().chain(&aborted).map(|input| &input.id).collect();
         if let Some(id) = results.counts.keys().find(|id| !known.contains(id)) {
-            let why =
-                format!("a result names record {id}, which is not in {topic}: is `match` right?");
-            return self.judgement.undecided.push(why);
+            let why = format!(
+                "a result refers to record {id}, which is not in {topic}. Check the `match` setting"
+            );
+            return self.output_verdict.inconclusive.push(why);
         }
         if results.total() == inputs.len() as u64 && results.counts.len() < inputs.len() / 2 {
-            return self.judgement.undecided.push(format!(
-                "there are as many results as inputs, but they name only {} of them: is `match` \
-                 right? The last number in that place counts",
+            return self.output_verdict.inconclusive.push(format!(
+                "there are as many results as input records, but they contain only {} distinct \
+                 ids. Check the `match` setting. The last number in the matched field is used as \
+                 the id",
                 results.counts.len()
             ));
         }
         self.check_missing(topic, &place, &inputs, results);
         self.check_duplicates(
-            inputs.iter().map(|it| it.id.clone()).filter(|id| results.count(id) > 1).collect(),
+            inputs
+                .iter()
+                .map(|input| input.id.clone())
+                .filter(|id| results.count(id) > 1)
+                .collect(),
             &inputs,
         );
-        let places = inputs.iter().map(|it| (it.id.as_str(), (it.partition.into(), it.offset.0)));
+        let places = inputs
+            .iter()
+            .map(|input| (input.id.as_str(), (input.partition.into(), input.offset.0)));
         self.check_order(&places.collect(), results);
-        let processed: Vec<_> = aborted.iter().filter(|it| results.count(&it.id) > 0).collect();
+        let processed: Vec<_> =
+            aborted.iter().filter(|input| results.count(&input.id) > 0).collect();
         if !processed.is_empty() {
             let ids = ids_of(&processed);
             let names = first_names(&ids, IDS_MAX);
             let message = format!(
-                "{} of {} aborted records had a result; ids {names}",
+                "{} of {} aborted records produced a result (ids: {names})",
                 ids.len(),
                 aborted.len()
             );
             self.fail(&ABORTED, message, reasons::aborted_input(journal));
-            self.judgement.report.failed_records.insert(ABORTED.name, ids);
+            self.output_verdict.report.failed_records.insert(ABORTED.name, ids);
         }
-        if self.judgement.violations.is_empty() {
+        if self.output_verdict.violations.is_empty() {
             self.check_commits(topic, &inputs);
         }
     }
 
-    /// An input without a result is lost if the program has gone past it, and otherwise waits.
+    /// An input record without a result counts as lost if the application has moved past it, and as
+    /// pending otherwise.
     fn check_missing(
         &mut self,
         topic: &str,
@@ -298,9 +329,9 @@ impl ResultChecker<'_> {
         results: &Results,
     ) {
         let journal = self.journal;
-        let done = inputs.iter().filter(|it| results.count(&it.id) > 0);
-        let last_done: BTreeMap<_, _> = done.map(|it| (it.partition, it.offset)).collect();
-        let missing = inputs.iter().filter(|it| results.count(&it.id) == 0);
+        let done = inputs.iter().filter(|input| results.count(&input.id) > 0);
+        let last_done: BTreeMap<_, _> = done.map(|input| (input.partition, input.offset)).collect();
+        let missing = inputs.iter().filter(|input| results.count(&input.id) == 0);
         let (lost, waiting): (Vec<_>, Vec<_>) = missing.partition(|input| {
             reasons::first_commit_past(input, journal).is_some()
                 || !self.ending.has_stalled && last_done.get(&input.partition) > Some(&input.offset)
@@ -310,30 +341,32 @@ impl ResultChecker<'_> {
             self.fail_records(
                 &LOST,
                 ids_of(&lost),
-                &format!("of {topic} had no result{place}"),
+                &format!("in {topic} produced no result{place}"),
                 reason,
             );
         }
         if !waiting.is_empty() {
             self.stall(format!(
-                "{} of {} records of {topic} still had no result",
+                "{} of {} records in {topic} still had no result",
                 waiting.len(),
                 inputs.len()
             ));
-            self.judgement.report.failed_records.insert(RECOVERS.name, ids_of(&waiting));
+            self.output_verdict.report.failed_records.insert(RECOVERS.name, ids_of(&waiting));
         } else if inputs.is_empty() {
-            self.stall(format!("it has read nothing of {topic}"));
+            self.stall(format!("no records were read from {topic}"));
         }
     }
 
     fn stall(&mut self, what: String) {
-        self.judgement.report.is_stalled_by_library = self.journal.client_bug().is_some();
+        self.output_verdict.report.is_stalled_by_library = self.journal.client_bug().is_some();
         let name = &self.application.name;
-        match &self.ending.obstacle {
-            Some(obstacle) => self.judgement.undecided.push(format!("{what}, but {obstacle}")),
+        match &self.ending.blocker {
+            Some(blocker) => {
+                self.output_verdict.inconclusive.push(format!("{what}, but {blocker}"))
+            }
             None => self.fail(
                 &RECOVERS,
-                format!("{name} did not get going again: {what}"),
+                format!("{name} did not recover: {what}"),
                 reasons::no_progress(self.journal),
             ),
         }
@@ -343,14 +376,16 @@ impl ResultChecker<'_> {
         let Some(first) = ids.first() else { return };
         if self.application.is_exactly_once {
             let reason = reasons::duplicate(first, inputs, self.journal);
-            self.fail_records(&DUPLICATED, ids, "had more than one result", reason);
+            self.fail_records(&DUPLICATED, ids, "produced more than one result", reason);
         } else {
             let count = pluralize(ids.len() as u64, "record", "records");
-            self.note(format!("{count} had several results; at least once demands only one"));
+            self.note(format!(
+                "{count} produced duplicate results, which at-least-once delivery allows"
+            ));
         }
     }
 
-    /// `places`: the source of each id, and its position there.
+    /// `places` maps each id to its source (partition or process) and its position in that source.
     fn check_order(&mut self, places: &BTreeMap<&str, (i64, i64)>, results: &Results) {
         if !self.application.is_in_order {
             return;
@@ -359,10 +394,10 @@ impl ResultChecker<'_> {
         let mut seen = BTreeSet::new();
         for sequence in &results.sequences {
             let mut highest = BTreeMap::new();
-            // Of copies in different partitions, nobody can say which is the first.
+            // If duplicates are in different partitions, there is no way to tell which came first.
             let is_only_here = |id: &String| {
                 results.count(id) == 1
-                    || results.sequences.iter().filter(|it| it.contains(id)).count() == 1
+                    || results.sequences.iter().filter(|other| other.contains(id)).count() == 1
             };
             for id in sequence.iter().filter(|id| is_only_here(id) && seen.insert(*id)) {
                 let Some((source, position)) = places.get(id.as_str()) else { continue };
@@ -375,7 +410,7 @@ impl ResultChecker<'_> {
         }
         if let Some(first) = late.first() {
             let reason = reasons::late_result(first, self.journal);
-            self.fail_records(&REORDERED, late, "came after a later one", reason);
+            self.fail_records(&REORDERED, late, "were processed out of order", reason);
         }
     }
 
@@ -383,34 +418,43 @@ impl ResultChecker<'_> {
         let journal = self.journal;
         let early_commit = |input: &InputRecord| {
             let completed_at = journal.results.get(&input.id)?.completed_at?;
-            reasons::first_commit_past(input, journal).filter(|it| it.sent_at < completed_at)
+            reasons::first_commit_past(input, journal)
+                .filter(|commit| commit.sent_at < completed_at)
         };
         let Some(commit) = inputs.iter().find_map(early_commit) else { return };
-        let at_risk: Vec<_> = inputs.iter().filter(|it| early_commit(it).is_some()).collect();
+        let at_risk: Vec<_> = inputs.iter().filter(|input| early_commit(input).is_some()).collect();
         let reason = reasons::early_commit(commit, &at_risk, topic, journal);
         if self.application.allows_at_risk || journal.has_other_output {
             self.note(format!(
-                "{}: a crash loses such records, unless it keeps them elsewhere",
+                "{}. A crash would lose these records, unless the application stores them \
+                 elsewhere",
                 reason.text
             ));
         } else {
             self.fail_records(
                 &AT_RISK,
                 ids_of(&at_risk),
-                "would have been lost by a crash",
+                "would have been lost in a crash",
                 reason,
             );
         }
     }
 
-    /// For a program without an input. A process that sends the very first id again has started its
-    /// numbers anew, so its records are others than those of the earlier processes.
+    /// Verifies an application without an input topic against its own reports. A process that sends
+    /// the very first id again has restarted its numbering, so its records are distinct from those
+    /// of earlier processes.
     fn compare_with_claims(&mut self, results: &Results) {
         let Self { application, journal, .. } = *self;
-        let topic = application.output.as_deref().expect("it has an input or an output");
+        let topic =
+            application.output.as_deref().expect("the application has an input or an output");
         let senders = |id: &String| -> BTreeSet<usize> {
             let result = &journal.results[id];
-            result.writes.iter().map(|it| it.process).chain(result.claims.keys().copied()).collect()
+            result
+                .writes
+                .iter()
+                .map(|write| write.process)
+                .chain(result.claims.keys().copied())
+                .collect()
         };
         let starters = journal.ids_in_order.first().map(senders).unwrap_or_default();
         let mut lost = Vec::new();
@@ -419,11 +463,11 @@ impl ResultChecker<'_> {
         for (position, id) in (0..).zip(&journal.ids_in_order) {
             let senders = senders(id);
             let records = senders.intersection(&starters).count().max(1);
-            self.judgement.report.records += records as u64;
-            let promising: Vec<_> =
-                senders.iter().filter(|it| self.has_promised(**it, id)).collect();
-            if results.count(id) < promising.len().min(records) {
-                lost.push((id.clone(), *promising[0]));
+            self.output_verdict.report.records += records as u64;
+            let claimants: Vec<_> =
+                senders.iter().filter(|process| self.has_claimed(**process, id)).collect();
+            if results.count(id) < claimants.len().min(records) {
+                lost.push((id.clone(), *claimants[0]));
             } else if results.count(id) > records {
                 duplicated.push(id.clone());
             }
@@ -431,10 +475,12 @@ impl ResultChecker<'_> {
                 places.insert(id.as_str(), (only as i64, position));
             }
         }
-        let records = self.judgement.report.records;
+        let records = self.output_verdict.report.records;
         let sent = pluralize(records, "record", "records");
-        self.judgement.report.summary =
-            format!("it sent {sent}, and {topic} has {}", group_digits(results.total()));
+        self.output_verdict.report.summary = format!(
+            "the application sent {sent}, and {topic} contains {}",
+            group_digits(results.total())
+        );
         if let Some((id, process)) = lost.first() {
             let reason = reasons::lost_record(id, *process, journal);
             let ids = lost.into_iter().map(|(id, _)| id).collect();
@@ -444,36 +490,42 @@ impl ResultChecker<'_> {
         self.check_order(&places, results);
         if starters.len() > 1 {
             self.note(
-                "several processes began with the same id, and count as different sources"
+                "several processes started with the same id, so they are treated as separate \
+                 sources"
                     .to_owned(),
             );
         }
-        let has_finished =
-            journal.processes.last().is_some_and(|it| !it.got_sigterm && it.exit.is_some());
+        let has_finished = journal
+            .processes
+            .last()
+            .is_some_and(|process| !process.got_sigterm && process.exit.is_some());
         if self.ending.has_stalled {
-            self.stall("none of its records was acknowledged any more".to_owned());
-        } else if let Some(expected) = application.sends.filter(|it| has_finished && records < *it)
+            self.stall("no further records were acknowledged".to_owned());
+        } else if let Some(expected) =
+            application.sends.filter(|sends| has_finished && records < *sends)
         {
-            self.stall(format!("it ended after {records} of {expected} records"));
+            self.stall(format!("it exited after {records} of {expected} records"));
         }
-        // It has tried all its records, and has taken none as stored because none was.
-        let is_rightly_silent = application.sends.is_some() && journal.last_result_at.is_none();
-        if !is_rightly_silent && journal.results.values().all(|result| result.claims.is_empty()) {
-            self.judgement.undecided.push(format!(
-                "{} does not say what it means to send: let it print `rehearsal: sent ID` for each \
-                 record that it takes as stored",
+        // The application tried to send all its records, and correctly reported none as sent
+        // because none was acknowledged.
+        let has_nothing_to_report = application.sends.is_some() && journal.last_result_at.is_none();
+        if !has_nothing_to_report && journal.results.values().all(|result| result.claims.is_empty())
+        {
+            self.output_verdict.inconclusive.push(format!(
+                "{} does not report which records it sent. Make it print `rehearsal: sent ID` \
+                 for each record that it considers stored",
                 application.name
             ));
         }
     }
 
-    fn has_promised(&self, process: usize, id: &str) -> bool {
+    fn has_claimed(&self, process: usize, id: &str) -> bool {
         let result = &self.journal.results[id];
         let record = &self.journal.processes[process];
         let is_acknowledged = result
             .writes
             .iter()
-            .any(|it| it.process == process && it.state == WriteState::Acknowledged);
+            .any(|write| write.process == process && write.state == WriteState::Acknowledged);
         match result.claims.get(&process) {
             Some(Claim::Sent) => true,
             Some(Claim::Accepted) => is_acknowledged || record.got_sigterm || !record.was_killed(),

@@ -1,4 +1,4 @@
-//! Reads the requests and responses of one process into the journal.
+//! Records the Kafka requests and responses of one process in the journal.
 
 use std::collections::BTreeMap;
 
@@ -13,18 +13,18 @@ use scenario::application::Application;
 use crate::ids;
 use crate::journal::{Commit, Journal, Write, WriteState};
 
-/// The timestamp with which ListOffsets asks for the end of a log.
+/// The ListOffsets timestamp that requests the log end offset.
 const LATEST: i64 = -1;
 
 pub struct WireReader {
     application: Application,
     process: usize,
     topics: TopicNames,
-    /// By transactional id.
+    /// The writes in each open transaction, keyed by transactional id.
     open_transactions: BTreeMap<String, Vec<WriteKey>>,
 }
 
-/// A request that waits for its response.
+/// A request that is awaiting its response.
 pub struct InFlightRequest {
     pub request: DecodedRequest,
     sent_at: Instant,
@@ -76,16 +76,17 @@ impl WireReader {
                 client.library = Some(format!("{} {version}", body.client_software_name));
             }
             Request::Fetch(body) => {
-                for asked in &body.partitions {
-                    if self.is_input(&asked.topic, asked.topic_id) {
+                for fetched in &body.partitions {
+                    if self.is_input(&fetched.topic, fetched.topic_id) {
                         client.reads_committed = Some(body.isolation_level == 1);
-                        journal.first_fetches.entry(asked.partition).or_insert(now);
+                        journal.first_fetches.entry(fetched.partition).or_insert(now);
                     }
                 }
             }
             Request::ListOffsets(body) => {
                 let mut partitions = body.topics.iter().flat_map(|topic| &topic.partitions);
-                journal.has_asked_for_log_end |= partitions.any(|it| it.timestamp == LATEST);
+                journal.has_asked_for_log_end |=
+                    partitions.any(|partition| partition.timestamp == LATEST);
             }
             Request::JoinGroup(body) => {
                 client.group = Some(body.group_id.as_str().to_owned());
@@ -103,14 +104,15 @@ impl WireReader {
             Request::OffsetCommit(body) => journal.commits_in_doubt.extend(self.commits(body, now)),
             Request::TxnOffsetCommit(body) => {
                 journal.has_unfenced_commit |= body.generation_id_or_member_epoch < 0;
-                let inputs = body.topics.iter().filter(|it| self.is_input(&it.name, it.topic_id));
+                let inputs =
+                    body.topics.iter().filter(|topic| self.is_input(&topic.name, topic.topic_id));
                 for partition in inputs.flat_map(|topic| &topic.partitions) {
                     let offset = Offset(partition.committed_offset);
                     journal.transactional_offsets.insert(partition.partition_index, offset);
                 }
             }
             Request::InitProducerId(body) => {
-                self.open_transactions.remove(body.transactional_id.as_ref().map_or("", |it| it));
+                self.open_transactions.remove(body.transactional_id.as_ref().map_or("", |id| id));
             }
             _ => {}
         }
@@ -146,9 +148,9 @@ impl WireReader {
                         Ok(id) => id,
                         Err(record) => {
                             journal.problem.get_or_insert(format!(
-                                "writes a record to {topic} that has no id where `match` looks for \
-                                 it ({record}). `match` can be key, value, header:NAME or \
-                                 json:FIELD"
+                                "wrote a record to {topic} that has no id at the location given \
+                                 by `match` ({record}). `match` can be key, value, header:NAME \
+                                 or json:FIELD"
                             ));
                             continue;
                         }
@@ -229,14 +231,14 @@ impl WireReader {
     ) {
         for key in writes {
             let write = &journal.writes_of(&key.id)[key.attempt];
-            let answer = response.partitions.iter().find(|it| {
-                it.partition == write.partition
-                    && self.topics.resolve(&it.topic, it.topic_id) == &*write.topic
+            let result = response.partitions.iter().find(|entry| {
+                entry.partition == write.partition
+                    && self.topics.resolve(&entry.topic, entry.topic_id) == &*write.topic
             });
-            let Some(answer) = answer else { continue };
-            if answer.error_code != error::NONE {
-                journal.processes[self.process].last_error = Some(("Produce", answer.error_code));
-                key.set_state(WriteState::Refused(answer.error_code), journal, now);
+            let Some(result) = result else { continue };
+            if result.error_code != error::NONE {
+                journal.processes[self.process].last_error = Some(("Produce", result.error_code));
+                key.set_state(WriteState::Refused(result.error_code), journal, now);
             } else if let Some(id) = &request.transactional_id {
                 key.set_state(WriteState::InTransaction, journal, now);
                 self.open_transactions.entry(id.to_string()).or_default().push(key);
@@ -254,22 +256,24 @@ impl WireReader {
         journal: &mut Journal,
     ) {
         let commits = self.commits(request, sent_at);
-        journal.commits_in_doubt.retain(|it| !commits.contains(it));
-        let mut answers = response.topics.iter().flat_map(|topic| &topic.partitions);
-        if let Some(refused) = answers.find(|it| it.error_code != error::NONE) {
-            journal.processes[self.process].last_error = Some(("OffsetCommit", refused.error_code));
+        journal.commits_in_doubt.retain(|commit| !commits.contains(commit));
+        let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
+        if let Some(rejected) = results.find(|partition| partition.error_code != error::NONE) {
+            journal.processes[self.process].last_error =
+                Some(("OffsetCommit", rejected.error_code));
             return;
         }
         journal.commits.extend(commits);
     }
 
     fn commits(&self, request: &OffsetCommitRequest, sent_at: Instant) -> Vec<Commit> {
-        let inputs = request.topics.iter().filter(|it| self.is_input(&it.name, it.topic_id));
-        let commits = inputs.flat_map(|topic| &topic.partitions).map(|it| Commit {
+        let inputs =
+            request.topics.iter().filter(|topic| self.is_input(&topic.name, topic.topic_id));
+        let commits = inputs.flat_map(|topic| &topic.partitions).map(|partition| Commit {
             process: self.process,
             sent_at,
-            partition: it.partition_index,
-            offset: Offset(it.committed_offset),
+            partition: partition.partition_index,
+            offset: Offset(partition.committed_offset),
         });
         commits.collect()
     }

@@ -1,7 +1,9 @@
-//! The [`web::Backend`] of the web page as a WebAssembly module; `reports/page/src/simulator.js` is
-//! the other side. One text goes in and one comes out, which needs no generator of bindings.
+//! Exposes [`web::Backend`] as a WebAssembly module; `reports/page/src/simulator.js` is the
+//! JavaScript side. Each request and response is a single string, so no binding generator is
+//! needed.
 //!
-//! A panic cannot be caught here. It is reported, and the module has to be started again.
+//! Panics cannot be caught here. They are reported to the host, which must then reinstantiate the
+//! module.
 
 #![cfg(target_family = "wasm")]
 #![allow(unsafe_code, reason = "only to name imports and exports; there is no unsafe block")]
@@ -12,11 +14,11 @@ use web::Backend;
 
 #[link(wasm_import_module = "page")]
 unsafe extern "C" {
-    /// The part of the work that is done, from 0 to 1.
+    /// Reports the completed fraction of the work, from 0 to 1.
     safe fn progress(done: f64);
-    /// The page copies these bytes of UTF-8 before it returns.
+    /// Delivers the UTF-8 response. The host copies the bytes before it returns.
     safe fn answer(text: *const u8, len: usize);
-    /// The same for the message of a panic.
+    /// Delivers a UTF-8 panic message. The host copies the bytes before it returns.
     safe fn panicked(text: *const u8, len: usize);
 }
 
@@ -24,14 +26,14 @@ thread_local! {
     static REQUEST: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Returns where to write the next request.
+/// Allocates a buffer for the next request and returns its address.
 #[unsafe(no_mangle)]
 extern "C" fn allocate_request(len: usize) -> *mut u8 {
     REQUEST.set(vec![0; len]);
     REQUEST.with_borrow_mut(|request| request.as_mut_ptr())
 }
 
-/// Handles that request, and calls `answer`.
+/// Handles the request in the buffer, and passes the response to `answer`.
 #[unsafe(no_mangle)]
 extern "C" fn handle_request() {
     std::panic::set_hook(Box::new(|panic| {

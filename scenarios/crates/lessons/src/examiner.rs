@@ -1,8 +1,8 @@
-//! Asks a run when conditions become true, and whether facts hold.
+//! Evaluates a lesson's conditions and facts against a simulated run.
 
 use machine::{Duration, Instant};
-use report::recording;
 use report::run::Run;
+use report::run_data;
 use report::time::Micros;
 use runner::RunObserver;
 use runner::interactive::InteractiveRun;
@@ -12,15 +12,17 @@ use scenario::{ScenarioError, plan};
 use super::file::Fact;
 use crate::playground::Playground;
 
-/// A client works if it has completed something within this time.
+/// A client counts as working if it completed an operation within this time.
 const WORKS_WITHIN: Duration = Duration::from_secs(2);
-/// Before this, nodes are down only because the run has not begun.
+/// The earliest time to evaluate. At time zero, nodes are down only because they have not started
+/// yet.
 const STARTED: Instant = Instant::from_micros(1);
 
 pub(super) struct Examiner<'a> {
     playground: &'a Playground,
     seed: u64,
-    /// Continues for the next question, unless that is about an earlier time.
+    /// The current run. It is reused for the next query, unless that query is about an earlier
+    /// time.
     running: Option<InteractiveRun>,
 }
 
@@ -30,10 +32,10 @@ impl<'a> Examiner<'a> {
     }
 
     fn run_at(&mut self, at: Instant) -> &mut InteractiveRun {
-        let Playground { script, cluster, .. } = self.playground;
+        let Playground { scenario, cluster, .. } = self.playground;
         self.running.take_if(|run| run.now() > at);
         let run = self.running.get_or_insert_with(|| {
-            let plan = plan::make_plan(script, cluster, self.seed);
+            let plan = plan::make_plan(scenario, cluster, self.seed);
             InteractiveRun::new(plan, cluster, RunObserver::default())
         });
         if run.now() < at {
@@ -43,10 +45,10 @@ impl<'a> Examiner<'a> {
     }
 
     fn condition(&self, words: &str) -> Result<Condition, ScenarioError> {
-        let Playground { script, cluster, .. } = self.playground;
-        let script = script.with_condition(words, cluster)?;
-        let stated = plan::make_plan(&script, cluster, self.seed).expectations.finally.pop();
-        Ok(stated.expect("it was just added").condition)
+        let Playground { scenario, cluster, .. } = self.playground;
+        let scenario = scenario.with_condition(words, cluster)?;
+        let stated = plan::make_plan(&scenario, cluster, self.seed).expectations.finally.pop();
+        Ok(stated.expect("the condition was just added").condition)
     }
 
     /// The first time in `from..=until` at which a condition is true.
@@ -61,32 +63,36 @@ impl<'a> Examiner<'a> {
         Ok(run.run_until(until, &mut |view| condition.is_true(view)).then(|| run.now()))
     }
 
-    /// `run` is the whole run, with its story.
+    /// Whether `fact` holds at time `at`. `run` must be the completed run, with its recording.
     pub fn holds(&mut self, fact: &Fact, at: Instant, run: &Run) -> Result<bool, ScenarioError> {
-        let story = recording::story(run).expect("it was recorded");
-        let error =
-            |message: String| ScenarioError::new(&self.playground.script.source.file, message, "");
+        let recording = run_data::recording(run).expect("the run was recorded");
+        let error = |message: String| {
+            ScenarioError::new(&self.playground.scenario.source.file, message, "")
+        };
         match fact {
             Fact::Condition(words) => Ok(self.first_time(words, at, at)?.is_some()),
             Fact::Ever(words) => Ok(self.first_time(words, STARTED, at)?.is_some()),
             Fact::Works(operation) => {
-                let Some(client) = story.clients.iter().find(|it| it.operation == *operation)
+                let Some(client) =
+                    recording.clients.iter().find(|client| client.operation == *operation)
                 else {
-                    let all: Vec<_> = story.clients.iter().map(|it| &*it.operation).collect();
+                    let all: Vec<_> =
+                        recording.clients.iter().map(|client| &*client.operation).collect();
                     let all = all.join(", ");
-                    return Err(error(format!("no client does `{operation}`; there are: {all}")));
+                    return Err(error(format!(
+                        "no client performs `{operation}`; expected one of: {all}"
+                    )));
                 };
-                let done = |at| client.done.at(&story.samples, at);
+                let done = |at| client.done.at(&recording.samples, at);
                 let at = at.as_micros();
                 Ok(done(at) > done(at.saturating_sub(WORKS_WITHIN.as_micros())))
             }
-            Fact::Check(id) if runner::check_list::find(id).is_none() => {
-                Err(error(format!("there is no check `{id}`")))
+            Fact::Check(id) if runner::invariant_list::find(id).is_none() => {
+                Err(error(format!("unknown invariant `{id}`")))
             }
-            Fact::Check(id) => Ok(!run
-                .violations
-                .iter()
-                .any(|it| it.check == *id && it.at.micros() <= at.as_micros())),
+            Fact::Check(id) => Ok(!run.violations.iter().any(|violation| {
+                violation.invariant == *id && violation.at.micros() <= at.as_micros()
+            })),
         }
     }
 }

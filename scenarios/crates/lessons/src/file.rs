@@ -1,5 +1,5 @@
-//! The file of a lesson, which `docs/how-to/write-a-lesson.md` describes. It is serialised as what
-//! the page shows: without the answers that its author expects, which only test it.
+//! The lesson file format, described in `docs/how-to/write-a-lesson.md`. Serialisation for the web
+//! UI omits the author's expected answers, which are only used to test the lesson.
 
 use machine::SortedMap;
 use report::traffic::Purpose;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::playground::ManualAction;
 
-/// A text in each language: `en`, `ko`.
+/// A localised text, keyed by language (`en`, `ko`).
 pub(super) type Text = SortedMap<Language, String>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
@@ -22,18 +22,18 @@ pub(super) enum Language {
 pub(super) struct LessonFile {
     pub title: Text,
     pub minutes: u32,
-    /// What to remember.
+    /// The key takeaway of the lesson.
     pub rule: Text,
     pub source: Option<String>,
     pub steps: Vec<LessonStep>,
     pub challenge: Option<Challenge>,
-    /// Changes to the scenario, by name. They are only validated here: the scenario's parser takes
-    /// them from the text of the file.
+    /// Named patches to the scenario. They are only validated here; the scenario parser reads them
+    /// from the file's source text.
     #[serde(default, skip_serializing, rename = "variants")]
     _variants: SortedMap<String, toml::Table>,
 }
 
-/// One idea, and the part of a run that shows it.
+/// A lesson step: one concept, and the time range of a run that illustrates it.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, rename_all(deserialize = "kebab-case"))]
 pub(super) struct LessonStep {
@@ -63,17 +63,17 @@ pub(super) struct Prediction {
     pub reason: Text,
 }
 
-/// What a run decides at a certain time.
+/// A statement that is evaluated against a run at a given time.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Fact {
-    /// This operation of a client succeeds: `produce(shop)`.
+    /// This client operation, such as `produce(shop)`, is succeeding.
     Works(String),
-    /// This condition of the scenario language is true.
+    /// This scenario language condition is true.
     Condition(String),
-    /// It has been true at some time.
+    /// This scenario language condition has been true at some point.
     Ever(String),
-    /// This check has not failed so far: `committed-write-lost`.
+    /// This invariant, such as `committed-write-lost`, has not been violated so far.
     Check(String),
 }
 
@@ -82,10 +82,10 @@ pub(super) enum Fact {
 pub(super) struct Challenge {
     pub text: Text,
     pub variant: Option<String>,
-    /// How often the learner may do something to the cluster.
+    /// The maximum number of actions that the learner may apply to the cluster.
     #[serde(default)]
     pub moves: usize,
-    /// The learner picks one option of each.
+    /// The choices offered to the learner, who picks one option for each.
     #[serde(default)]
     pub choices: Vec<Choice>,
     pub goals: Vec<Goal>,
@@ -108,7 +108,7 @@ pub(super) struct ChoiceOption {
     pub variant: Option<String>,
 }
 
-/// Decided at the end of the run.
+/// A challenge goal, evaluated at the end of the run.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Goal {
@@ -122,10 +122,10 @@ pub(super) struct Goal {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Solution {
-    /// The number of an option for each choice, from 0.
+    /// The zero-based index of the selected option for each choice.
     #[serde(default)]
     pub choices: Vec<usize>,
-    /// Each with its time.
+    /// The actions to apply, each with its time.
     #[serde(default)]
     pub moves: Vec<(String, ManualAction)>,
 }
@@ -135,7 +135,11 @@ impl LessonFile {
         let mut texts = vec![&self.title, &self.rule];
         for step in &self.steps {
             texts.push(&step.text);
-            texts.extend(step.prediction.iter().flat_map(|it| [&it.question, &it.reason]));
+            texts.extend(
+                step.prediction
+                    .iter()
+                    .flat_map(|prediction| [&prediction.question, &prediction.reason]),
+            );
         }
         if let Some(Challenge { text, choices, goals, .. }) = &self.challenge {
             texts.push(text);

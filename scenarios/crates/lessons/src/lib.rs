@@ -1,5 +1,5 @@
-//! Lessons: steps that each show a part of a run, predictions that the run decides, and a challenge
-//! that it marks.
+//! Interactive lessons. Each step shows part of a simulated run and may ask the learner for a
+//! prediction. The simulation determines the correct answers and grades the final challenge.
 
 mod examiner;
 mod file;
@@ -8,8 +8,8 @@ pub mod playground;
 use cluster::diagnostic::Diagnostic;
 use import::Source;
 use machine::Instant;
-use report::recording;
 use report::run::Run;
+use report::run_data;
 use runner::{RunObserver, TrafficWindow};
 use scenario::ScenarioError;
 
@@ -29,10 +29,10 @@ pub struct LessonSource {
     pub scenario: Source,
 }
 
-/// A lesson. It is serialised as what a learner sees.
+/// A parsed lesson. Only the parts that a learner sees are serialised.
 #[derive(Debug, Serialize)]
 pub struct Lesson {
-    /// The name of its scenario.
+    /// The name of the lesson's scenario.
     pub name: String,
     #[serde(flatten)]
     file: LessonFile,
@@ -40,30 +40,30 @@ pub struct Lesson {
     source: LessonSource,
 }
 
-/// The part of a run that a step shows, in µs.
+/// The time range of a run that a lesson step shows.
 #[derive(Clone, Debug, Serialize)]
 pub struct Scene {
     /// The index of the step.
     pub step: usize,
-    /// When it begins.
+    /// The start time, in µs.
     pub from: u64,
-    /// When it ends.
+    /// The end time, in µs.
     pub to: u64,
-    /// The answer to its question.
+    /// The correct answer to the step's prediction question, if it has one.
     pub answer: Option<bool>,
 }
 
-/// What an attempt at a challenge has achieved.
+/// The result of an attempt at a challenge.
 #[derive(Clone, Debug, Serialize)]
-pub struct Marks {
-    /// Whether each goal is reached.
+pub struct ChallengeResult {
+    /// Whether each goal was met.
     pub goals: Vec<bool>,
-    /// Whether all are, with no more moves than allowed.
+    /// Whether all goals were met within the allowed number of moves.
     pub is_solved: bool,
 }
 
 impl Lesson {
-    /// Reads a lesson. What only its runs can tell is found by [`Self::check`].
+    /// Parses a lesson. Use [`Self::check`] to find errors that only show up when it is run.
     ///
     /// # Errors
     /// A file is invalid, or a translation is missing.
@@ -77,12 +77,11 @@ impl Lesson {
         let lesson = Self { name, file, source: source.clone() };
         let file = &lesson.file;
         if file.steps.is_empty() || file.title.is_empty() {
-            return Err(lesson.error("a lesson needs a title and a step"));
+            return Err(lesson.error("a lesson needs a title and at least one step"));
         }
         if let Some(text) = file.texts().iter().find(|text| text.keys().ne(file.title.keys())) {
-            return Err(
-                lesson.error(format!("`{}` has other languages than the title", quoted(text)))
-            );
+            return Err(lesson
+                .error(format!("`{}` must have the same languages as the title", quoted(text))));
         }
         Ok(lesson)
     }
@@ -92,15 +91,16 @@ impl Lesson {
         ScenarioError::new(path, format!("{path}: {message}"), "")
     }
 
-    /// The scenario with the changes of these variants.
+    /// Returns the scenario with the named variants applied.
     ///
     /// # Errors
-    /// There is no such variant, or it makes the scenario invalid.
+    /// A variant does not exist or makes the scenario invalid.
     pub fn variant<'a>(
         &self,
         names: impl IntoIterator<Item = &'a String>,
     ) -> Result<Playground, ScenarioError> {
-        let document = DeTable::parse(&self.source.lesson.text).expect("it was parsed before");
+        let document =
+            DeTable::parse(&self.source.lesson.text).expect("the lesson was already parsed");
         let variants = document.get_ref().get("variants").map(|table| table.get_ref());
         let patch = |name: &String| {
             let patch = variants.and_then(|all| all.get(name.as_str())?.get_ref().as_table());
@@ -111,23 +111,24 @@ impl Lesson {
         Playground::new(scenario::parse_with_patches(text, name, &patches)?)
     }
 
-    /// Runs a variant. Returns the run with its traffic, and the scenes of all steps that show it.
-    /// `seed` applies unless the scenario has one.
+    /// Runs a variant. Returns the run with its recorded traffic, and the scenes of all steps that
+    /// use this variant. `seed` applies unless the scenario sets its own.
     ///
     /// # Errors
-    /// A step does not fit the run.
+    /// A step's times or conditions are invalid for this run.
     pub fn scenes(
         &self,
         variant: Option<&String>,
         seed: u64,
     ) -> Result<(Run, Vec<Scene>), ScenarioError> {
         let playground = self.variant(variant)?;
-        let seed = playground.script.seed.unwrap_or(seed);
+        let seed = playground.scenario.seed.unwrap_or(seed);
         let traffic = Some(TrafficWindow::complete(Instant::ZERO));
-        let mut observer = RunObserver { records_story: true, traffic, ..RunObserver::default() };
+        let mut observer =
+            RunObserver { builds_recording: true, traffic, ..RunObserver::default() };
         let (run, _) = playground.run(&Fork::default(), seed, &mut observer)?;
-        let traffic = recording::story(&run).and_then(|story| story.traffic.as_ref());
-        let end = Instant::from_micros(traffic.expect("it was recorded").until);
+        let traffic = run_data::recording(&run).and_then(|recording| recording.traffic.as_ref());
+        let end = Instant::from_micros(traffic.expect("the run was recorded").until);
         let mut examiner = Examiner::new(&playground, seed);
         let mut scenes = Vec::new();
         let mut previous_end = Instant::ZERO;
@@ -137,7 +138,10 @@ impl Lesson {
             }
             let (from, to) = self.times_of(step, previous_end, end, &mut examiner)?;
             previous_end = to;
-            let answer = step.prediction.as_ref().map(|it| examiner.holds(&it.observe, to, &run));
+            let answer = step
+                .prediction
+                .as_ref()
+                .map(|prediction| examiner.holds(&prediction.observe, to, &run));
             let answer = answer.transpose()?;
             scenes.push(Scene { step: index, from: from.as_micros(), to: to.as_micros(), answer });
         }
@@ -152,7 +156,7 @@ impl Lesson {
         examiner: &mut Examiner<'_>,
     ) -> Result<(Instant, Instant), ScenarioError> {
         let error = |message: String| self.error(format!("`{}`: {message}", quoted(&step.text)));
-        // `+2s` is counted from `base`.
+        // A time such as `+2s` is relative to `base`.
         let time = |text: &Option<String>, base: Instant| {
             let Some(text) = text else { return Ok(base) };
             let origin = if text.starts_with('+') { base } else { Instant::ZERO };
@@ -167,22 +171,23 @@ impl Lesson {
         let from = wait(&step.skip_until, time(&step.from, previous_end)?)?;
         let to = time(&step.to, wait(&step.until, from)?)?;
         if to > end {
-            Err(error(format!("{to} is after the end of what the picture can show, at {end}")))
+            Err(error(format!("{to} is after the end of the recorded traffic at {end}")))
         } else if to <= from {
-            Err(error(format!("it begins at {from}, and needs a later `to` or `until`")))
+            Err(error(format!("the step starts at {from} and needs a later `to` or `until`")))
         } else {
             Ok((from, to))
         }
     }
 
     fn challenge(&self) -> Result<&Challenge, ScenarioError> {
-        self.file.challenge.as_ref().ok_or_else(|| self.error("it has no challenge"))
+        self.file.challenge.as_ref().ok_or_else(|| self.error("the lesson has no challenge"))
     }
 
-    /// The scenario of the challenge, with an option of each choice: by default the first.
+    /// Returns the challenge scenario with the selected option of each choice applied. The default
+    /// is the first option.
     ///
     /// # Errors
-    /// There is no such option, or the options make the scenario invalid.
+    /// An option does not exist, or the options make the scenario invalid.
     pub fn challenge_with(&self, options: &[usize]) -> Result<Playground, ScenarioError> {
         let challenge = self.challenge()?;
         let mut variants: Vec<_> = challenge.variant.iter().collect();
@@ -194,31 +199,41 @@ impl Lesson {
         self.variant(variants)
     }
 
-    /// Runs an attempt at the challenge to its end.
+    /// Runs an attempt at the challenge to completion and grades it.
     ///
     /// # Errors
-    /// An option, a move or a goal does not fit the scenario.
-    pub fn mark(&self, options: &[usize], fork: &Fork, seed: u64) -> Result<Marks, ScenarioError> {
+    /// An option, a move or a goal is invalid for the scenario.
+    pub fn grade(
+        &self,
+        options: &[usize],
+        fork: &Fork,
+        seed: u64,
+    ) -> Result<ChallengeResult, ScenarioError> {
         let challenge = self.challenge()?;
         let given = self.challenge_with(options)?;
-        let seed = given.script.seed.unwrap_or(seed);
-        let attempt = Playground { script: given.script_of(fork)?, ..given };
-        let mut observer = RunObserver { records_story: true, ..RunObserver::default() };
+        let seed = given.scenario.seed.unwrap_or(seed);
+        let attempt = Playground { scenario: given.scenario_with(fork)?, ..given };
+        let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
         let (run, _) = attempt.run(&Fork::default(), seed, &mut observer)?;
-        let end = Instant::from_micros(recording::story(&run).expect("it was recorded").end);
+        let end =
+            Instant::from_micros(run_data::recording(&run).expect("the run was recorded").end);
         let mut examiner = Examiner::new(&attempt, seed);
         let goals = challenge
             .goals
             .iter()
             .map(|goal| Ok(examiner.holds(&goal.observe, end, &run)? == goal.expected));
         let goals = goals.collect::<Result<Vec<_>, ScenarioError>>()?;
-        Ok(Marks { is_solved: !goals.contains(&false) && fork.moves() <= challenge.moves, goals })
+        Ok(ChallengeResult {
+            is_solved: !goals.contains(&false) && fork.moves() <= challenge.moves,
+            goals,
+        })
     }
 
-    /// Runs everything. Returns the scenes, and where the runs do not do what the author expects.
+    /// Runs all steps and the challenge. Returns the scenes, and a message for each result that
+    /// differs from the author's expectation.
     ///
     /// # Errors
-    /// The errors of [`Self::scenes`] and [`Self::mark`].
+    /// The errors of [`Self::scenes`] and [`Self::grade`].
     pub fn check(&self, seed: u64) -> Result<(Vec<Scene>, Vec<String>), ScenarioError> {
         let mut scenes: Vec<Scene> = Vec::new();
         for (index, step) in self.file.steps.iter().enumerate() {
@@ -227,20 +242,20 @@ impl Lesson {
             }
         }
         scenes.sort_by_key(|scene| scene.step);
-        let mut surprises = Vec::new();
+        let mut mismatches = Vec::new();
         for (step, scene) in self.file.steps.iter().zip(&scenes) {
             if let Some(prediction) = &step.prediction
                 && scene.answer != Some(prediction.expected)
             {
                 let answer = if prediction.expected { "no" } else { "yes" };
-                surprises
+                mismatches
                     .push(format!("the answer to `{}` is {answer}", quoted(&prediction.question)));
             }
         }
         if let Some(challenge) = &self.file.challenge {
-            surprises.extend(self.check_challenge(challenge, seed)?);
+            mismatches.extend(self.check_challenge(challenge, seed)?);
         }
-        Ok((scenes, surprises))
+        Ok((scenes, mismatches))
     }
 
     fn check_challenge(
@@ -253,12 +268,15 @@ impl Lesson {
             let at = what_if::parse_duration(at).map_err(|message| self.error(message))?;
             solution.actions.push((at.as_micros(), action.clone()));
         }
-        let marks = self.mark(&challenge.solution.choices, &solution, seed)?;
-        Ok(if let Some(missed) = marks.goals.iter().position(|is_reached| !is_reached) {
-            Some(format!("the solution misses `{}`", quoted(&challenge.goals[missed].text)))
-        } else if !marks.is_solved {
+        let result = self.grade(&challenge.solution.choices, &solution, seed)?;
+        Ok(if let Some(missed) = result.goals.iter().position(|is_reached| !is_reached) {
+            Some(format!(
+                "the solution does not meet the goal `{}`",
+                quoted(&challenge.goals[missed].text)
+            ))
+        } else if !result.is_solved {
             Some("the solution has too many moves".to_owned())
-        } else if self.mark(&[], &Fork::default(), seed)?.is_solved {
+        } else if self.grade(&[], &Fork::default(), seed)?.is_solved {
             Some("the challenge is solved by doing nothing".to_owned())
         } else {
             None

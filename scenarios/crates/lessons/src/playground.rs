@@ -1,8 +1,8 @@
-//! A scenario with what somebody has done to it by hand, on the web page.
+//! The playground: a scenario combined with the actions that a user performs in the web UI.
 //!
-//! Nothing is kept between two actions. Each one becomes a step or a client of a new scenario,
-//! which runs from the beginning. The same seed gives the same past, so every moment can be a fork,
-//! and what was seen on the screen is exactly what the saved file does.
+//! No state is kept between actions. Each action becomes a step or a client in a new scenario,
+//! which is re-run from the start. The same seed reproduces the same history, so the user can fork
+//! the run at any point, and the saved file replays exactly what was on screen.
 
 use std::path::PathBuf;
 
@@ -13,57 +13,59 @@ use runner::{RunObserver, add_cluster_errors};
 use scenario::action::ActionKind;
 use scenario::build::{self, Builder, ClientOperation, END, START, Step, client, consume, produce};
 use scenario::expect::Expectations;
-use scenario::platform::Platform;
+use scenario::kafka_variant::KafkaVariant;
 use scenario::selector::Selector;
 use scenario::step::StepTime;
 use scenario::time::{Anchor, TimePoint};
-use scenario::{Scenario, ScenarioError, TargetCluster, move_to_platform, plan, record};
+use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant, plan, record};
 use serde::Deserialize;
 
-/// By how many minutes a run can be extended. Each action repeats all of it.
+/// The maximum number of minutes by which a run can be extended. Every action re-runs the whole
+/// scenario.
 const EXTRA_MINUTES_MAX: u64 = 60;
 
-/// A scenario to act on.
+/// A base scenario to which the user can apply actions.
 #[derive(Clone, Debug)]
 pub struct Playground {
-    /// The scenario without any action.
-    pub script: Scenario,
-    /// The cluster that it runs on.
+    /// The scenario without any user actions.
+    pub scenario: Scenario,
+    /// The cluster that the scenario runs on.
     pub cluster: Cluster,
-    /// The files of that cluster, if it replaces the scenario's own.
+    /// The cluster files, if an imported cluster replaces the scenario's own.
     pub imported: Vec<PathBuf>,
 }
 
-/// How a run differs from the scenario of its [`Playground`].
+/// The user's changes to the base scenario of a [`Playground`].
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fork {
-    /// How much longer than its scenario it runs.
+    /// The number of minutes added to the scenario's duration.
     pub extra_minutes: u64,
-    /// What was done, each with its time in µs.
+    /// The user's actions, each with its time in µs.
     pub actions: Vec<(u64, ManualAction)>,
 }
 
 impl Fork {
-    /// How often something was done to the cluster. Being a client is free.
+    /// The number of actions applied to the cluster. Producing and consuming do not count.
     pub fn moves(&self) -> usize {
-        let is_client =
-            |it: &ManualAction| matches!(it, ManualAction::Produce(..) | ManualAction::Consume(_));
+        let is_client = |action: &ManualAction| {
+            matches!(action, ManualAction::Produce(..) | ManualAction::Consume(_))
+        };
         self.actions.iter().filter(|(_, action)| !is_client(action)).count()
     }
 }
 
-/// Something that is done by hand.
+/// An action that the user performs in the web UI.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ManualAction {
-    /// A verb of the scenario language, and the node that it is applied to.
+    /// A scenario language verb and its target node.
     Node(String, String),
-    /// Drops the packets from the first node to the second.
-    Cut(String, String),
-    /// Repairs both directions between two nodes.
+    /// Drops all packets from the first node to the second.
+    Partition(String, String),
+    /// Restores connectivity between two nodes in both directions.
     Heal(String, String),
-    /// Keeps a broker from ZooKeeper for longer than its session lasts.
+    /// Disconnects a broker from ZooKeeper or the KRaft controllers until its session expires.
     ExpireSession(String),
     /// A new producer sends one record to a topic, with these `acks`.
     Produce(String, String),
@@ -72,11 +74,11 @@ pub enum ManualAction {
 }
 
 impl Playground {
-    /// A cluster on which nothing fails, with clients that keep it busy: the one imported from
-    /// `files`, or else three ZooKeeper servers and three brokers.
+    /// Creates a fault-free scenario with clients that generate load. It uses the cluster imported
+    /// from `files`, or three ZooKeeper servers and three brokers by default.
     ///
     /// # Errors
-    /// A topic does not fit the cluster.
+    /// A topic is invalid for the cluster.
     pub fn of_cluster(files: &[PathBuf], imported: Option<Cluster>) -> Result<Self, ScenarioError> {
         let names: Vec<_> = files.iter().map(|file| file.display().to_string()).collect();
         let brokers = imported.as_ref().map_or(3, |cluster| cluster.brokers.len());
@@ -88,133 +90,141 @@ impl Playground {
             Some(_) => build::cluster().from_files(names).topic(orders),
         };
         let topic = own_topic.map_or("orders", |topic| &topic.name);
-        let scenario =
+        let builder =
             Builder::new("playground").duration(Duration::from_secs(120)).cluster(section);
-        let scenario = match brokers {
-            0 if imported.as_ref().is_some_and(Cluster::is_kraft) => scenario,
-            0 => scenario
+        let builder = match brokers {
+            0 if imported.as_ref().is_some_and(Cluster::is_kraft) => builder,
+            0 => builder
                 .client(client("w1").does(build::write("/app").every(Duration::from_millis(200)))),
-            _ => scenario
+            _ => builder
                 .client(client("p1").does(produce(topic).rate(5)))
                 .client(client("c1").does(consume(topic))),
         };
-        let script = scenario.try_into()?;
-        let cluster = imported.map(TargetCluster::from).unwrap_or_default().resolve(&script)?;
-        Ok(Self { script, cluster, imported: Vec::new() })
+        let scenario = builder.try_into()?;
+        let cluster = imported.map(TargetCluster::from).unwrap_or_default().resolve(&scenario)?;
+        Ok(Self { scenario, cluster, imported: Vec::new() })
     }
 
-    /// The same with its cluster moved to a platform.
+    /// Switches the cluster to another Kafka version and mode.
     ///
     /// # Errors
-    /// The scenario needs something that the platform does not have.
-    pub fn on_platform(self, platform: Platform) -> Result<Self, ScenarioError> {
-        let script = move_to_platform(&self.script, &self.cluster, platform)?;
-        let is_imported = !self.imported.is_empty() || script.build_cluster(None).is_none();
+    /// The scenario uses a feature that this version or mode does not support.
+    pub fn on_kafka(self, kafka_variant: KafkaVariant) -> Result<Self, ScenarioError> {
+        let scenario = move_to_variant(&self.scenario, &self.cluster, kafka_variant)?;
+        let is_imported = !self.imported.is_empty() || scenario.build_cluster(None).is_none();
         let target = if is_imported { self.cluster.into() } else { TargetCluster::FromScenario };
-        Ok(Self { cluster: target.resolve(&script)?, script, imported: self.imported })
+        Ok(Self { cluster: target.resolve(&scenario)?, scenario, imported: self.imported })
     }
 
-    /// A scenario that defines its own cluster.
+    /// Parses a scenario that defines its own cluster.
     ///
     /// # Errors
-    /// It is invalid, or needs files.
+    /// The scenario is invalid or references cluster files.
     pub fn of_scenario(source: &str, path: &str) -> Result<Self, ScenarioError> {
         Self::new(scenario::parse(source, path)?)
     }
 
-    pub(crate) fn new(script: Scenario) -> Result<Self, ScenarioError> {
-        reject_application(&script)?;
-        let path = &script.source.file;
-        if script.build_cluster(None).is_none() {
-            let help = "give it a cluster of its own, or run it with `rehearsal ui`";
+    pub(crate) fn new(scenario: Scenario) -> Result<Self, ScenarioError> {
+        reject_application(&scenario)?;
+        let path = &scenario.source.file;
+        if scenario.build_cluster(None).is_none() {
+            let help = "define the cluster in the scenario, or open it with `rehearsal ui`";
             return Err(ScenarioError::new(
                 path,
                 "this scenario reads its cluster from files",
                 help,
             ));
         }
-        let cluster = TargetCluster::FromScenario.resolve(&script)?;
-        Ok(Self { script, cluster, imported: Vec::new() })
+        let cluster = TargetCluster::FromScenario.resolve(&scenario)?;
+        Ok(Self { scenario, cluster, imported: Vec::new() })
     }
 
-    /// Runs a fork. Returns the run, and the scenario file that repeats it.
+    /// Runs a fork. Returns the run and the scenario file that replays it.
     ///
     /// # Errors
-    /// An action does not fit the scenario, or the run would be too long.
+    /// An action is invalid for the scenario, or the run would be too long.
     pub fn run(
         &self,
         fork: &Fork,
         seed: u64,
         observer: &mut RunObserver<'_>,
     ) -> Result<(Run, String), ScenarioError> {
-        let script = self.script_of(fork)?;
-        let plan = plan::make_plan(&script, &self.cluster, seed);
+        let scenario = self.scenario_with(fork)?;
+        let plan = plan::make_plan(&scenario, &self.cluster, seed);
         let mut run = runner::run(&plan, &self.cluster, observer);
         add_cluster_errors(&mut run, &self.cluster);
         let file =
-            record::saved_text(&record::record(&script, &self.cluster, &run, &self.imported));
+            record::saved_text(&record::record(&scenario, &self.cluster, &run, &self.imported));
         Ok((run, file))
     }
 
-    pub(crate) fn script_of(&self, fork: &Fork) -> Result<Scenario, ScenarioError> {
+    pub(crate) fn scenario_with(&self, fork: &Fork) -> Result<Scenario, ScenarioError> {
         if fork.actions.is_empty() && fork.extra_minutes == 0 {
-            return Ok(self.script.clone());
+            return Ok(self.scenario.clone());
         }
         if fork.extra_minutes > EXTRA_MINUTES_MAX {
-            let message = format!("a run can be extended by {EXTRA_MINUTES_MAX} minutes at most");
-            return Err(ScenarioError::new("", message, "save it, and raise its `duration`"));
+            let message = format!("a run can be extended by at most {EXTRA_MINUTES_MAX} minutes");
+            return Err(ScenarioError::new(
+                "",
+                message,
+                "save the scenario and increase its `duration`",
+            ));
         }
-        let duration = self.script.duration.value + Duration::from_secs(60 * fork.extra_minutes);
-        let mut base = record::portable(&self.script, &self.cluster, &self.imported);
+        let duration = self.scenario.duration.value + Duration::from_secs(60 * fork.extra_minutes);
+        let mut base = record::portable(&self.scenario, &self.cluster, &self.imported);
         reject_application(&base)?;
         pin_steps(&mut base);
         let numbered = (1..).map(|number| format!("you-{number}"));
         let mut free_ids =
-            numbered.filter(|id| self.script.clients.iter().all(|own| *own.id != *id));
-        let mut scenario = Builder::from(base)
-            .about(&format!("What was done by hand to {}.", self.script.name.value))
+            numbered.filter(|id| self.scenario.clients.iter().all(|own| *own.id != *id));
+        let mut builder = Builder::from(base)
+            .description(&format!(
+                "{} with actions added in the playground.",
+                self.scenario.name.value
+            ))
             .duration(duration);
         for (at, action) in &fork.actions {
             let at = Duration::from_micros(*at);
             let mut you =
                 || client(&free_ids.next().expect("there are more numbers than clients")).start(at);
-            // A click may meet any state.
+            // The user can click in any cluster state, so the step may have no effect.
             let by_hand = |step: Step| step.at(at).best_effort(true);
             let invalid = |message: String| ScenarioError::new("", message, "");
             let node = |name: &String| Selector::node(name);
-            scenario = match action {
+            builder = match action {
                 ManualAction::Node(verb, name) => {
                     let step = build::step(verb, node(name));
-                    let unknown = || invalid(format!("`{verb}` cannot be done to a node"));
-                    scenario.step(by_hand(step.ok_or_else(unknown)?))
+                    let unknown = || invalid(format!("`{verb}` is not a node action"));
+                    builder.step(by_hand(step.ok_or_else(unknown)?))
                 }
-                ManualAction::Cut(from, to) => {
-                    scenario.step(by_hand(build::cut_one_way(node(from), node(to))))
+                ManualAction::Partition(from, to) => {
+                    builder.step(by_hand(build::partition_one_way(node(from), node(to))))
                 }
                 ManualAction::Heal(from, to) => {
-                    scenario.step(by_hand(build::heal(node(from), node(to))))
+                    builder.step(by_hand(build::heal(node(from), node(to))))
                 }
                 ManualAction::ExpireSession(name) => {
                     let no_session =
-                        || invalid(format!("`{name}` is not a broker that can have a session"));
-                    scenario.step(by_hand(self.expire_session(name).ok_or_else(no_session)?))
+                        || invalid(format!("`{name}` is not a broker with a session to expire"));
+                    builder.step(by_hand(self.expire_session(name).ok_or_else(no_session)?))
                 }
                 ManualAction::Produce(topic, acks) => {
                     let acks = what_if::parse_acks(acks).map_err(|help| {
                         ScenarioError::new("", format!("`acks` cannot be `{acks}`"), &help)
                     })?;
-                    scenario.client(you().does(produce(topic).acks(acks).batches(1)))
+                    builder.client(you().does(produce(topic).acks(acks).batches(1)))
                 }
-                ManualAction::Consume(topic) => scenario.client(you().does(consume(topic))),
+                ManualAction::Consume(topic) => builder.client(you().does(consume(topic))),
             };
         }
-        let script = without_expectations(scenario.try_into()?)?;
-        let problems = script.check(&self.cluster);
-        if problems.is_empty() { Ok(script) } else { Err(problems.into()) }
+        let scenario = without_expectations(builder.try_into()?)?;
+        let problems = scenario.check(&self.cluster);
+        if problems.is_empty() { Ok(scenario) } else { Err(problems.into()) }
     }
 
-    /// A session only expires in silence. A broker that shares its host with a ZooKeeper server
-    /// cannot be cut off from it, and is paused instead.
+    /// Returns a step that blocks a broker's heartbeats until its session expires. A broker that
+    /// shares a host with a ZooKeeper server or controller cannot be partitioned from it, so it is
+    /// paused instead.
     fn expire_session(&self, name: &str) -> Option<Step> {
         let Cluster { brokers, zookeepers, .. } = &self.cluster;
         let broker = brokers.iter().find(|broker| broker.name == name)?;
@@ -225,21 +235,23 @@ impl Playground {
             let step = if self.cluster.controllers.iter().any(|node| node.host == broker.host) {
                 build::pause(Selector::node(name))
             } else {
-                build::cut(Selector::node(name), Selector::Controllers)
+                build::partition(Selector::node(name), Selector::Controllers)
             };
-            // A combined node may have to be replaced as the active controller first.
+            // If a combined node is the active controller, a controller failover must happen first.
             return Some(step.lasting(timeout + Duration::from_secs(6)));
         }
         let timeout = broker.config(broker.mechanisms()).ok()?.0.zookeeper_session_timeout;
-        let configs =
-            zookeepers.iter().flat_map(|it| it.config(it.release, it.release.mechanisms()));
+        let configs = zookeepers
+            .iter()
+            .flat_map(|server| server.config(server.release, server.release.mechanisms()));
         let two_ticks = configs.map(|(config, _)| config.tick_time).max()?.saturating_mul(2);
         let step = if zookeepers.iter().any(|server| server.host == broker.host) {
             build::pause(Selector::node(name))
         } else {
-            build::cut(Selector::node(name), Selector::Servers)
+            build::partition(Selector::node(name), Selector::Servers)
         };
-        // A session lasts at least two ticks, and the leader looks for expired ones once per tick.
+        // The minimum session timeout is two ticks, and the leader checks for expired sessions once
+        // per tick.
         Some(step.lasting(timeout.max(two_ticks) + two_ticks))
     }
 }
@@ -259,12 +271,15 @@ fn pin_steps(scenario: &mut Scenario) {
                 pin(&mut window.value.to);
             }
             StepTime::Every { first, .. } => pin(first),
-            StepTime::Condition { .. } | StepTime::Mark { .. } | StepTime::Request { .. } => {}
+            StepTime::Condition { .. }
+            | StepTime::CoveragePoint { .. }
+            | StepTime::Request { .. } => {}
         }
     }
 }
 
-/// The author's expectations are about another run. Only the allowed losses still apply.
+/// Removes the author's expectations, which do not apply to a modified run. Only the allowed losses
+/// are kept.
 fn without_expectations(mut scenario: Scenario) -> Result<Scenario, ScenarioError> {
     for step in &mut scenario.steps {
         if let ActionKind::Admin(admin) = &mut step.action.kind
@@ -296,11 +311,16 @@ fn without_expectations(mut scenario: Scenario) -> Result<Scenario, ScenarioErro
     works.into_iter().map(any_time).fold(Builder::from(scenario), Builder::expect).try_into()
 }
 
-/// Scenarios come here from links and lessons, which must not be able to execute a command.
-fn reject_application(script: &Scenario) -> Result<(), ScenarioError> {
-    if script.application.is_none() {
+/// Rejects scenarios with an `[application]`, because shared links and lessons must not be able to
+/// execute commands.
+fn reject_application(scenario: &Scenario) -> Result<(), ScenarioError> {
+    if scenario.application.is_none() {
         return Ok(());
     }
     let help = "if you trust its command, use `rehearsal run FILE --html report.html`";
-    Err(ScenarioError::new(&script.source.file, "a page does not run an [application]", help))
+    Err(ScenarioError::new(
+        &scenario.source.file,
+        "the web UI cannot run a scenario with an [application]",
+        help,
+    ))
 }

@@ -1,11 +1,11 @@
-//! What the web page asks of the simulator: over HTTP from `rehearsal ui` and `rehearsal learn`, or
-//! from the same code in a Web Worker. Nothing is kept between two requests.
+//! The backend of the web UI. It is served over HTTP by `rehearsal ui` and `rehearsal learn`, or
+//! runs in a Web Worker. No state is kept between requests.
 //!
-//! A request may come from a stranger's link. It cannot read files, and its answer is limited to
-//! what a page can show.
+//! A request may come from an untrusted link. It cannot read files, and the response size is
+//! limited to what a browser can display.
 //!
-//! The page sends all actions so far. `lessons::playground` makes a scenario of them and runs it
-//! from the start, and the page animates the result.
+//! The UI sends all of the user's actions so far. `lessons::playground` turns them into a scenario
+//! and runs it from the start, and the UI animates the result.
 
 use std::path::PathBuf;
 
@@ -14,24 +14,25 @@ use lessons::playground::{Fork, Playground};
 use lessons::{Lesson, LessonSource};
 use machine::Instant;
 use render::html::{self, PageData};
-use report::recording;
 use report::run::Run;
+use report::run_data;
 use runner::{RunObserver, TrafficWindow};
-use scenario::platform::Platform;
+use scenario::kafka_variant::KafkaVariant;
 use scenario::{ScenarioError, record};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use what_if::{Question, SurveyOptions, Surveyor};
+use what_if::{Question, ToleranceAnalyzer, ToleranceOptions};
 
-/// A longer answer would keep a browser busy for seconds.
-const ANSWER_BYTES_MAX: usize = 24 << 20;
-/// Servers, brokers and clients of a run.
+/// The maximum response size. A larger response would block the browser for seconds.
+const RESPONSE_BYTES_MAX: usize = 24 << 20;
+/// The maximum total number of servers, brokers and clients in a run.
 const NODES_MAX: usize = 250;
 
-/// Called with the part of the work that is done, from 0 to 1.
+/// A callback that receives the completed fraction of the work, from 0 to 1.
 pub type Progress<'a> = &'a (dyn Fn(f64) + Sync);
 
-/// `backend.tsx` of the page has the same shapes. Seeds are text: they exceed JavaScript's numbers.
+/// A request from the UI, mirrored by the types in `backend.tsx`. Seeds are strings because they
+/// can exceed JavaScript's safe integer range.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 enum Request {
@@ -52,22 +53,22 @@ enum Request {
         fork: Fork,
     },
     WhatIf(Vec<Source>),
-    /// What a run needs of the files, without their secrets.
+    /// Reduces the files to what a run needs, without secrets.
     Mask(Vec<Source>),
-    /// The timeline of a scenario as SVG, and the fingerprint of its run with seed 1.
+    /// Renders a scenario's timeline as SVG, and returns the fingerprint of its run with seed 1.
     Picture(String),
-    /// The page itself.
+    /// Renders the HTML of the UI itself.
     Site(Contents),
 }
 
-/// What a run begins with.
+/// The source of a run's base scenario.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 enum Subject {
-    /// That of `rehearsal ui`, if it has files.
+    /// The scenario that `rehearsal ui` loaded, if it depends on local files.
     Served,
-    /// The cluster of `rehearsal ui` without files, on this platform.
-    Platform(String),
+    /// The default cluster of `rehearsal ui`, on this Kafka version.
+    Kafka(String),
     Scenario(String),
     Files(Vec<Source>),
     Challenge {
@@ -76,30 +77,30 @@ enum Subject {
     },
 }
 
-/// What the page offers.
+/// The lessons and scenarios that the UI offers.
 #[derive(Debug, Default, Deserialize)]
 pub struct Contents {
-    /// The lessons, in their order.
+    /// The lessons, in display order.
     pub lessons: Vec<LessonSource>,
-    /// The text of each scenario of the library.
+    /// The source text of each built-in scenario.
     pub library: Vec<String>,
-    /// The file with the simulator, if no server answers.
+    /// The simulator file to load if there is no server.
     pub simulator: Option<String>,
 }
 
-/// Answers the requests of the page.
+/// Handles requests from the web UI.
 #[derive(Debug, Default)]
 pub struct Backend {
-    /// The scenario of `rehearsal ui`.
+    /// The scenario that `rehearsal ui` loaded.
     pub served: Option<Playground>,
-    /// The options of the command line that its files need.
+    /// The command-line options needed to import the served cluster files.
     pub options: Vec<String>,
-    /// The seed of runs that have none. The default is 1.
+    /// The seed for runs that do not specify one. The default is 1.
     pub seed: Option<u64>,
 }
 
 impl Backend {
-    /// The page, as HTML.
+    /// Renders the HTML of the UI.
     ///
     /// # Errors
     /// A lesson or a scenario is invalid.
@@ -109,22 +110,26 @@ impl Backend {
             let [name, title, minutes] = ["name", "title", "minutes"].map(|key| &lesson[key]);
             Ok(json!({ "name": name, "title": title, "minutes": minutes, "source": source }))
         };
-        let scenario = |source: &String| {
-            let script = scenario::parse(source, "library")?;
-            Ok(json!({ "name": script.name.value, "about": script.about, "source": source }))
+        let library_entry = |source: &String| {
+            let scenario = scenario::parse(source, "library")?;
+            Ok(
+                json!({ "name": scenario.name.value, "description": scenario.description, "source": source }),
+            )
         };
         let lessons =
             contents.lessons.iter().map(lesson).collect::<Result<Vec<_>, ScenarioError>>()?;
-        let library =
-            contents.library.iter().map(scenario).collect::<Result<Vec<_>, ScenarioError>>()?;
-        let served = self.served.as_ref().map(|playground| &playground.script.name.value);
-        // A link can only be sent to others if it has the scenario itself.
-        let subject = self.served.as_ref().map(|Playground { script, cluster, imported }| {
-            let has_files = !imported.is_empty() || script.build_cluster(None).is_none();
-            let scenario = || record::standalone(script, cluster, imported).to_toml();
-            let subject =
-                if has_files { json!("served") } else { json!({ "scenario": scenario() }) };
-            let seed = self.seed.or(script.seed).unwrap_or(1);
+        let library = contents
+            .library
+            .iter()
+            .map(library_entry)
+            .collect::<Result<Vec<_>, ScenarioError>>()?;
+        let served = self.served.as_ref().map(|playground| &playground.scenario.name.value);
+        // A link is shareable only if it embeds the scenario itself.
+        let subject = self.served.as_ref().map(|Playground { scenario, cluster, imported }| {
+            let has_files = !imported.is_empty() || scenario.build_cluster(None).is_none();
+            let text = || record::standalone(scenario, cluster, imported).to_toml();
+            let subject = if has_files { json!("served") } else { json!({ "scenario": text() }) };
+            let seed = self.seed.or(scenario.seed).unwrap_or(1);
             json!({ "subject": subject, "seed": seed.to_string() })
         });
         let site = json!({
@@ -137,22 +142,24 @@ impl Backend {
         Ok(html::served_page(served.map_or("Lessons", |name| name), &json!({ "site": site })))
     }
 
-    /// Answers a request in JSON with JSON. An error is `{"error": MESSAGE}`.
+    /// Handles a JSON request and returns a JSON response. Errors are returned as `{"error":
+    /// MESSAGE}`.
     pub fn handle(&self, request: &[u8], progress: Progress<'_>) -> String {
         let request = serde_json::from_slice(request).map_err(|error| invalid(error.to_string()));
-        let answer = request.and_then(|request| self.answer(request, progress));
-        let answer = answer.map(|answer| answer.to_string()).and_then(|text| {
-            if text.len() > ANSWER_BYTES_MAX { Err(too_large()) } else { Ok(text) }
+        let response = request.and_then(|request| self.respond(request, progress));
+        let response = response.map(|response| response.to_string()).and_then(|text| {
+            if text.len() > RESPONSE_BYTES_MAX { Err(too_large()) } else { Ok(text) }
         });
-        answer.unwrap_or_else(|error| json!({ "error": error.to_string() }).to_string())
+        response.unwrap_or_else(|error| json!({ "error": error.to_string() }).to_string())
     }
 
-    fn answer(&self, request: Request, progress: Progress<'_>) -> Result<Value, ScenarioError> {
+    fn respond(&self, request: Request, progress: Progress<'_>) -> Result<Value, ScenarioError> {
         let default_seed = self.seed.unwrap_or(1);
         match request {
             Request::Run { subject, seed, fork, traffic_from } => {
-                let seed = seed
-                    .map(|text| text.parse().map_err(|_| invalid(format!("`{text}` is no seed"))));
+                let seed = seed.map(|text| {
+                    text.parse().map_err(|_| invalid(format!("invalid seed `{text}`")))
+                });
                 let traffic = TrafficWindow::complete(Instant::from_micros(traffic_from));
                 self.run(subject, seed.transpose()?, &fork, traffic, progress)
             }
@@ -160,23 +167,23 @@ impl Backend {
             Request::Scenes { lesson, variant } => {
                 let lesson = Lesson::parse(&lesson)?;
                 let (run, scenes) = lesson.scenes(variant.as_ref(), default_seed)?;
-                let scenario = lesson.variant(&variant)?.script.to_toml();
+                let scenario = lesson.variant(&variant)?.scenario.to_toml();
                 Ok(json!({ "report": page_data(&run)?, "scenes": scenes, "scenario": scenario }))
             }
             Request::Mark { lesson, options, fork } => {
-                Ok(json!(Lesson::parse(&lesson)?.mark(&options, &fork, default_seed)?))
+                Ok(json!(Lesson::parse(&lesson)?.grade(&options, &fork, default_seed)?))
             }
             Request::WhatIf(files) => Ok(json!({ "page": what_if_page(&files, progress)? })),
             Request::Mask(files) => match &files[..] {
                 [Source { name, text }] if name.ends_with(".toml") => {
-                    let Playground { script, cluster, .. } = Playground::of_scenario(text, name)?;
-                    let text = record::without_secrets(&script, &cluster).to_toml();
+                    let Playground { scenario, cluster, .. } = Playground::of_scenario(text, name)?;
+                    let text = record::without_secrets(&scenario, &cluster).to_toml();
                     Ok(json!([Source { name: name.clone(), text }]))
                 }
                 _ => essentials(&files).map(|files| json!(files)).ok_or_else(too_large),
             },
             Request::Picture(source) => {
-                let mut observer = RunObserver { records_story: true, ..RunObserver::default() };
+                let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
                 let playground = Playground::of_scenario(&source, "library")?;
                 let (run, _) = playground.run(&Fork::default(), 1, &mut observer)?;
                 Ok(json!({ "picture": page_data(&run)?.picture(), "fingerprint": run.fingerprint }))
@@ -195,18 +202,18 @@ impl Backend {
     ) -> Result<Value, ScenarioError> {
         let is_served = matches!(subject, Subject::Served);
         let playground = self.playground(subject)?;
-        let seed = seed.or(playground.script.seed).or(self.seed).unwrap_or(1);
+        let seed = seed.or(playground.scenario.seed).or(self.seed).unwrap_or(1);
         let minutes = fork.extra_minutes as f64;
-        let length = playground.script.duration.as_micros() as f64 + minutes * 60e6;
+        let length = playground.scenario.duration.as_micros() as f64 + minutes * 60e6;
         let mut on_progress = |now: Instant| progress(now.as_micros() as f64 / length);
         let mut observer = RunObserver {
-            records_story: true,
+            builds_recording: true,
             traffic: Some(traffic),
             on_progress: Some(&mut on_progress),
             ..RunObserver::default()
         };
         let (run, scenario) = playground.run(fork, seed, &mut observer)?;
-        let name = &playground.script.name.value;
+        let name = &playground.scenario.name.value;
         let mut command = vec![format!("rehearsal run {name}.toml")];
         if is_served {
             command.extend(self.options.iter().cloned());
@@ -227,11 +234,11 @@ impl Backend {
             Subject::Served => {
                 self.served.clone().ok_or_else(|| invalid("this link needs `rehearsal ui`"))
             }
-            Subject::Platform(name) => {
-                let platform = name
-                    .parse::<Platform>()
-                    .map_err(|_| invalid(format!("no platform `{name}`")))?;
-                Playground::of_cluster(&[], None)?.on_platform(platform)
+            Subject::Kafka(name) => {
+                let kafka_variant = name
+                    .parse::<KafkaVariant>()
+                    .map_err(|_| invalid(format!("unknown Kafka version `{name}`")))?;
+                Playground::of_cluster(&[], None)?.on_kafka(kafka_variant)
             }
             Subject::Scenario(source) => Playground::of_scenario(&source, "scenario.toml"),
             Subject::Files(files) => match &files[..] {
@@ -256,24 +263,24 @@ fn what_if_page(files: &[Source], progress: Progress<'_>) -> Result<String, Scen
     let names: Vec<_> = files.iter().map(|file| &*file.name).collect();
     let question = Question {
         acks: source.written_acks().unwrap_or_default(),
-        seeds: what_if::SURVEY_SEEDS,
+        seeds: what_if::TOLERANCE_SEEDS,
         command_line: format!("rehearsal what-if {}", names.join(" ")),
         ..Question::default()
     };
-    let options = SurveyOptions::default();
+    let options = ToleranceOptions::default();
     let on_progress = |done, all| progress(done as f64 / all as f64);
-    let mut surveyor = Surveyor::new(&question, &options, &on_progress);
-    let mut survey = surveyor.survey(&source)?;
-    surveyor.add_fixes(&source, &mut survey)?;
-    surveyor.page(&source, &survey)
+    let mut analyzer = ToleranceAnalyzer::new(&question, &options, &on_progress);
+    let mut tolerance = analyzer.tolerance(&source)?;
+    analyzer.add_fixes(&source, &mut tolerance)?;
+    analyzer.page(&source, &tolerance)
 }
 
 fn page_data(run: &Run) -> Result<PageData<'_>, ScenarioError> {
-    let story = recording::story(run).expect("it was recorded");
-    if story.servers.len() + story.brokers.len() + story.clients.len() > NODES_MAX {
+    let recording = run_data::recording(run).expect("the run was recorded");
+    if recording.servers.len() + recording.brokers.len() + recording.clients.len() > NODES_MAX {
         return Err(too_large());
     }
-    Ok(PageData::new(run).expect("it has a story"))
+    Ok(PageData::new(run).expect("the run was recorded"))
 }
 
 fn invalid(message: impl Into<String>) -> ScenarioError {
@@ -281,5 +288,9 @@ fn invalid(message: impl Into<String>) -> ScenarioError {
 }
 
 fn too_large() -> ScenarioError {
-    ScenarioError::new("", "this is too large for a page", "the command `rehearsal` can run it")
+    ScenarioError::new(
+        "",
+        "this is too large for the web UI",
+        "run it with the `rehearsal` command instead",
+    )
 }
