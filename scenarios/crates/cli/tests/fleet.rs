@@ -1,5 +1,5 @@
-//! A sweep that several processes share through NATS JetStream loses and repeats nothing, even if
-//! one of them is killed. Needs `nats-server`.
+//! A sweep distributed through NATS JetStream neither loses nor duplicates runs, even if a worker
+//! is killed. Requires `nats-server`.
 #![cfg(feature = "fleet")]
 
 use std::net::{TcpListener, TcpStream};
@@ -16,15 +16,15 @@ struct Process(Child);
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have ended already.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-/// The size of all files in a folder, in bytes.
-fn size_of(folder: &Path) -> u64 {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+/// The total size of all files in a directory, in bytes.
+fn size_of(directory: &Path) -> u64 {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let size = |entry: std::fs::DirEntry| match entry.file_type() {
         Ok(kind) if kind.is_dir() => size_of(&entry.path()),
         _ => entry.metadata().map_or(0, |file| file.len()),
@@ -38,13 +38,13 @@ fn rehearsal() -> Command {
     command
 }
 
-/// Starts a server that stores its streams in `folder`. Returns it with its URL.
-fn start_server(folder: &Path) -> (Process, String) {
+/// Starts a server that stores its streams in `directory`. Returns it with its URL.
+fn start_server(directory: &Path) -> (Process, String) {
     let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
     let port = free.expect("a free port").port();
     let mut server = Command::new("nats-server");
     server.args(["--jetstream", "--addr", "127.0.0.1", "--port", &port.to_string()]);
-    let server = server.arg("--store_dir").arg(folder).stderr(Stdio::null()).spawn();
+    let server = server.arg("--store_dir").arg(directory).stderr(Stdio::null()).spawn();
     let server = Process(server.expect("`apt install nats-server`"));
     let started_at = Instant::now();
     while TcpStream::connect(("127.0.0.1", port)).is_err() {
@@ -55,26 +55,26 @@ fn start_server(folder: &Path) -> (Process, String) {
 }
 
 #[test]
-fn a_killed_worker_loses_and_repeats_nothing() {
-    let folder = tempfile::tempdir().expect("a folder for the server's files");
-    let (_server, url) = start_server(folder.path());
+fn killing_a_worker_does_not_lose_or_duplicate_runs() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let (_server, url) = start_server(directory.path());
     let worker = || rehearsal().args(["--fleet", &url]).stdout(Stdio::piped()).spawn();
-    let mut killed = Process(worker().expect("it starts"));
-    let survivor = worker().expect("it starts");
-    // Until there are some results.
-    while size_of(folder.path()) < 12_000 {
+    let mut killed = Process(worker().expect("the command starts"));
+    let survivor = worker().expect("the command starts");
+    // Wait until some results are stored.
+    while size_of(directory.path()) < 12_000 {
         std::thread::yield_now();
     }
-    killed.0.kill().expect("it is still at work");
-    let shared = survivor.wait_with_output().expect("it ends");
-    let alone = rehearsal().output().expect("it ends");
-    let answer = |bytes: &[u8]| {
+    killed.0.kill().expect("the process is still running");
+    let shared = survivor.wait_with_output().expect("the process exits");
+    let alone = rehearsal().output().expect("the process exits");
+    let summary = |bytes: &[u8]| {
         let text = String::from_utf8_lossy(bytes).into_owned();
-        // The last line says how long it took.
-        text.rsplit_once("\n\n").map(|(answer, _)| answer.to_owned()).unwrap_or_default()
+        // Drop the last line, which contains the elapsed time.
+        text.rsplit_once("\n\n").map(|(summary, _)| summary.to_owned()).unwrap_or_default()
     };
-    assert!(answer(&shared.stdout).contains("60 runs"), "{}", answer(&shared.stdout));
-    assert_eq!(answer(&shared.stdout), answer(&alone.stdout));
+    assert!(summary(&shared.stdout).contains("60 runs"), "{}", summary(&shared.stdout));
+    assert_eq!(summary(&shared.stdout), summary(&alone.stdout));
 }
 
 /// Rewrites the first stored result as if its worker had seen two different runs of the seed.
@@ -93,8 +93,8 @@ async fn mark_as_not_deterministic(url: &str, difference: &str) -> Result<(), as
 
 #[test]
 fn nondeterminism_that_another_worker_found_fails_the_sweep() -> Result<(), async_nats::Error> {
-    let folder = tempfile::tempdir()?;
-    let (_server, url) = start_server(folder.path());
+    let directory = tempfile::tempdir()?;
+    let (_server, url) = start_server(directory.path());
     let mut sweep = Command::new(env!("CARGO_BIN_EXE_rehearsal"));
     sweep.args(["sweep", "--seeds", "1..2", "--fleet", &url]);
     assert_eq!(sweep.output()?.status.code(), Some(0));
@@ -109,9 +109,10 @@ fn nondeterminism_that_another_worker_found_fails_the_sweep() -> Result<(), asyn
 }
 
 #[test]
-fn an_error_does_not_show_the_password_of_the_server() {
+fn errors_mask_the_server_password() {
     let server = "nats://me:hunter2@127.0.0.1:1";
     let output = rehearsal().args(["--fleet", server]).stderr(Stdio::piped()).output();
-    let error = String::from_utf8(output.expect("the command starts").stderr).expect("it is text");
+    let error = String::from_utf8(output.expect("the command starts").stderr)
+        .expect("the content is UTF-8");
     assert!(error.contains("nats://me:******@127.0.0.1:1"), "{error}");
 }

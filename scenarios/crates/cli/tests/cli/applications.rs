@@ -1,4 +1,5 @@
-//! `rehearsal test` keeps a program away from real clusters, and its secrets out of all files.
+//! `rehearsal test` isolates an application from real clusters and keeps its secrets out of all
+//! output files.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
@@ -23,7 +24,7 @@ output = "invoices"
 command = ["bash", "shop.sh"]
 "#;
 
-/// Fails the first run, whatever the program does.
+/// Makes the first run fail, regardless of the application's behaviour.
 pub const FAILING_TIMELINE: &str = r#"
 [timeline]
 steps = [{ at = "1s", do = "nothing" }]
@@ -32,20 +33,21 @@ steps = [{ at = "1s", do = "nothing" }]
 finally = ["kafka-1 is down"]
 "#;
 
-/// The output has single spaces, so that assertions do not depend on line wrapping.
+/// Runs the command and collapses whitespace in stdout, so that assertions do not depend on line
+/// wrapping.
 fn run_in(directory: &Path, args: &[&str], variables: &[(&str, &str)]) -> Finished {
     let finished = run(command(args).current_dir(directory).envs(variables.iter().copied()));
     Finished { out: finished.out.split_whitespace().collect::<Vec<_>>().join(" "), ..finished }
 }
 
 #[test]
-fn only_an_explicit_option_lets_a_program_reach_an_outside_address() {
+fn a_program_reaches_external_addresses_only_with_the_real_clock() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    listener.set_nonblocking(true).expect("it is a socket");
-    let address = listener.local_addr().expect("it is bound");
+    listener.set_nonblocking(true).expect("the socket is open");
+    let address = listener.local_addr().expect("the socket is bound");
     let (directory, file) = scenario(SCENARIO);
     let script = format!("echo invoice > /dev/tcp/127.0.0.1/{}\n", address.port());
-    std::fs::write(directory.path().join("shop.sh"), script).expect("it is writable");
+    std::fs::write(directory.path().join("shop.sh"), script).expect("the file is writable");
     for subcommand in ["test", "run"] {
         let stopped = run_in(directory.path(), &[subcommand, &file], &[]);
         assert_eq!(listener.accept().err().map(|error| error.kind()), Some(ErrorKind::WouldBlock));
@@ -54,7 +56,7 @@ fn only_an_explicit_option_lets_a_program_reach_an_outside_address() {
         assert_has(&stopped.out, &[&connects, "--bootstrap-variable", "--clock real"]);
     }
     run_in(directory.path(), &["test", &file, "--clock", "real"], &[]);
-    listener.accept().expect("the unconfined program has connected");
+    listener.accept().expect("the program connects without the sandbox");
 }
 
 #[test]
@@ -63,12 +65,12 @@ fn secrets_stay_out_of_all_files_and_a_failure_can_still_be_replayed() {
     let directory = directory.path();
     let script = r#"echo "using $* $API_TOKEN"
         [ "$2 $3" = "hunter-1 -phunter-2" ] && echo 'secrets accepted'"#;
-    std::fs::write(directory.join("shop.sh"), script).expect("it is writable");
+    std::fs::write(directory.join("shop.sh"), script).expect("the file is writable");
     let mut variables = vec![("DB_PASSWORD", "hunter-2"), ("API_TOKEN", "hunter-3")];
     let program = ["--", "bash", "shop.sh", "--password", "hunter-1", "-phunter-2"];
     let reports = "--html report.html --junit report.xml --markdown report.md --verbose";
     let mut texts = Vec::new();
-    // With `--save /dev/null`, the reports repeat the command line instead of naming a file.
+    // With `--save /dev/null`, the reports show the original command line instead of a file name.
     for options in [reports, &format!("{reports} --save /dev/null"), "--json"] {
         let options = options.split(' ').chain(["--reset", "true pg://me:hunter-4@db"]);
         let args: Vec<_> = ["test", &file].into_iter().chain(options).chain(program).collect();
@@ -77,7 +79,8 @@ fn secrets_stay_out_of_all_files_and_a_failure_can_still_be_replayed() {
         assert_has(&failed.out, &["using --password ****** -p****** ******", "secrets accepted"]);
         texts.push(failed.out + &failed.err);
         for name in ["report.html", "report.xml", "report.md", "shop.failure.toml"] {
-            texts.push(std::fs::read_to_string(directory.join(name)).expect("it was written"));
+            texts
+                .push(std::fs::read_to_string(directory.join(name)).expect("the file was written"));
         }
     }
     for text in &texts {
@@ -89,9 +92,9 @@ fn secrets_stay_out_of_all_files_and_a_failure_can_still_be_replayed() {
     let replay = ["run", "shop.failure.toml"];
     let incomplete = run_in(directory, &replay, &variables);
     assert_has(&incomplete.out, &["REHEARSAL_SECRET_2 is not set"]);
-    assert!(!incomplete.err.contains("is the run that was saved"), "{}", incomplete.err);
+    assert!(!incomplete.err.contains("matches the saved run"), "{}", incomplete.err);
     variables.extend([("REHEARSAL_SECRET_1", "hunter-1"), ("REHEARSAL_SECRET_2", "hunter-4")]);
     let replayed = run_in(directory, &replay, &variables);
     assert_eq!(replayed.code, Some(1), "{}", replayed.out);
-    assert_has(&replayed.err, &["is the run that was saved"]);
+    assert_has(&replayed.err, &["matches the saved run"]);
 }

@@ -1,4 +1,4 @@
-//! `rehearsal check`: its output and the exit code.
+//! The output and exit codes of `rehearsal check`, and the options for importing cluster files.
 
 use std::path::Path;
 
@@ -7,17 +7,20 @@ use serde_json::Value;
 use super::{STEADY, assert_has, command, rehearsal, root, run, scenario};
 
 #[test]
-fn a_cluster_that_works() {
+fn a_valid_cluster_passes() {
     let output =
         rehearsal(&["check", "scenarios/clusters/wurstmeister-corrected/docker-compose.yml"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
     assert!(output.out.starts_with("OK: no errors found"), "{}", output.out);
     assert_has(
         &output.out,
-        &["Can brokers reach each other?", "Kafka is one cluster of 3 brokers"],
+        &[
+            "Can brokers reach each other at their advertised addresses?",
+            "Kafka runs as a single cluster with 3 brokers",
+        ],
     );
     assert!(!output.out.contains("min.insync.replicas"), "settings are shown on request");
-    assert!(!output.out.contains('\u{1b}'), "colour is for terminals");
+    assert!(!output.out.contains('\u{1b}'), "colour is only used on terminals");
     let widest = output.out.lines().map(|line| line.chars().count()).max();
     assert!(widest <= Some(100), "{widest:?} columns");
 }
@@ -31,22 +34,25 @@ fn a_cluster_with_an_error_exits_1() {
 }
 
 #[test]
-fn programs_get_one_object() {
+fn json_output_is_one_object() {
     let file = "scenarios/clusters/debezium-one-id/docker-compose.yml";
     let output = rehearsal(&["check", file, "--json"]);
     assert_eq!((output.code, output.err.as_str()), (Some(1), ""));
     assert_eq!(output.out.lines().count(), 1);
-    let inspection: Value = serde_json::from_str(&output.out).expect("it is JSON");
+    let inspection: Value = serde_json::from_str(&output.out).expect("the output is JSON");
     assert_eq!(inspection["exits"].as_array().map(Vec::len), Some(2));
-    let rules = inspection["findings"].as_array().expect("a list").iter().map(|one| &one["rule"]);
+    let rules =
+        inspection["findings"].as_array().expect("a list").iter().map(|finding| &finding["rule"]);
     assert!(rules.clone().any(|rule| rule == "K10"), "{:?}", rules.collect::<Vec<_>>());
     let sections = inspection["settings"].as_array().expect("a list");
     let keys = |version: &str| {
-        let section =
-            sections.iter().find(|section| section["version"] == version).expect("it is there");
+        let section = sections
+            .iter()
+            .find(|section| section["version"] == version)
+            .expect("the section exists");
         section["settings"].as_array().expect("a list").len()
     };
-    assert!(keys("Kafka 2.5") > 200, "every setting is there: {}", keys("Kafka 2.5"));
+    assert!(keys("Kafka 2.5") > 200, "every setting is listed: {}", keys("Kafka 2.5"));
 }
 
 #[test]
@@ -61,23 +67,23 @@ fn settings_are_shown_on_request() {
 }
 
 #[test]
-fn a_scenario_has_a_cluster_too() {
-    let (_folder, file) = scenario(STEADY);
+fn settings_inspects_the_cluster_of_a_scenario() {
+    let (_directory, file) = scenario(STEADY);
     let output = rehearsal(&["check", &file, "--settings"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
-    assert_has(&output.out, &["ZooKeeper is one ensemble of 3 servers"]);
+    assert_has(&output.out, &["ZooKeeper runs as one ensemble of 3 servers"]);
 }
 
 #[test]
-fn a_compose_file_comes_from_the_standard_input() {
+fn a_compose_file_is_read_from_stdin() {
     let path = root().join("scenarios/clusters/confluent-three/docker-compose.yml");
-    let file = std::fs::File::open(path).expect("it is in the repository");
+    let file = std::fs::File::open(path).expect("the file exists");
     let output = run(command(&["check", "-"]).stdin(file));
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
-    assert_has(&output.out, &["Kafka is one cluster of 3 brokers"]);
+    assert_has(&output.out, &["Kafka runs as a single cluster with 3 brokers"]);
 }
 
-/// Two clusters of one broker, with secrets.
+/// Two single-broker clusters whose configuration contains secrets.
 const TWO_CLUSTERS: &str = r#"
 services:
   keeper-a: { image: "zookeeper:${RELEASE}", environment: { ADMIN_PASSWORD: hunter2 } }
@@ -99,9 +105,9 @@ services:
 "#;
 
 #[test]
-fn one_of_several_clusters_is_chosen_and_secrets_stay_secret() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("compose.yml");
+fn only_selects_a_cluster_and_secrets_are_masked() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let path = directory.path().join("compose.yml");
     std::fs::write(&path, TWO_CLUSTERS).expect("the file is written");
     let file = path.display().to_string();
     let release = ["--env", "RELEASE=3.6.3"];
@@ -115,19 +121,20 @@ fn one_of_several_clusters_is_chosen_and_secrets_stay_secret() {
     assert_has(&output.err, &["several Kafka clusters", "`--only source` or `--only target`"]);
     let output = with(&[&question[..], &["--only", "target", "--show"]].concat());
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
-    assert_has(&output.out, &["1 ZooKeeper, 1 broker", "only      = \"target\""]);
+    assert_has(&output.out, &["1 ZooKeeper server, 1 broker", "only      = \"target\""]);
     for options in [&["--json"][..], &["--settings", "--all"]] {
         let output = with(&[&["check", &file][..], options].concat());
         assert_has(&output.out, &["******"]);
         assert!(!output.out.contains("hunter2"), "{}", output.out);
     }
-    std::fs::write(&path, TWO_CLUSTERS.replace("hunter2", "a$hunter2")).expect("it is written");
+    std::fs::write(&path, TWO_CLUSTERS.replace("hunter2", "a$hunter2"))
+        .expect("the file was written");
     let output = with(&["check", &file]);
     assert_has(&output.out, &["in this secret"]);
     assert!(!output.out.contains("hunter2"), "{}", output.out);
 }
 
-/// Two clusters with an undefined version, and names that begin with a digit.
+/// Two clusters with an unset version variable and node names that start with a digit.
 const NUMBERED_CLUSTERS: &str = r#"
 x-zk: &zk { image: "zookeeper:${RELEASE:?the version}" }
 x-kafka: &kafka { image: "confluentinc/cp-kafka:5.5.0" }
@@ -144,7 +151,7 @@ services:
 
 const DIGITS: &str = r#"
 name = "0-digits"
-about = "A node has a number for its name."
+description = "A node has a numeric name."
 duration = "60s"
 cluster = { from = ["docker-compose.yml"], topics = [{ name = "0-orders", partitions = 1, replication-factor = 1 }] }
 hosts = { 1a = ["2zk", "2"] }
@@ -160,10 +167,10 @@ finally = ["2 is up", "host(1a) is up", "leader(0-orders-0) is 2"]
 "#;
 
 #[test]
-fn the_options_for_files_are_the_same_for_all_commands() {
-    let (folder, file) = scenario(DIGITS);
-    let compose = folder.path().join("docker-compose.yml");
-    std::fs::write(&compose, NUMBERED_CLUSTERS).expect("it is written");
+fn import_options_work_in_all_commands() {
+    let (directory, file) = scenario(DIGITS);
+    let compose = directory.path().join("docker-compose.yml");
+    std::fs::write(&compose, NUMBERED_CLUSTERS).expect("the file was written");
     let compose = compose.display().to_string();
     let options = ["--env", "RELEASE=3.6.3", "--only", "2"];
     let output = rehearsal(&["check", &file]);
@@ -201,7 +208,7 @@ services:
       KAFKA_SSL_TRUSTSTORE_PASWORD: hunter2
       KAFKA_SSL_KEYSTORE_TYPE: PKCS12
 ";
-    std::fs::write(&file, compose).expect("it is writable");
+    std::fs::write(&file, compose).expect("the file is writable");
     for option in ["--all", "--json"] {
         let output = rehearsal(&["check", &file, "--settings", option]);
         assert_has(&output.out, &["VAULT_LOGIN", "plugin.login", "zk:2181", "PKCS12"]);
@@ -224,13 +231,13 @@ fn a_number_beyond_32_bits_is_an_error_with_a_position() {
 }
 
 #[test]
-fn a_pasted_key_and_a_plug_in_behind_a_known_prefix_are_not_shown() {
+fn inline_private_keys_and_plugin_configs_are_masked() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("server.properties").display().to_string();
     let text = "broker.id=1\nzookeeper.connect=zk:2181\ninter.broker.protocol.version=3.9\n\
                 rsm.config.oss.sk=hunter2\nssl.keystore.key=-----BEGIN PRIVATE KEY-----\n\
                 MIIE+hunter2\nhunter2==\n-----END PRIVATE KEY-----\nnum.partitions=7\n";
-    std::fs::write(&file, text).expect("it is writable");
+    std::fs::write(&file, text).expect("the file is writable");
     let output = rehearsal(&["check", &file, "--settings"]);
     assert_has(&output.out, &["rsm.config.oss.sk", "num.partitions"]);
     assert!(!output.out.contains("hunter2"), "{}", output.out);
@@ -251,7 +258,7 @@ ssl.truststore.password=${env:STORE}
 fn saved_scenarios_keep_the_import_options_and_no_secret() {
     let (directory, file) = scenario("name = 'x'\nduration = '15s'\ncluster.controllers = 1");
     let path = |name: &str| directory.path().join(name);
-    std::fs::write(path("server.properties"), WITH_VARIABLES).expect("it is writable");
+    std::fs::write(path("server.properties"), WITH_VARIABLES).expect("the file is writable");
     std::fs::create_dir_all(path("a/b")).expect("a directory");
     std::os::unix::fs::symlink("a/b", path("link")).expect("a link");
     let run_line = |line: &str| {
@@ -266,7 +273,7 @@ fn saved_scenarios_keep_the_import_options_and_no_secret() {
         let output = run_line(&format!("{line} {options} --seed 7 --save {saved} --html r.html"));
         assert!(matches!(output.code, Some(0..=2)), "{line}: {}", output.err);
         for name in [saved, "r.html"] {
-            let text = std::fs::read_to_string(path(name)).expect("it was written");
+            let text = std::fs::read_to_string(path(name)).expect("the file was written");
             assert!(!text.contains("hunter2") && !output.out.contains("hunter2"), "{line}: {name}");
         }
         let replay = run_line(&format!("run {saved} --twice"));
@@ -282,13 +289,14 @@ fn the_spelling_of_a_path_does_not_change_the_run() {
                 timeline.steps = [{ at = '9s', do = 'kill', nodes = 'kafka-*' }]";
     let (directory, file) = scenario(text);
     let properties = "broker.id=1\nzookeeper.connect=zk:2181\n";
-    std::fs::write(directory.path().join("server.properties"), properties).expect("writable");
+    std::fs::write(directory.path().join("server.properties"), properties)
+        .expect("the file is writable");
     std::fs::create_dir(directory.path().join("out")).expect("a directory");
     let name = Path::new(&file).file_name().and_then(|name| name.to_str()).expect("a name");
     let fingerprint = |args: &[&str]| {
         let output = run(command(&["run", "--json"]).args(args).current_dir(directory.path()));
         let run: Value = serde_json::from_str(&output.out).expect(&output.err);
-        run["fingerprint"].as_str().expect("it has one").to_owned()
+        run["fingerprint"].as_str().expect("the run has a fingerprint").to_owned()
     };
     let first = fingerprint(&[name, "--save", "out/saved.toml"]);
     for path in ["out/saved.toml", &file, &format!("out/../{name}")] {
@@ -302,14 +310,15 @@ fn a_cluster_from_a_pipe_cannot_be_saved() {
         let args: Vec<_> = line.split(' ').chain(["--save", "/dev/null"]).collect();
         let output = rehearsal(&args);
         assert_eq!(output.code, Some(3), "{line}");
-        assert_has(&output.err, &["cannot read `-` again"]);
+        assert_has(&output.err, &["`-` cannot be read again"]);
     }
 }
 
 #[test]
-fn a_scenario_on_stdout_keeps_its_files_the_variables_of_the_shell_and_its_fingerprint() {
+fn a_scenario_saved_to_stdout_keeps_its_cluster_files_variables_and_fingerprint() {
     let directory = tempfile::tempdir().expect("a directory");
-    std::fs::write(directory.path().join("server.properties"), WITH_VARIABLES).expect("writable");
+    std::fs::write(directory.path().join("server.properties"), WITH_VARIABLES)
+        .expect("the file is writable");
     let mut what_if = command(&["what-if", "server.properties", "--lose", "a", "--for", "15s"]);
     what_if.args(["--seed", "1", "--save", "-"]).envs([("SESSION", "7000"), ("STORE", "hunter2")]);
     let saved = run(what_if.current_dir(&directory)).out;

@@ -1,5 +1,5 @@
-//! Keeps the documents true: their commands are run or at least parsed, their scenarios hold, their
-//! Rust is that of tests, and their links lead somewhere.
+//! Verifies the documentation: commands either run or at least use only options that exist,
+//! scenarios pass, Rust examples are copied from tests, and links resolve.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,9 +11,9 @@ use super::{command, rehearsal, root, run, scenario};
 /// A Markdown file, split at its code fences.
 struct Document {
     path: PathBuf,
-    /// Everything outside of the blocks.
+    /// The text outside code blocks.
     prose: String,
-    /// Each with its language.
+    /// The code blocks, as pairs of language and content.
     blocks: Vec<(String, String)>,
 }
 
@@ -22,8 +22,8 @@ impl Document {
         let text = fs::read_to_string(path).expect("a document is text");
         let mut prose = String::new();
         let mut blocks = Vec::new();
-        for (place, part) in format!("\n{text}").split("\n```").enumerate() {
-            if place % 2 == 0 {
+        for (index, part) in format!("\n{text}").split("\n```").enumerate() {
+            if index % 2 == 0 {
                 prose += part;
             } else {
                 let (language, block) = part.split_once('\n').unwrap_or((part, ""));
@@ -33,7 +33,7 @@ impl Document {
         Self { path: path.to_owned(), prose, blocks }
     }
 
-    /// The anchors that GitHub makes of its headings.
+    /// The anchors that GitHub generates for the headings.
     fn anchors(&self) -> Vec<String> {
         let headings = self.prose.lines().filter(|line| line.starts_with('#'));
         let anchor = |heading: &str| {
@@ -47,14 +47,15 @@ impl Document {
 
 fn documents() -> Vec<Document> {
     let mut found = Vec::new();
-    let mut folders = vec![root()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).expect("a folder can be read") {
-            let path = entry.expect("an entry can be read").path();
-            let is_built = ["target", ".git", "node_modules"].iter().any(|it| path.ends_with(it));
+    let mut directories = vec![root()];
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(directory).expect("the directory is readable") {
+            let path = entry.expect("directory entries are readable").path();
+            let is_built =
+                ["target", ".git", "node_modules"].iter().any(|name| path.ends_with(name));
             if path.is_dir() && !is_built {
-                folders.push(path);
-            } else if path.extension().is_some_and(|ending| ending == "md") {
+                directories.push(path);
+            } else if path.extension().is_some_and(|extension| extension == "md") {
                 found.push(Document::read(&path));
             }
         }
@@ -62,19 +63,19 @@ fn documents() -> Vec<Document> {
     found
 }
 
-/// The code blocks of all documents in this language.
+/// Returns the code blocks in this language from all documents.
 fn blocks(language: &str) -> Vec<String> {
     let all = documents().into_iter().flat_map(|document| document.blocks);
     let found: Vec<_> = all.filter(|(of, _)| of == language).map(|(_, block)| block).collect();
-    assert!(!found.is_empty(), "no document has a block of {language}");
+    assert!(!found.is_empty(), "no document has a {language} code block");
     found
 }
 
 /// Splits a command line into words. Only double quotes are supported.
 fn words(line: &str) -> Vec<String> {
     let mut words = Vec::new();
-    for (place, part) in line.split('"').enumerate() {
-        match place % 2 {
+    for (index, part) in line.split('"').enumerate() {
+        match index % 2 {
             0 => words.extend(part.split_whitespace().map(str::to_owned)),
             _ => words.push(part.to_owned()),
         }
@@ -83,59 +84,67 @@ fn words(line: &str) -> Vec<String> {
 }
 
 /// Whether the line contains CPU time or memory, which differ between machines.
-fn is_a_figure(line: &str) -> bool {
+fn is_machine_dependent(line: &str) -> bool {
     ["CPU", "of memory"].iter().any(|word| line.contains(word))
 }
 
 /// Asserts that `out` starts with the lines shown. `...` stands for any number of lines, and a
 /// document may omit everything after an empty line.
-fn assert_came(shown: &[&str], out: &str) {
-    let came: Vec<&str> =
-        out.lines().filter(|line| !is_a_figure(line)).map(str::trim_end).collect();
+fn assert_output_matches(shown: &[&str], out: &str) {
+    let actual: Vec<&str> =
+        out.lines().filter(|line| !is_machine_dependent(line)).map(str::trim_end).collect();
     let mut at = 0;
     let mut gap = false;
-    for line in shown.iter().filter(|line| !is_a_figure(line)).map(|line| line.trim_end()) {
+    for line in shown.iter().filter(|line| !is_machine_dependent(line)).map(|line| line.trim_end())
+    {
         if line == "..." {
             gap = true;
             continue;
         }
-        let rest = &came[at..];
+        let rest = &actual[at..];
         let within = if gap { rest.len() } else { 1 };
         let found = rest.iter().take(within).position(|here| *here == line);
         let Some(found) = found else {
-            panic!("a document shows\n{line}\nand there came\n{}", rest.join("\n"));
+            panic!("the documentation shows\n{line}\nbut the output was\n{}", rest.join("\n"));
         };
         at = at + found + 1;
         gap = false;
     }
-    let rest = &came[at..];
-    assert!(gap || rest.first().is_none_or(|line| line.is_empty()), "more came: {rest:#?}");
+    let rest = &actual[at..];
+    assert!(
+        gap || rest.first().is_none_or(|line| line.is_empty()),
+        "unexpected extra output: {rest:#?}"
+    );
 }
 
 #[test]
 #[ignore = "full suite"]
-fn commands_print_what_is_shown() {
+fn documented_commands_print_the_documented_output() {
     for block in blocks("console") {
-        for one in format!("\n{block}").split("\n$ ").skip(1) {
-            let (line, shown) = one.split_once('\n').unwrap_or((one, ""));
+        for example in format!("\n{block}").split("\n$ ").skip(1) {
+            let (line, shown) = example.split_once('\n').unwrap_or((example, ""));
             let by_cargo = line.strip_prefix("cargo run -- ");
-            let args = by_cargo.or(line.strip_prefix("rehearsal ")).expect("it is our command");
+            let args =
+                by_cargo.or(line.strip_prefix("rehearsal ")).expect("the example runs rehearsal");
             let args = words(args);
             let mut command = command(&args.iter().map(String::as_str).collect::<Vec<_>>());
             if by_cargo.is_some() {
                 command.env("CARGO", "cargo");
             }
-            assert_came(&shown.trim_end().lines().collect::<Vec<_>>(), &run(&mut command).out);
+            assert_output_matches(
+                &shown.trim_end().lines().collect::<Vec<_>>(),
+                &run(&mut command).out,
+            );
         }
     }
 }
 
-/// Commands that cannot be run, because they name the reader's files or do not end.
+/// Covers commands that cannot be run because they refer to the reader's files or never exit.
 #[test]
 fn other_commands_and_their_options_exist() {
     let help = |name: String| (name.clone(), rehearsal(&[&name, "--help"]).out);
     let helps: BTreeMap<_, _> = commands().into_iter().map(help).collect();
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     for document in documents() {
         let inline = document.prose.split('`').skip(1).step_by(2);
         let in_blocks = document.blocks.iter().flat_map(|(_, block)| block.lines());
@@ -145,47 +154,52 @@ fn other_commands_and_their_options_exist() {
             if name == "help" || !name.starts_with(char::is_lowercase) {
                 continue;
             }
-            // The options of `plan` are those of its operations.
+            // The options of `plan` are defined on its subcommands.
             let operation = words.clone().next().filter(|_| name == "plan");
-            let of_operation = operation.map(|it| rehearsal(&[name, it, "--help"]).out);
-            let help = of_operation.as_ref().or(helps.get(name));
+            let operation_help =
+                operation.map(|operation| rehearsal(&[name, operation, "--help"]).out);
+            let help = operation_help.as_ref().or(helps.get(name));
             let options =
                 words.take_while(|word| *word != "--").filter(|word| word.starts_with("--"));
             // Only builds with the feature `fleet` have this option.
             let mut options =
                 options.filter(|option| cfg!(feature = "fleet") || *option != "--fleet");
-            let has = |help: &String, option: &str| help.split([' ', '\n']).any(|it| it == option);
+            let has =
+                |help: &String, option: &str| help.split([' ', '\n']).any(|word| word == option);
             if !help.is_some_and(|help| options.all(|option| has(help, option))) {
-                wrong.push(format!("{}: {line}", document.path.display()));
+                problems.push(format!("{}: {line}", document.path.display()));
             }
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 #[test]
-fn scenarios_hold() {
+fn documented_scenarios_pass() {
     for text in blocks("toml").iter().filter(|block| block.contains("\nduration")) {
-        let (_folder, file) = scenario(text);
+        let (_directory, file) = scenario(text);
         let output = rehearsal(&["run", "--quiet", "--seeds", "1..10", &file]);
         assert_eq!(output.code, Some(0), "{}{}", output.out, output.err);
     }
 }
 
 #[test]
-fn rust_is_quoted_from_tests() {
+fn rust_examples_are_copied_from_tests() {
     let read = |file| {
         fs::read_to_string(root().join("scenarios/crates/rehearsal/tests/testing").join(file))
     };
-    let tests = ["documented.rs", "files.rs"].map(|file| read(file).expect("it is there"));
+    let tests = ["documented.rs", "files.rs"].map(|file| read(file).expect("the file exists"));
     for block in blocks("rust") {
-        assert!(tests.iter().any(|test| test.contains(&block)), "no test has this:\n{block}");
+        assert!(
+            tests.iter().any(|test| test.contains(&block)),
+            "no test contains this example:\n{block}"
+        );
     }
 }
 
 #[test]
-fn links_lead_somewhere() {
-    let mut wrong = Vec::new();
+fn relative_links_resolve() {
+    let mut problems = Vec::new();
     for document in documents() {
         let links = document.prose.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         for link in links.filter(|link| !link.contains("://")) {
@@ -195,18 +209,19 @@ fn links_lead_somewhere() {
             } else {
                 document.path.with_file_name(file)
             };
-            let has_anchor = || Document::read(&target).anchors().iter().any(|it| it == anchor);
+            let has_anchor =
+                || Document::read(&target).anchors().iter().any(|heading| heading == anchor);
             if !target.exists() || !anchor.is_empty() && !has_anchor() {
-                wrong.push(format!("{}: {link}", document.path.display()));
+                problems.push(format!("{}: {link}", document.path.display()));
             }
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// With `INSTA_UPDATE=always`, as for snapshots, the page is written instead.
+/// With `INSTA_UPDATE=always`, this test regenerates the page, as for snapshots.
 #[test]
-fn the_page_of_commands_is_their_help() {
+fn the_command_reference_matches_the_help() {
     let help = |args: &[&str]| {
         let out = run(command(args).env("COLUMNS", "100")).out;
         let lines: Vec<_> = out.lines().map(str::trim_end).collect();

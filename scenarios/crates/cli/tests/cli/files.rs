@@ -15,13 +15,16 @@ fn check_reports_errors_and_warnings() {
     assert_eq!((output.code, output.out.as_str()), (Some(0), ""));
     assert_eq!(output.err, "2 files: no errors, no warnings\n");
 
-    let (_folder, file) = scenario(&with_warning());
+    let (_directory, file) = scenario(&with_warning());
     let output = rehearsal(&["check", &file]);
-    assert_eq!(output.code, Some(0), "warnings do not keep it from running");
-    assert_has(&output.out, &["W0601", "scenario.toml:9:31", "never holds", "from 0 to 3"]);
-    assert_eq!(output.err, "1 file: no errors, 1 warning\nexplained by: rehearsal explain W0601\n");
+    assert_eq!(output.code, Some(0), "warnings are not errors");
+    assert_has(&output.out, &["W0601", "scenario.toml:9:31", "is never true", "between 0 and 3"]);
+    assert_eq!(
+        output.err,
+        "1 file: no errors, 1 warning\nfor details, run: rehearsal explain W0601\n"
+    );
 
-    let (_folder, file) = scenario(&STEADY.replace("zk.quorum", "zk-4 is up"));
+    let (_directory, file) = scenario(&STEADY.replace("zk.quorum", "zk-4 is up"));
     let output = rehearsal(&["check", &file, "no-such-file.toml"]);
     assert_eq!(output.code, Some(3));
     assert_has(&output.out, &["E0301", "did you mean", "no-such-file.toml"]);
@@ -30,7 +33,7 @@ fn check_reports_errors_and_warnings() {
 
 #[test]
 fn check_reports_json() {
-    let (_folder, file) = scenario(&STEADY.replace("zk.quorum", "zk-4 is up and zk-5 is up"));
+    let (_directory, file) = scenario(&STEADY.replace("zk.quorum", "zk-4 is up and zk-5 is up"));
     let output = rehearsal(&["check", "--json", &file, "missing.toml"]);
     assert_eq!((output.code, output.err.as_str()), (Some(3), ""));
     let found = json_lines(&output.out);
@@ -48,44 +51,48 @@ fn check_reports_json() {
 
 #[test]
 fn a_run_prints_warnings() {
-    let (_folder, file) = scenario(&with_warning());
+    let (_directory, file) = scenario(&with_warning());
     let output = rehearsal(&["run", &file, "--json"]);
     assert_eq!(output.code, Some(1), "{}", output.out);
-    let warned = json_lines(output.err.lines().next().expect("there is a warning"));
-    assert_eq!((warned.len(), &warned[0]["severity"]), (1, &"warning".into()));
-    let (_folder, file) = scenario(&STEADY.replace("every", "evry"));
+    assert!(output.err.starts_with("warning["), "{}", output.err);
+    assert_eq!(json_lines(&output.out).len(), 1);
+    let (_directory, file) = scenario(&STEADY.replace("every", "evry"));
     let output = rehearsal(&["run", &file, "--json"]);
-    assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
-    assert_eq!(json_lines(&output.err)[0]["code"], "E0101");
+    assert_eq!(output.code, Some(3));
+    assert_eq!(json_lines(&output.out)[0]["code"], "E0101");
 }
 
 #[test]
 fn a_code_is_explained() {
     let output = rehearsal(&["explain", "e0107"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""));
-    assert_has(&output.out, &["E0107 (error): a version that is not modelled", "Wrong:", "Right:"]);
+    assert_has(&output.out, &["E0107 (error): unsupported version", "Wrong:", "Right:"]);
     let output = rehearsal(&["explain"]);
     assert_has(&output.out, &["\nE0504  ", "\nW0601  ", "\nZ02    ", "\nK22    "]);
     let output = rehearsal(&["explain", "E1007"]);
     assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
     assert_has(
         &output.err,
-        &["there is no scenario, code or check `E1007`", "did you mean", "`E0107`"],
+        &[
+            "no scenario, diagnostic code, invariant or known issue named `E1007`",
+            "did you mean",
+            "`E0107`",
+        ],
     );
 }
 
 #[test]
 fn files_are_formatted() {
-    let (_folder, file) = scenario(STEADY);
+    let (_directory, file) = scenario(STEADY);
     let output = rehearsal(&["fmt", "--check", &file]);
     assert_eq!((output.code, output.out), (Some(1), format!("{file}\n")));
-    assert_eq!(std::fs::read_to_string(&file).expect("it is there"), STEADY);
+    assert_eq!(std::fs::read_to_string(&file).expect("the file exists"), STEADY);
     assert_eq!(rehearsal(&["fmt", &file]).code, Some(0));
-    let text = std::fs::read_to_string(&file).expect("it is there");
-    assert_has(&text, &["name     = \"steady\"\nabout    = ", "eventually = [{ condition"]);
+    let text = std::fs::read_to_string(&file).expect("the file exists");
+    assert_has(&text, &["name        = \"steady\"\ndescription = ", "eventually = [{ condition"]);
     let output = rehearsal(&["fmt", "--check", &file]);
     assert_eq!((output.code, output.out.as_str()), (Some(0), ""));
-    let (_folder, file) = scenario("name = \"x");
+    let (_directory, file) = scenario("name = \"x");
     let output = rehearsal(&["fmt", &file]);
     assert_eq!(output.code, Some(3));
     assert_has(&output.err, &["E0001", "scenario.toml:1:"]);
@@ -94,15 +101,15 @@ fn files_are_formatted() {
 #[test]
 fn the_schema_is_json() {
     let output = rehearsal(&["schema"]);
-    let schema: Value = serde_json::from_str(&output.out).expect("it is JSON");
+    let schema: Value = serde_json::from_str(&output.out).expect("the output is JSON");
     assert_eq!(schema["$schema"], "https://json-schema.org/draft/2020-12/schema");
 }
 
 #[test]
 fn explanations_are_json_on_request() {
     let output = rehearsal(&["explain", "Z02", "exactly-once", "stray-leader", "--json"]);
-    let kinds: Vec<_> = json_lines(&output.out).iter().map(|one| one["kind"].clone()).collect();
-    assert_eq!(kinds, ["code", "check", "known-behaviour"]);
-    let output = rehearsal(&["explain", "lose-the-leader-broker", "--seed", "42", "--json"]);
-    assert_eq!(json_lines(&output.out)[0]["events"][0]["message"], "kill kafka-1");
+    let kinds: Vec<_> = json_lines(&output.out).iter().map(|entry| entry["kind"].clone()).collect();
+    assert_eq!(kinds, ["code", "invariant", "known-issue"]);
+    let output = rehearsal(&["explain", "lose-the-leader-broker-2-5", "--seed", "42", "--json"]);
+    assert_eq!(json_lines(&output.out)[0]["explanation"]["events"][0]["message"], "kill kafka-1");
 }

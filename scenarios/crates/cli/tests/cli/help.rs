@@ -10,21 +10,11 @@ pub fn commands() -> Vec<String> {
     for line in help.lines().take_while(|line| *line != "Options:") {
         if let Some(entry) = line.strip_prefix("  ") {
             names.extend(entry.split(' ').next());
-        } else if let Some(others) = line.strip_prefix("For editors and shells: ") {
+        } else if let Some(others) = line.strip_prefix("Other commands: ") {
             names.extend(others.split(", "));
         }
     }
     names.into_iter().map(str::to_owned).collect()
-}
-
-#[test]
-fn every_command_that_answers_has_json() {
-    let without: Vec<_> = commands()
-        .into_iter()
-        .filter(|name| !rehearsal(&[name, "--help"]).out.contains("--json"))
-        .collect();
-    // A snapshot is YAML.
-    assert_eq!(without, ["snapshot", "ui", "fmt", "schema", "completions", "man"]);
 }
 
 #[test]
@@ -91,15 +81,16 @@ fn commands_options_names_and_files_are_completed() {
 }
 
 #[test]
-fn manual_pages_have_the_words_of_the_help() {
+fn man_pages_are_generated_from_the_help() {
     let main = rehearsal(&["man"]);
     assert_eq!((main.code, main.err.as_str()), (Some(0), ""));
     assert_has(&main.out, &[".TH rehearsal 1", ".SH EXAMPLES", ".SH EXIT STATUS"]);
-    let folder = tempfile::tempdir().expect("a folder");
-    let pages = folder.path().join("man/man1");
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let pages = directory.path().join("man/man1");
     let output = rehearsal(&["man", &pages.display().to_string()]);
     assert_eq!((output.code, output.out.as_str()), (Some(0), ""), "{}", output.err);
-    let page = |name: &str| std::fs::read_to_string(pages.join(name)).expect("it is written");
+    let page =
+        |name: &str| std::fs::read_to_string(pages.join(name)).expect("the file was written");
     let written = page("rehearsal.1");
     let (body, _stamp) = written.rsplit_once(".\\\" manual page written by").expect("a stamp");
     assert_eq!(body, main.out);
@@ -115,7 +106,10 @@ fn manual_pages_have_the_words_of_the_help() {
 fn the_library_is_listed_with_first_sentences() {
     let output = rehearsal(&["library"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""));
-    assert_has(&output.out, &["steady-state", "Nothing happens.", "lose-two-of-three-zookeepers"]);
+    assert_has(
+        &output.out,
+        &["steady-state", "A healthy ZooKeeper", "lose-two-of-three-zookeepers"],
+    );
     assert!(output.out.lines().count() >= 15);
 }
 
@@ -126,48 +120,56 @@ fn the_library_is_searched_by_words() {
     assert!(output.out.starts_with("kafka-steady-state  "), "{}", output.out);
     let none = rehearsal(&["library", "steady", "no-such-word"]);
     assert_eq!((none.code, none.out.as_str()), (Some(3), ""));
-    assert_has(&none.err, &["no scenario of the library has `steady no-such-word`"]);
+    assert_has(&none.err, &["no built-in scenario matches `steady no-such-word`"]);
 }
 
 #[test]
-fn the_library_is_listed_for_programs() {
+fn the_library_is_listed_as_json() {
     let output = rehearsal(&["library", "--json"]);
     let scenarios = json_lines(&output.out);
-    let steady = scenarios.iter().find(|one| one["name"] == "steady-state").expect("it is there");
-    assert_eq!(steady["summary"], "Nothing happens.");
-    assert!(steady["about"].as_str().is_some_and(|about| about.starts_with("Nothing happens.")));
+    let steady = scenarios
+        .iter()
+        .find(|entry| entry["name"] == "steady-state")
+        .expect("the scenario is listed");
+    assert_eq!(steady["summary"], "A healthy ZooKeeper ensemble runs with no faults.");
+    assert!(steady["description"].as_str().is_some_and(|about| {
+        about.starts_with("A healthy ZooKeeper ensemble runs with no faults.")
+    }));
     assert!(scenarios.len() >= 15);
 }
 
 #[test]
-fn a_scenario_of_the_library_is_shown_as_it_is() {
+fn a_built_in_scenario_is_printed_verbatim() {
     let output = rehearsal(&["library", "lose-the-leader"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""));
     let file = root().join("scenarios/library/lose-the-leader.toml");
-    assert_eq!(output.out, std::fs::read_to_string(file).expect("it is in the library"));
+    assert_eq!(output.out, std::fs::read_to_string(file).expect("the library has the scenario"));
     let output = rehearsal(&["library", "lose-the-laeder"]);
     assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
     assert_has(&output.err, &["`lose-the-laeder`", "did you mean `lose-the-leader`?"]);
 }
 
 #[test]
-fn errors_say_what_to_try() {
+fn errors_include_hints() {
     let compose = "scenarios/clusters/confluent-corrected/docker-compose.yml";
     let order = "put scenarios before --cluster";
     let errors: [(&[&str], &[&str]); 10] = [
         (&["run", "steady-stat"], &["did you mean `steady-state`?"]),
-        (&["run", "nothing-like-it"], &["`rehearsal library` shows all of them"]),
+        (&["run", "nothing-like-it"], &["run `rehearsal library` to list the built-in scenarios"]),
         (&["run", "./nothing-like-it.toml"], &["cannot read", "`rehearsal library`"]),
         (
             &["run", "scenarios/library/"],
-            &["is a folder", "rehearsal run scenarios/library/*.toml"],
+            &["is a directory", "rehearsal run scenarios/library/*.toml"],
         ),
         (&["run", compose], &["not a scenario", "rehearsal check"]),
         (&["run", "--cluster", compose, "steady-state.toml"], &[order]),
         (&["run", "steady-state", "--cluster", "steady-state.toml"], &["is a scenario", order]),
-        (&["run", "steady-state", "--seeds", "7"], &["as in 1..50; one alone is --seed"]),
+        (
+            &["run", "steady-state", "--seeds", "7"],
+            &["such as 1..50; use --seed for a single seed"],
+        ),
         (&["libary"], &["'library'"]),
-        (&["run", "--chaos", "--seeds", "1..9"], &["`rehearsal sweep` runs many seeds"]),
+        (&["run", "--chaos", "--seeds", "1..9"], &["use `rehearsal sweep` to run many seeds"]),
     ];
     for (args, hints) in errors {
         let output = rehearsal(args);
@@ -178,7 +180,7 @@ fn errors_say_what_to_try() {
 }
 
 #[test]
-fn colours_are_for_terminals_unless_asked_for() {
+fn piped_output_has_no_colours_unless_forced() {
     let colours = |args: &[&str], variables: &[(&str, &str)]| {
         let mut command = command(args);
         command.envs(variables.iter().copied());

@@ -3,6 +3,7 @@
 mod applications;
 mod chaos;
 mod cluster;
+mod consistency;
 mod documents;
 mod files;
 mod help;
@@ -11,6 +12,8 @@ mod learn;
 mod many_runs;
 mod outputs;
 mod plan;
+#[path = "../../../scenario/tests/it/schema_validator.rs"]
+mod schema_validator;
 mod up;
 mod what_if;
 
@@ -25,7 +28,7 @@ use serde_json::Value;
 /// A short scenario with one ensemble, which passes.
 const STEADY: &str = r#"
 name = "steady"
-about = "Nothing happens."
+description = "Nothing happens."
 duration = "10s"
 cluster = { zookeeper = 3 }
 clients = [ { id = "w1", write = { path = "/app", every = "100ms" } } ]
@@ -49,7 +52,8 @@ struct Finished {
     err: String,
 }
 
-/// The command with a clean environment, as if it was started by name and not by cargo.
+/// Builds the command with a clean environment, as if it were invoked by name instead of through
+/// Cargo.
 fn command(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rehearsal"));
     command.arg0("rehearsal").args(args).current_dir(root()).stdin(Stdio::null());
@@ -66,20 +70,29 @@ fn rehearsal(args: &[&str]) -> Finished {
 
 fn run(command: &mut Command) -> Finished {
     let Output { status, stdout, stderr } = command.output().expect("the command starts");
-    let text = |bytes| String::from_utf8(bytes).expect("it is text");
-    Finished { code: status.code(), out: text(stdout), err: text(stderr) }
+    let text = |bytes| String::from_utf8(bytes).expect("the content is UTF-8");
+    // Whether a command reports its progress depends on the speed of the machine.
+    let err = text(stderr);
+    let err = err.split_inclusive('\n').filter(|line| !line.starts_with("progress: ")).collect();
+    Finished { code: status.code(), out: text(stdout), err }
 }
 
-/// Writes a scenario to a temporary folder. Returns the folder and the scenario's path.
+/// Writes a scenario to a temporary directory. Returns the directory and the scenario's path.
 fn scenario(text: &str) -> (tempfile::TempDir, String) {
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("scenario.toml");
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let file = directory.path().join("scenario.toml");
     std::fs::write(&file, text).expect("the scenario is written");
-    (folder, file.display().to_string())
+    (directory, file.display().to_string())
 }
 
 fn json_lines(text: &str) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).expect("each line is JSON")).collect()
+}
+
+/// Asserts that a rejected command printed nothing to stdout, except its error as JSON.
+fn assert_only_error_output(out: &str, is_json: bool) {
+    let types: Vec<_> = json_lines(out).iter().map(|object| object["type"].clone()).collect();
+    assert_eq!(types, Vec::from_iter(is_json.then_some("diagnostic")), "{out}");
 }
 
 fn assert_has(text: &str, parts: &[&str]) {
@@ -89,10 +102,10 @@ fn assert_has(text: &str, parts: &[&str]) {
 }
 
 #[test]
-fn wrong_usage_exits_3() {
+fn invalid_usage_exits_3() {
     let what_if =
         |options: &[&'static str]| [&["what-if", what_if::CORRECTED][..], options].concat();
-    let wrong = [
+    let invalid = [
         vec![],
         vec!["run"],
         vec!["rum"],
@@ -120,9 +133,10 @@ fn wrong_usage_exits_3() {
         what_if(&["cluster.toml", "--lose", "zk-1"]),
         vec!["what-if", "no-such.toml", "--lose", "zk-1"],
     ];
-    for args in wrong {
+    for args in invalid {
         let output = rehearsal(&args);
-        assert_eq!((output.code, output.out.as_str()), (Some(3), ""), "{args:?}: {}", output.err);
+        assert_eq!(output.code, Some(3), "{args:?}: {}", output.err);
+        assert_only_error_output(&output.out, args.contains(&"--json"));
         assert!(!output.err.is_empty(), "{args:?} prints nothing");
     }
     assert!(!root().join("never-written.jsonl").exists());
@@ -131,16 +145,16 @@ fn wrong_usage_exits_3() {
 #[test]
 fn accept_adds_the_observed_outages_and_keeps_the_rest_of_the_file() {
     let kill = r#"[timeline]
-steps = [{ at = "5s", do = "kill", nodes = "zk-*" }] # for good
+steps = [{ at = "5s", do = "kill", nodes = "zk-*" }] # permanently
 
 [expect]
 "#;
     let source = format!("{}{kill}", STEADY.split("[expect]").next().expect("a first part"));
-    let (_folder, file) = scenario(&source);
+    let (_directory, file) = scenario(&source);
     assert_eq!(rehearsal(&["run", &file]).code, Some(1));
     let output = rehearsal(&["accept", &file, "--seeds", "1..2", "--json"]);
     assert_eq!(output.code, Some(0), "{}", output.err);
-    let result: Value = serde_json::from_str(&output.out).expect("it is JSON");
+    let result: Value = serde_json::from_str(&output.out).expect("the output is JSON");
     let added = ["session", "write"].map(|kind| {
         let times = r#"begins = "step-1..step-1 + 3s", ends = "never""#;
         format!(r#"{{ operation = "{kind}(w1)", {times} }}"#)
@@ -152,52 +166,78 @@ steps = [{ at = "5s", do = "kill", nodes = "zk-*" }] # for good
 }
 
 #[test]
-fn errors_in_files_are_shown_with_their_places() {
-    let (_folder, file) = scenario(&STEADY.replace("duration =", "duratoin ="));
+fn accept_measures_outages_from_the_beginning_of_a_rolling_restart() {
+    let (_directory, file) = scenario(
+        r#"
+name = "rolled"
+duration = "60s"
+cluster = { controllers = 1, brokers = 3, topics = [{ name = "t", replicas = [[3]] }] }
+clients = [{ id = "p", produce = { topic = "t" } }]
+timeline.steps = [{ id = "roll", at = "5s", do = "roll", nodes = "brokers", by = "statefulset" }]
+
+[expect]
+finally = ["lost(t) = 0"]
+"#,
+    );
+    assert_eq!(rehearsal(&["run", &file]).code, Some(1));
+    let output = rehearsal(&["accept", &file, "--seed", "1"]);
+    assert_eq!(output.code, Some(0), "{}{}", output.out, output.err);
+}
+
+#[test]
+fn file_errors_include_their_locations() {
+    let (_directory, file) = scenario(&STEADY.replace("duration =", "duratoin ="));
     let output = rehearsal(&["run", &file]);
     assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
     assert_has(&output.err, &["scenario.toml:4:1", "duratoin", "did you mean `duration`?"]);
     let output = rehearsal(&["run", "steady-state", "--cluster", TABS]);
     assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
-    assert_has(&output.err, &["docker-compose.yml:4:1", "tab", "help:", "spaces"]);
+    assert_has(&output.err, &["docker-compose.yml:4:1", "tab", "help:", "expand -t 2"]);
 }
 
 #[test]
 fn a_run_on_files_with_errors_never_passes() {
-    let (_folder, file) = scenario(STEADY);
+    let (_directory, file) = scenario(STEADY);
     let cluster = "scenarios/clusters/wurstmeister-three-by-mistake/docker-compose.yml";
     let output = rehearsal(&["run", &file, "--cluster", cluster]);
     assert_eq!(output.code, Some(1), "{}", output.out);
     assert_has(&output.err, &["Z01", "K01", &format!("rehearsal check {cluster}")]);
-    assert!(output.out.starts_with("FAIL  steady  seed 1\n"), "{}", output.out);
+    assert!(
+        output.out.starts_with("FAIL  steady  seed 1  Kafka 2.5-zookeeper\n"),
+        "{}",
+        output.out
+    );
     assert_has(&output.out, &["Z01 at 0.000 s", "docker-compose.yml:9:7"]);
-    let command = format!("  rehearsal run {file} --seed 1 --cluster {cluster}\n");
+    let command = format!("\nReplay: rehearsal run {file} --seed 1 --cluster {cluster}\n");
     assert!(output.out.ends_with(&command), "{}", output.out);
 }
 
 #[test]
-fn a_run_answers_first_and_shows_everything_on_demand() {
+fn a_run_prints_the_verdict_first_and_details_with_verbose() {
     let cluster = "scenarios/clusters/wurstmeister-corrected/docker-compose.yml";
-    let args = ["run", "lose-the-leader-broker", "--cluster", cluster];
+    let args = ["run", "lose-the-leader-broker-2-5", "--cluster", cluster];
     let mut narrow = command(&args);
     let output = run(narrow.env("COLUMNS", "80"));
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
-    assert!(output.out.starts_with("PASS  lose-the-leader-broker  seed 1\nOK: "), "{}", output.out);
-    assert_has(
-        &output.out,
-        &["Clients were interrupted", "produce(p1)", "Decisive events", "! down"],
+    assert!(
+        output
+            .out
+            .starts_with("PASS  lose-the-leader-broker-2-5  seed 1  Kafka 2.5-zookeeper\n12 "),
+        "{}",
+        output.out
     );
-    assert!(output.out.lines().count() <= 50, "{}", output.out);
+    assert_has(&output.out, &["Outages", "produce(p1)", "Key events", "! down"]);
+    assert!(output.out.lines().count() <= 55, "{}", output.out);
     let widest = output.out.lines().rev().skip(1).map(|line| line.chars().count()).max();
     assert!(widest <= Some(80), "{widest:?} columns:\n{}", output.out);
     let output = rehearsal(&[&args[..], &["--verbose"]].concat());
-    let parts = ["Expectations", "Timeline", "At the end", "Statistics", "zookeeper-3"];
+    let parts = ["Expectations", "Timeline", "Final state", "Statistics", "zookeeper-3"];
     assert_has(&output.out, &parts);
 }
 
 #[test]
-fn runs_as_json() {
-    let (_folder, file) = scenario(STEADY);
+fn runs_are_printed_as_json() {
+    let (_directory, file) = scenario(STEADY);
     let output = rehearsal(&["run", &file, "--seeds", "3..4", "--json"]);
     assert_eq!((output.code, output.err.as_str()), (Some(0), ""), "{}", output.out);
     let runs = json_lines(&output.out);
@@ -220,27 +260,27 @@ fn runs_as_json() {
 }
 
 #[test]
-fn a_failure_exits_1_and_is_repeated_by_its_command() {
-    let (_folder, file) = scenario(
+fn a_failure_exits_1_and_its_replay_command_reproduces_it() {
+    let (_directory, file) = scenario(
         &STEADY
             .replace("condition = \"zk.quorum\"", "condition = \"not zk.quorum and zk-1 is down\""),
     );
     let output = rehearsal(&["run", &file, "--seed", "5", "--quiet"]);
     assert_eq!((output.code, output.out.lines().count()), (Some(1), 1), "{}", output.out);
     assert_has(&output.out, &["FAIL  steady  seed 5", "expect at"]);
-    let again = output.err.trim().strip_prefix("run it again: rehearsal ").expect("a command");
+    let again = output.err.trim().strip_prefix("Replay: rehearsal ").expect("a command");
     let second = rehearsal(&[&again.split(' ').collect::<Vec<_>>()[..], &["--verbose"]].concat());
     assert_eq!(second.code, Some(1));
     let fingerprint = output.out.split("  ").nth(3).expect("a fingerprint");
-    assert_has(&second.out, &[fingerprint, "What failed", "eventually"]);
+    assert_has(&second.out, &[fingerprint, "Failures", "eventually"]);
 }
 
 #[test]
-fn a_failed_assertion_is_a_finding_of_its_run() {
+fn a_failed_assertion_is_reported_as_a_violation() {
     const FILE: &str = "scenarios/failing/panic--leads-without-votes.toml";
-    let folder = tempfile::tempdir().expect("a folder");
-    let shrunk = folder.path().join("shrunk.toml").display().to_string();
-    let finding = ["an assertion of controller-", "quorum_state.rs:"];
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let shrunk = directory.path().join("shrunk.toml").display().to_string();
+    let finding = ["an assertion failed on controller-", "quorum_state.rs:"];
     for (args, code, parts) in [
         (&["run", FILE, "--seed", "2"][..], 1, &finding[..]),
         (&["run", FILE, "--seed", "2"], 1, &["--seed 2"]),
@@ -255,27 +295,35 @@ fn a_failed_assertion_is_a_finding_of_its_run() {
         assert_has(&text.split_whitespace().collect::<Vec<_>>().join(" "), parts);
         assert!(!text.contains("panicked"), "{text}");
     }
-    let shrunk = std::fs::read_to_string(shrunk).expect("it was written");
+    let shrunk = std::fs::read_to_string(shrunk).expect("the file was written");
     assert_eq!(shrunk.matches("do = ").count(), 1, "{shrunk}");
     let run = &json_lines(&rehearsal(&["run", FILE, "--json"]).out)[0];
     assert_eq!(run["violations"].as_array().map(Vec::len), Some(1), "the run ends there");
 }
 
 #[test]
-fn a_mark_that_no_run_reaches_is_inconclusive() {
-    let (_folder, file) =
+fn an_unreached_coverage_point_is_inconclusive() {
+    let (_directory, file) =
         scenario(&STEADY.replace("[expect]", "[expect]\nsometimes = [\"session-expired\"]"));
     let output = rehearsal(&["run", &file, "--seeds", "1..2", "--twice"]);
     assert_eq!(output.code, Some(2), "{}{}", output.err, output.out);
-    assert_has(&output.out, &["INCONCLUSIVE  2 runs: 2 passed; 1 mark never reached", "NEVER"]);
-    let one = rehearsal(&["run", &file]);
-    assert_eq!(one.code, Some(0), "one seed is not judged by marks: {}", one.out);
+    assert_has(
+        &output.out,
+        &["INCONCLUSIVE  2 runs: 2 passed; 1 coverage point never reached", "NEVER"],
+    );
+    let single_run = rehearsal(&["run", &file]);
+    assert_eq!(
+        single_run.code,
+        Some(0),
+        "coverage points do not affect a single seed: {}",
+        single_run.out
+    );
 }
 
 #[test]
-fn a_trace_begins_with_its_version() {
-    let (folder, file) = scenario(STEADY);
-    let trace = folder.path().join("trace.jsonl");
+fn a_trace_starts_with_its_format_version() {
+    let (directory, file) = scenario(STEADY);
+    let trace = directory.path().join("trace.jsonl");
     let output = rehearsal(&["run", &file, "--trace", &trace.display().to_string()]);
     assert_eq!(output.code, Some(0), "{}{}", output.err, output.out);
     let lines = json_lines(&std::fs::read_to_string(trace).expect("the trace is written"));
@@ -286,38 +334,39 @@ fn a_trace_begins_with_its_version() {
 
 #[test]
 fn up_prints_addresses_and_serves_until_sigterm() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let data = folder.path().display().to_string();
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let data = directory.path().display().to_string();
     let mut child = Command::new(env!("CARGO_BIN_EXE_rehearsal"))
         .args(["up", "--zookeepers", "1", "--brokers", "0", "--data", &data])
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
         .expect("the command starts");
-    let out = BufReader::new(child.stdout.take().expect("it is piped"));
-    let lines: Vec<String> = out.lines().map(|line| line.expect("it is text")).take(3).collect();
+    let out = BufReader::new(child.stdout.take().expect("the stream is piped"));
+    let lines: Vec<String> =
+        out.lines().map(|line| line.expect("the content is UTF-8")).take(3).collect();
     assert_has(&lines[0], &["zk-1  127.0.0.1:", "zk-1/data"]);
-    let address = lines[2].strip_prefix("connect  ").expect("what clients connect to");
-    // As `echo ruok | nc` does, the client ends its direction before it reads.
+    let address = lines[2].strip_prefix("connect  ").expect("the client address is printed");
+    // Like `echo ruok | nc`, the client half-closes the connection before it reads.
     let mut stream = TcpStream::connect(address).expect("the server listens");
     std::io::Write::write_all(&mut stream, b"ruok\n").expect("the server reads");
     stream.shutdown(std::net::Shutdown::Write).expect("the connection is open");
-    assert_eq!(std::io::read_to_string(stream).expect("the server answers"), "imok");
+    assert_eq!(std::io::read_to_string(stream).expect("the server responds"), "imok");
     let id = child.id().to_string();
-    let killed = Command::new("kill").args(["-TERM", &id]).status().expect("kill is there");
+    let killed = Command::new("kill").args(["-TERM", &id]).status().expect("kill is installed");
     assert!(killed.success());
-    assert_eq!(child.wait().expect("it ends").code(), Some(0));
+    assert_eq!(child.wait().expect("the process exits").code(), Some(0));
 }
 
 #[test]
-fn what_keeps_up_from_starting_is_reported() {
+fn up_reports_startup_errors() {
     let output = run(command(&["up"]).env("RUST_LOG", "info,sim=loud"));
     assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
-    assert_has(&output.err, &["error: RUST_LOG", "`sim=loud`", "help: write a level"]);
-    let folder = tempfile::tempdir().expect("a folder");
+    assert_has(&output.err, &["error: RUST_LOG", "`sim=loud`", "help: expected a level"]);
+    let directory = tempfile::tempdir().expect("a temporary directory");
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let port = taken.local_addr().expect("it is bound").port().to_string();
-    let data = folder.path().display().to_string();
+    let port = taken.local_addr().expect("the socket is bound").port().to_string();
+    let data = directory.path().display().to_string();
     let args = ["up", "--zookeepers", "1", "--brokers", "0", "--port", &port, "--data", &data];
     let output = rehearsal(&args);
     assert_eq!((output.code, output.out.as_str()), (Some(3), ""));
@@ -325,13 +374,13 @@ fn what_keeps_up_from_starting_is_reported() {
 }
 
 #[test]
-fn endless_and_empty_scenarios_are_refused() {
+fn oversized_and_zero_duration_scenarios_are_rejected() {
     let output = rehearsal(&["run", "/dev/zero"]);
     assert_eq!(output.code, Some(3));
-    assert_has(&output.err, &["`/dev/zero` is longer than 1024 KiB"]);
+    assert_has(&output.err, &["`/dev/zero` is larger than 1024 KiB"]);
     let text = "name = \"nothing\"\nduration = \"0s\"\n[cluster]\nzookeeper = 1\n";
-    let (_folder, file) = scenario(text);
+    let (_directory, file) = scenario(text);
     let output = rehearsal(&["run", &file]);
     assert_eq!(output.code, Some(3));
-    assert_has(&output.err, &["scenario.toml:2:", "a scenario of no length tests nothing"]);
+    assert_has(&output.err, &["scenario.toml:2:", "`duration` must be greater than zero"]);
 }

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use super::help::commands;
 use super::up::Up;
-use super::{Finished, assert_has, command, json_lines, rehearsal, run};
+use super::{Finished, assert_has, assert_only_error_output, command, json_lines, rehearsal, run};
 
 const COMPOSE: &str = "\
 services:
@@ -25,7 +25,7 @@ services:
       KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
       KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS: 1
 ";
-/// It fails, so that it can be shrunk.
+/// A failing scenario, so that `shrink` accepts it.
 const SCENARIO: &str = r#"
 name = "tiny"
 duration = "2s"
@@ -58,7 +58,7 @@ const INPUTS: [(&str, &str); 7] = [
     ("client.properties", "security.protocol=PLAINTEXT\n"),
 ];
 
-/// The arguments with paths that commands only read. Any other one needs a row in [`ROWS`].
+/// Path arguments that commands only read. Every other path argument needs a row in [`ROWS`].
 const INPUT_ARGUMENTS: [&str; 8] = [
     "--before",
     "--cluster",
@@ -72,26 +72,26 @@ const INPUT_ARGUMENTS: [&str; 8] = [
 
 #[derive(Clone, Copy, PartialEq)]
 enum Output {
-    /// A file with a stamp, which starts with this text.
+    /// A stamped file whose content starts with this text.
     File(&'static str),
-    /// A directory that gets this file.
+    /// A directory in which the command writes this file.
     Directory(&'static str),
-    /// The same, for a command whose complete run is left to another row.
+    /// Like `Directory`, but only validation is tested. Another row covers a complete run.
     DirectoryWithoutRun(&'static str),
     /// A directory in which servers keep their state.
     WorkingDirectory,
     Baseline,
     Database,
-    /// Only its validation is tested, because writing it needs real Kafka.
-    Recording,
+    /// A file for which only validation is tested, because writing it is slow or needs real Kafka.
+    FileWithoutRun,
 }
 
 /// A command line with `OUT` for the destination, the files that it reads, and what it writes.
 type Row = (&'static str, &'static [&'static str], Output);
 
-const OF_SCENARIO: &[&str] = &["tiny.toml", "compose.yml", ".env"];
-const OF_CLUSTER: &[&str] = &["compose.yml", ".env"];
-const OF_TEST: &[&str] = &["compose.yml", ".env", "program.sh"];
+const SCENARIO_INPUTS: &[&str] = &["tiny.toml", "compose.yml", ".env"];
+const CLUSTER_INPUTS: &[&str] = &["compose.yml", ".env"];
+const TEST_INPUTS: &[&str] = &["compose.yml", ".env", "program.sh"];
 const HTML: Output = Output::File("<!doctype html>");
 const XML: Output = Output::File("<?xml");
 const MARKDOWN: Output = Output::File("#");
@@ -99,27 +99,31 @@ const TOML: Output = Output::File("name");
 const RUNBOOK: Output = Output::DirectoryWithoutRun("runbook.md");
 
 const ROWS: &[Row] = &[
-    ("run tiny.toml --save OUT", OF_SCENARIO, TOML),
-    ("run tiny.toml --html OUT", OF_SCENARIO, HTML),
-    ("run tiny.toml --trace OUT", OF_SCENARIO, Output::File("{\"format\"")),
-    ("run tiny.toml --junit OUT", OF_SCENARIO, XML),
-    ("run tiny.toml --markdown OUT", OF_SCENARIO, MARKDOWN),
-    ("sweep tiny.toml --seeds 1..1 --junit OUT", OF_SCENARIO, XML),
-    ("sweep compose.yml --seeds 1..1 --shard 2/2 --markdown OUT", OF_CLUSTER, MARKDOWN),
-    ("sweep tiny.toml --seeds 1..1 --resume --database OUT", OF_SCENARIO, Output::Database),
-    ("shrink tiny.toml --save OUT", OF_SCENARIO, Output::File("")),
-    ("shrink tiny.toml --rust --save OUT", OF_SCENARIO, Output::File("#[test]")),
-    ("test compose.yml --input in --save OUT -- sh program.sh", OF_TEST, TOML),
-    ("test compose.yml --input in --html OUT -- sh program.sh", OF_TEST, HTML),
-    ("test compose.yml --input in --junit OUT -- sh program.sh", OF_TEST, XML),
-    ("test compose.yml --input in --markdown OUT -- sh program.sh", OF_TEST, MARKDOWN),
-    ("what-if compose.yml --seed 1 --lose zk --for 5s --save OUT", OF_CLUSTER, Output::File("#")),
-    ("what-if compose.yml --seed 1 --lose zk --for 5s --html OUT", OF_CLUSTER, HTML),
-    ("what-if compose.yml --seed 1 --must-survive zk --html OUT", OF_CLUSTER, HTML),
-    ("what-if compose.yml --seed 1 --lose zk --markdown OUT", OF_CLUSTER, MARKDOWN),
+    ("run tiny.toml --save OUT", SCENARIO_INPUTS, TOML),
+    ("run tiny.toml --html OUT", SCENARIO_INPUTS, HTML),
+    ("run tiny.toml --trace OUT", SCENARIO_INPUTS, Output::File("{\"format\"")),
+    ("run tiny.toml --junit OUT", SCENARIO_INPUTS, XML),
+    ("run tiny.toml --markdown OUT", SCENARIO_INPUTS, MARKDOWN),
+    ("sweep tiny.toml --seeds 1..1 --junit OUT", SCENARIO_INPUTS, XML),
+    ("sweep compose.yml --seeds 1..1 --shard 2/2 --markdown OUT", CLUSTER_INPUTS, MARKDOWN),
+    ("sweep tiny.toml --seeds 1..1 --resume --database OUT", SCENARIO_INPUTS, Output::Database),
+    ("shrink tiny.toml --save OUT", SCENARIO_INPUTS, Output::File("")),
+    ("shrink tiny.toml --rust --save OUT", SCENARIO_INPUTS, Output::File("#[test]")),
+    ("test compose.yml --input in --save OUT -- sh program.sh", TEST_INPUTS, TOML),
+    ("test compose.yml --input in --html OUT -- sh program.sh", TEST_INPUTS, HTML),
+    ("test compose.yml --input in --junit OUT -- sh program.sh", TEST_INPUTS, XML),
+    ("test compose.yml --input in --markdown OUT -- sh program.sh", TEST_INPUTS, MARKDOWN),
+    (
+        "what-if compose.yml --seed 1 --lose zk --for 5s --save OUT",
+        CLUSTER_INPUTS,
+        Output::File("#"),
+    ),
+    ("what-if compose.yml --seed 1 --lose zk --for 5s --html OUT", CLUSTER_INPUTS, HTML),
+    ("what-if compose.yml --seed 1 --must-survive zk --html OUT", CLUSTER_INPUTS, HTML),
+    ("what-if compose.yml --seed 1 --lose zk --markdown OUT", CLUSTER_INPUTS, MARKDOWN),
     (
         "what-if compose.yml --seed 1 --must-survive zk --update-baseline --baseline OUT",
-        OF_CLUSTER,
+        CLUSTER_INPUTS,
         Output::Baseline,
     ),
     (
@@ -127,11 +131,33 @@ const ROWS: &[Row] = &[
         &["three.toml"],
         Output::Directory("reassignment.json"),
     ),
-    ("plan restart compose.yml --save OUT", OF_CLUSTER, RUNBOOK),
-    ("plan set compose.yml --config num.io.threads=4 --save OUT", OF_CLUSTER, RUNBOOK),
-    ("plan upgrade compose.yml --to 4.1 --save OUT", OF_CLUSTER, RUNBOOK),
-    ("plan remove compose.yml --node kafka --save OUT", OF_CLUSTER, RUNBOOK),
-    ("plan migrate compose.yml --save OUT", OF_CLUSTER, RUNBOOK),
+    ("sweep tiny.toml --seed 1 --html OUT", SCENARIO_INPUTS, HTML),
+    ("what-if compose.yml --seed 1 --lose zk --for 5s --junit OUT", CLUSTER_INPUTS, XML),
+    ("plan restart compose.yml --html OUT", CLUSTER_INPUTS, Output::FileWithoutRun),
+    ("plan restart compose.yml --junit OUT", CLUSTER_INPUTS, Output::FileWithoutRun),
+    (
+        "plan set compose.yml --config num.io.threads=4 --html OUT",
+        CLUSTER_INPUTS,
+        Output::FileWithoutRun,
+    ),
+    (
+        "plan set compose.yml --config num.io.threads=4 --junit OUT",
+        CLUSTER_INPUTS,
+        Output::FileWithoutRun,
+    ),
+    ("plan upgrade compose.yml --to 4.1 --html OUT", CLUSTER_INPUTS, Output::FileWithoutRun),
+    ("plan upgrade compose.yml --to 4.1 --junit OUT", CLUSTER_INPUTS, Output::FileWithoutRun),
+    ("plan remove compose.yml --node kafka --html OUT", CLUSTER_INPUTS, Output::FileWithoutRun),
+    ("plan remove compose.yml --node kafka --junit OUT", CLUSTER_INPUTS, Output::FileWithoutRun),
+    ("plan migrate compose.yml --html OUT", CLUSTER_INPUTS, Output::FileWithoutRun),
+    ("plan migrate compose.yml --junit OUT", CLUSTER_INPUTS, Output::FileWithoutRun),
+    ("plan replace two.toml --node kafka-2 --html OUT", &["two.toml"], Output::FileWithoutRun),
+    ("plan replace two.toml --node kafka-2 --junit OUT", &["two.toml"], Output::FileWithoutRun),
+    ("plan restart compose.yml --save OUT", CLUSTER_INPUTS, RUNBOOK),
+    ("plan set compose.yml --config num.io.threads=4 --save OUT", CLUSTER_INPUTS, RUNBOOK),
+    ("plan upgrade compose.yml --to 4.1 --save OUT", CLUSTER_INPUTS, RUNBOOK),
+    ("plan remove compose.yml --node kafka --save OUT", CLUSTER_INPUTS, RUNBOOK),
+    ("plan migrate compose.yml --save OUT", CLUSTER_INPUTS, RUNBOOK),
     (
         "plan replace two.toml --node kafka-2 --save OUT",
         &["two.toml"],
@@ -142,10 +168,10 @@ const ROWS: &[Row] = &[
         &["client.properties"],
         Output::File(""),
     ),
-    ("confirm tiny.toml --record OUT", OF_SCENARIO, Output::Recording),
-    ("confirm tiny.toml --keep OUT", OF_SCENARIO, Output::WorkingDirectory),
-    ("up --cluster compose.yml --data OUT", OF_CLUSTER, Output::WorkingDirectory),
-    ("up --cluster compose.yml --ready-file OUT", OF_CLUSTER, Output::File("control")),
+    ("confirm tiny.toml --record OUT", SCENARIO_INPUTS, Output::FileWithoutRun),
+    ("confirm tiny.toml --keep OUT", SCENARIO_INPUTS, Output::WorkingDirectory),
+    ("up --cluster compose.yml --data OUT", CLUSTER_INPUTS, Output::WorkingDirectory),
+    ("up --cluster compose.yml --ready-file OUT", CLUSTER_INPUTS, Output::File("control")),
     ("man OUT", &[], Output::Directory("rehearsal.1")),
 ];
 
@@ -171,7 +197,7 @@ impl Workspace {
         String::from_utf8_lossy(&fs::read(self.path(name)).expect("the file exists")).into_owned()
     }
 
-    /// `up` is killed as soon as it is ready.
+    /// Runs a command line in the workspace. `up` is killed as soon as it is ready.
     fn run(&self, line: &str) -> Finished {
         let mut command = command(&line.split(' ').collect::<Vec<_>>());
         command.current_dir(&self.0).env("XDG_CACHE_HOME", self.0.path());
@@ -182,23 +208,24 @@ impl Workspace {
         let is_stdout_reserved = line.ends_with(" -");
         let stdout = || Stdio::from(writer.try_clone().expect("a descriptor"));
         command.stdout(if is_stdout_reserved { Stdio::piped() } else { stdout() }).stderr(writer);
-        let mut child = command.env("TMPDIR", self.0.path()).spawn().expect("it starts");
+        let mut child = command.env("TMPDIR", self.0.path()).spawn().expect("the command starts");
         drop(command);
         let mut err = String::new();
         for printed in BufReader::new(reader).lines().map_while(Result::ok) {
             err += &format!("{printed}\n");
             if printed == "ready" {
-                child.kill().expect("it is running");
+                child.kill().expect("the process is running");
             }
         }
-        let output = child.wait_with_output().expect("it ends");
+        let output = child.wait_with_output().expect("the process exits");
         let out = String::from_utf8_lossy(&output.stdout).into_owned();
         Finished { code: output.status.code().or(Some(0)), out, err }
     }
 
-    fn assert_refused(&self, line: &str, reason: &str) {
+    fn assert_rejected(&self, line: &str, reason: &str) {
         let Finished { code, out, err } = self.run(line);
-        assert_eq!((code, out.as_str()), (Some(3), ""), "{line}: {err}");
+        assert_eq!(code, Some(3), "{line}: {err}");
+        assert_only_error_output(&out, line.contains("--json"));
         let err = err.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(err.contains(reason), "{line}: no `{reason}` in {err}");
     }
@@ -219,12 +246,12 @@ fn check_row(line: &str, inputs: &[&str], output: Output) {
         _ => "out".to_owned(),
     };
     if file != "out" || output == Output::WorkingDirectory {
-        workspace.assert_refused(&to("-"), "a directory cannot go to stdout");
-        workspace.assert_refused(&forced("compose.yml"), "it is not a directory");
+        workspace.assert_rejected(&to("-"), "a directory cannot be written to stdout");
+        workspace.assert_rejected(&forced("compose.yml"), "it is not a directory");
         fs::create_dir(workspace.path("out")).expect("a directory");
     } else {
-        workspace.assert_refused(&forced("missing/out"), "its directory does not exist");
-        workspace.assert_refused(&forced("."), "it is a directory");
+        workspace.assert_rejected(&forced("missing/out"), "its directory does not exist");
+        workspace.assert_rejected(&forced("."), "it is a directory");
     }
     if output == Output::WorkingDirectory {
         return;
@@ -233,15 +260,15 @@ fn check_row(line: &str, inputs: &[&str], output: Output) {
     for input in inputs {
         let before = workspace.read(input);
         fs::hard_link(workspace.path(input), workspace.path(&file)).expect("a link");
-        workspace.assert_refused(&forced("out"), "it is an input");
+        workspace.assert_rejected(&forced("out"), "it is an input");
         fs::remove_file(workspace.path(&file)).expect("the link exists");
         assert_eq!(workspace.read(input), before, "{line}");
     }
 
     workspace.write(&file, "precious\n");
-    workspace.assert_refused(&to("out"), "--force");
+    workspace.assert_rejected(&to("out"), "--force");
     assert_eq!(workspace.read(&file), "precious\n", "{line}");
-    if matches!(output, Output::Recording | Output::DirectoryWithoutRun(_)) {
+    if matches!(output, Output::FileWithoutRun | Output::DirectoryWithoutRun(_)) {
         return;
     }
 
@@ -251,13 +278,13 @@ fn check_row(line: &str, inputs: &[&str], output: Output) {
 
     let edited = format!("edited {}", workspace.read(&file));
     workspace.write(&file, &edited);
-    workspace.assert_refused(&to("out"), "--force");
+    workspace.assert_rejected(&to("out"), "--force");
     assert_eq!(workspace.read(&file), edited, "{line}");
 
     let start = match output {
         Output::File(start) => start,
         Output::Baseline => "[",
-        Output::Database => return workspace.assert_refused(&to("-"), "a regular file"),
+        Output::Database => return workspace.assert_rejected(&to("-"), "a regular file"),
         _ => return,
     };
     let Finished { out, err, .. } = workspace.assert_works(&to("-"));
@@ -279,7 +306,7 @@ fn every_output_option_follows_the_rules() {
     }
 }
 
-/// The options of a command that take a path, and the names of such positional arguments.
+/// Returns the options and positional arguments in `help` that take a path.
 fn path_arguments(help: &str) -> BTreeSet<&str> {
     let mut found = BTreeSet::new();
     for line in help.lines().skip_while(|line| !line.starts_with("Usage:")).skip(1) {
@@ -287,7 +314,7 @@ fn path_arguments(help: &str) -> BTreeSet<&str> {
         let option = words.clone().next().filter(|word| word.starts_with("--"));
         let value = words.nth(usize::from(option.is_some())).unwrap_or_default();
         let name = value.trim_matches(['<', '>', '[', ']', '.']);
-        if name != value && ["FILE", "DIR", "FOLDER", "PATH"].contains(&name) {
+        if name != value && ["FILE", "DIR", "PATH"].contains(&name) {
             found.insert(option.unwrap_or(if name == "PATH" { "FILE" } else { name }));
         }
     }
@@ -307,10 +334,10 @@ fn every_output_option_has_a_row() {
         pending.extend(subcommands.map(|subcommand| format!("{name} {subcommand}")));
         for argument in path_arguments(&help).difference(&INPUT_ARGUMENTS.into()) {
             let before_out = if argument.starts_with("--") { argument } else { name.as_str() };
-            let is_its_row = |(line, ..): &Row| {
+            let is_matching_row = |(line, ..): &Row| {
                 line.starts_with(&format!("{name} ")) && line.contains(&format!("{before_out} OUT"))
             };
-            assert!(ROWS.iter().any(is_its_row), "`{name} {argument}` has no row");
+            assert!(ROWS.iter().any(is_matching_row), "`{name} {argument}` has no row");
             checked += 1;
         }
     }
@@ -318,29 +345,32 @@ fn every_output_option_has_a_row() {
 }
 
 #[test]
-fn a_forgotten_report_name_does_not_cost_a_scenario() {
+fn a_missing_report_name_does_not_overwrite_a_scenario() {
     let workspace = Workspace::new();
     workspace.write("first.toml", SCENARIO);
-    workspace.assert_refused("run --junit first.toml tiny.toml", "not an unedited JUnit report");
+    workspace.assert_rejected(
+        "run --junit first.toml tiny.toml",
+        "has been edited or is not a rehearsal JUnit report",
+    );
     assert_eq!(workspace.read("first.toml"), SCENARIO);
 }
 
 #[test]
-fn outputs_share_neither_a_file_nor_stdout_nor_a_kind() {
+fn outputs_cannot_share_a_destination_or_overwrite_another_kind() {
     let workspace = Workspace::new();
-    workspace.assert_refused("run tiny.toml --save out --html ./out", "the same file");
-    workspace.assert_refused("run tiny.toml --save - --html -", "already uses stdout");
-    workspace.assert_refused("run tiny.toml --json --junit /dev/stdout", "already uses stdout");
+    workspace.assert_rejected("run tiny.toml --save out --html ./out", "the same file");
+    workspace.assert_rejected("run tiny.toml --save - --html -", "already uses stdout");
+    workspace.assert_rejected("run tiny.toml --json --junit /dev/stdout", "already uses stdout");
     workspace.assert_works("run tiny.toml --save out --html /dev/null --trace /dev/null");
-    workspace.assert_refused("run tiny.toml --junit out", "--force");
-    workspace.assert_refused("sweep --combine out", "not a sweep database");
+    workspace.assert_rejected("run tiny.toml --junit out", "--force");
+    workspace.assert_rejected("sweep --combine out", "not a sweep database");
 }
 
 #[test]
 fn an_earlier_report_does_not_survive_an_error() {
     let workspace = Workspace::new();
     workspace.assert_works("run tiny.toml --junit out");
-    workspace.assert_refused("run missing.toml --junit out", "missing.toml");
+    workspace.assert_rejected("run missing.toml --junit out", "missing.toml");
     assert_eq!(workspace.read("out"), "");
 }
 
@@ -367,13 +397,13 @@ fn links_and_permissions_survive_a_write() {
     workspace.assert_works("run tiny.toml --save link.toml");
     assert_eq!(workspace.run("fmt --check link.toml").code, Some(0));
     let target = workspace.path("target.toml");
-    fs::set_permissions(&target, Permissions::from_mode(0o640)).expect("it exists");
+    fs::set_permissions(&target, Permissions::from_mode(0o640)).expect("the file exists");
     workspace.assert_works("run tiny.toml --save link.toml");
     workspace.write("target.toml", "name=\"tiny\"\n");
     workspace.assert_works("fmt link.toml");
     assert_eq!(workspace.read("target.toml"), "name = \"tiny\"\n");
     assert!(workspace.path("link.toml").is_symlink());
-    assert_eq!(target.metadata().expect("it exists").permissions().mode() & 0o777, 0o640);
+    assert_eq!(target.metadata().expect("the file exists").permissions().mode() & 0o777, 0o640);
 }
 
 #[test]
@@ -413,7 +443,7 @@ fn up_keeps_foreign_files_in_its_data_directory() {
         let workspace = Workspace::new();
         workspace.write(name, "mine");
         let line = "up --controllers 1 --brokers 1 --tls --data .";
-        workspace.assert_refused(line, "is not from `rehearsal up`");
+        workspace.assert_rejected(line, "was not created by `rehearsal up`");
         assert_eq!(workspace.read(name), "mine");
     }
 }

@@ -1,4 +1,4 @@
-//! `rehearsal plan`, and files from the middle of a migration.
+//! `rehearsal plan`, and cluster files captured in the middle of a KRaft migration.
 
 use serde_json::Value;
 
@@ -20,47 +20,47 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 
 #[test]
 #[ignore = "full suite"]
-fn the_table_of_a_migration_finds_its_traps_and_justifies_every_gate() {
-    let plan = plan(&["migrate", ON_ZOOKEEPER, "--platform", "kafka-3.9-zookeeper"]);
+fn a_migration_plan_finds_known_issues_and_justifies_every_gate() {
+    let plan = plan(&["migrate", ON_ZOOKEEPER, "--kafka-version", "3.9-zookeeper"]);
     let cells = items(&plan["rows"]).flat_map(|row| items(&row["cells"]));
-    let runs: Vec<_> = cells.flat_map(|cell| [&cell["forward"], &cell["back"]]).collect();
+    let runs: Vec<_> = cells.flat_map(|cell| [&cell["forward"], &cell["rollback"]]).collect();
     for trap in ["rollback-epoch-ahead", "finalized-by-accident"] {
         let mut known = runs.iter().flat_map(|run| items(&run["known"]));
-        assert!(known.any(|it| it["name"] == trap), "{trap}");
+        assert!(known.any(|issue| issue["name"] == trap), "{trap}");
     }
     assert_eq!(runs.iter().find(|run| !run["violation"].is_null()), None);
     for row in items(&plan["rows"]) {
-        let undisturbed = &row["cells"][0];
-        assert!(undisturbed["forward"]["stops"].is_null(), "{undisturbed}");
+        let fault_free = &row["cells"][0];
+        assert!(fault_free["forward"]["stops"].is_null(), "{fault_free}");
         let is_reversible = row["step"] != plan["point_of_no_return"];
-        assert_eq!(undisturbed["back"]["stops"].is_null(), is_reversible, "{undisturbed}");
+        assert_eq!(fault_free["rollback"]["stops"].is_null(), is_reversible, "{fault_free}");
     }
     assert_eq!(items(&plan["gates"]).filter(|gate| gate["without"].is_object()).count(), 8);
 }
 
 #[test]
 #[ignore = "full suite"]
-fn tools_that_do_not_look_at_replicas_interrupt_producers_for_long() {
+fn tools_that_ignore_replication_cause_long_producer_outages() {
     let plan = plan(&["restart", ON_KRAFT, "--catch-up", "2m"]);
-    let is_long = |it: &&Value| it["outcome"]["longest_interruption"].as_f64() > Some(60.0);
-    let tools: Vec<_> = items(&plan["tools"]).filter(is_long).map(|it| &it["tool"]).collect();
+    let is_long = |row: &&Value| row["outcome"]["longest_outage"].as_f64() > Some(60.0);
+    let tools: Vec<_> = items(&plan["tools"]).filter(is_long).map(|row| &row["tool"]).collect();
     assert_eq!(tools, ["shell", "statefulset", "drain"]);
-    assert_eq!(plan["undisturbed"]["harm"], "none");
+    assert_eq!(plan["fault_free"]["impact"], "none");
 }
 
 #[test]
-fn a_saved_run_is_a_scenario_to_which_the_runbook_links() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = |name: &str| folder.path().join(name).display().to_string();
+fn the_runbook_links_to_saved_runs_that_can_be_replayed() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let path = |name: &str| directory.path().join(name).display().to_string();
     plan(&["replace", ON_ZOOKEEPER, "--node", "cp-kafka-2", "--save", &path("")]);
-    let runbook = std::fs::read_to_string(path("runbook.md")).expect("it is written");
+    let runbook = std::fs::read_to_string(path("runbook.md")).expect("the file was written");
     assert_has(&runbook, &["(replace--none.html", "--under-replicated-partitions"]);
     let run = rehearsal(&["run", "--quiet", &path("replace--none.toml")]);
     assert_eq!(run.code, Some(0), "{}{}", run.out, run.err);
 }
 
 #[test]
-fn an_operation_that_does_not_fit_is_refused_with_a_hint() {
+fn an_inapplicable_operation_is_rejected_with_a_hint() {
     assert_has(&rehearsal(&["plan", "migrate", ON_KRAFT]).err, &["already uses KRaft"]);
     let unknown = rehearsal(&["plan", "remove", ON_ZOOKEEPER, "--node", "kafka-9"]);
     assert_has(&unknown.err, &["choose one of cp-kafka-1"]);
@@ -69,39 +69,48 @@ fn an_operation_that_does_not_fit_is_refused_with_a_hint() {
 #[test]
 fn files_in_hybrid_mode_have_a_kraft_controller_that_can_be_lost() {
     let check = rehearsal(&["check", HYBRID]).out;
-    assert_has(&check, &["in hybrid mode", "still a way back", "K28", "The controller is vote"]);
+    assert_has(
+        &check,
+        &[
+            "in the hybrid phase",
+            "Rollback is still possible",
+            "K28",
+            "The active controller is vote",
+        ],
+    );
     let answer = rehearsal(&["what-if", HYBRID, "--lose", "vote", "--seed", "1"]).out;
-    assert_has(&answer, &["interrupted    admin commands", "keeps working  produce"]);
+    assert_has(&answer, &["unavailable    admin commands", "available      produce"]);
 }
 
 #[test]
 #[ignore = "full suite"]
-fn what_no_run_shows_still_fails_the_plan() {
+fn plans_report_offline_partitions_and_blockers() {
     let single = plan(&["restart", "scenarios/clusters/confluent-single/docker-compose.yml"]);
-    assert_eq!(single["undisturbed"]["harm"], "offline");
+    assert_eq!(single["fault_free"]["impact"], "offline");
     let removal = plan(&["remove", ON_KRAFT, "--node", "broker-1"]);
     assert_has(&removal["blockers"].to_string(), &["too few brokers", "__consumer_offsets"]);
 }
 
 #[test]
 #[ignore = "full suite"]
-fn the_saved_scenario_and_its_page_have_the_verdict_of_the_plan() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = |name: &str| folder.path().join(name).display().to_string();
+fn the_saved_scenario_and_its_report_match_the_plan_verdict() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let path = |name: &str| directory.path().join(name).display().to_string();
     let cluster = "[cluster]\ncontrollers = 1\nbrokers = 3\n\
                    topics = [{ name = 't', replicas = [[1, 2, 3]], min-insync-replicas = 2 }]";
-    std::fs::write(path("cluster.toml"), cluster).expect("it is writable");
+    std::fs::write(path("cluster.toml"), cluster).expect("the file is writable");
     for (tool, code) in [("shell", 1), ("runbook", 0)] {
         let saved = path(tool);
         let options = ["--by", tool, "--catch-up", "1m", "--save", &saved];
         let plan = rehearsal(&[&["plan", "restart", &path("cluster.toml")], &options[..]].concat());
         assert_eq!(plan.code, Some(code), "{}{}", plan.out, plan.err);
-        let run = rehearsal(&["run", "--quiet", &format!("{saved}/undisturbed.toml")]);
+        let run = rehearsal(&["run", "--quiet", &format!("{saved}/fault-free.toml")]);
         assert_eq!(run.code, Some(code), "{}{}", run.out, run.err);
-        for name in ["undisturbed".to_owned(), format!("by-{tool}")] {
-            let page = std::fs::read_to_string(format!("{saved}/{name}.html")).expect("a page");
-            let (_, main) = page.split_once("<main>").expect("the page has a text");
-            let (text, _) = main.split_once("<aside").expect("and then a glossary");
+        for name in ["fault-free".to_owned(), format!("by-{tool}")] {
+            let page = std::fs::read_to_string(format!("{saved}/{name}.html"))
+                .expect("the report was written");
+            let (_, main) = page.split_once("<main>").expect("the report has a main element");
+            let (text, _) = main.split_once("<aside").expect("a glossary follows");
             assert_eq!(text.contains("Passed"), code == 0, "{name}: {text}");
         }
     }

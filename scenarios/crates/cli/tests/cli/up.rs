@@ -1,4 +1,4 @@
-//! `rehearsal up` on the files of an earlier process, which was killed or stopped, and `ctl`.
+//! Restarting `rehearsal up` on the data of a killed or stopped process, and `rehearsal ctl`.
 
 mod attacks;
 mod security;
@@ -22,10 +22,10 @@ use tempfile::NamedTempFile;
 
 use crate::{assert_has, command, run};
 
-/// A process of `rehearsal up` that is ready. Dropping it kills it.
+/// A `rehearsal up` process that has reported `ready`. It is killed on drop.
 pub struct Up {
     child: Child,
-    /// The printed lines, by their first word.
+    /// The stdout lines, keyed by their first word.
     printed: BTreeMap<String, String>,
     log: NamedTempFile,
 }
@@ -35,7 +35,7 @@ impl Up {
         Self::start_with_settings(options, &[], data)
     }
 
-    /// The settings are for `--set`, and may contain spaces.
+    /// Passes each setting with `--set`. Settings may contain spaces.
     fn start_with_settings(options: &str, settings: &[&str], data: &Path) -> Self {
         let log = NamedTempFile::new().expect("a file");
         let mut child = command(&["up"])
@@ -45,17 +45,17 @@ impl Up {
             .arg(data)
             .env("XDG_CACHE_HOME", data)
             .stdout(Stdio::piped())
-            .stderr(log.reopen().expect("it exists"))
+            .stderr(log.reopen().expect("the file exists"))
             .spawn()
             .expect("the command starts");
-        let out = BufReader::new(child.stdout.take().expect("it is piped"));
+        let out = BufReader::new(child.stdout.take().expect("the stream is piped"));
         let mut up = Self { child, printed: BTreeMap::new(), log };
         for line in out.lines() {
-            let line = line.expect("it is text");
+            let line = line.expect("the content is UTF-8");
             let Some((name, value)) = line.split_once("  ") else { return up };
             up.printed.insert(name.to_owned(), value.to_owned());
         }
-        panic!("it has ended: {}", up.log());
+        panic!("`up` exited early: {}", up.log());
     }
 
     fn printed(&self, name: &str) -> &str {
@@ -67,25 +67,25 @@ impl Up {
         self.printed("bootstrap").split(',').next().expect("there is a broker")
     }
 
-    /// What it has written to stderr.
+    /// The stderr output so far.
     fn log(&self) -> String {
-        std::fs::read_to_string(self.log.path()).expect("it is text")
+        std::fs::read_to_string(self.log.path()).expect("the content is UTF-8")
     }
 }
 
 impl Drop for Up {
     fn drop(&mut self) {
-        self.child.kill().and_then(|()| self.child.wait()).expect("it ends");
+        self.child.kill().and_then(|()| self.child.wait()).expect("the process exits");
     }
 }
 
-/// Sends a frame and returns the next one; `None` if the connection is closed instead.
+/// Sends a frame and returns the response frame, or `None` if the connection is closed instead.
 fn exchange(stream: &mut TcpStream, frame: &[u8]) -> Option<Bytes> {
     stream.write_all(frame).ok()?;
     let mut length = [0; 4];
     stream.read_exact(&mut length).ok()?;
     let mut response = vec![0; u32::from_be_bytes(length) as usize];
-    stream.read_exact(&mut response).expect("the answer is complete");
+    stream.read_exact(&mut response).expect("the response is complete");
     Some(response.into())
 }
 
@@ -93,14 +93,14 @@ fn connect(address: &str) -> TcpStream {
     TcpStream::connect(address).expect("the node accepts connections")
 }
 
-fn try_ask(node: &str, request: impl Into<Request>, version: i16) -> Option<Response> {
+fn try_send_request(node: &str, request: impl Into<Request>, version: i16) -> Option<Response> {
     let request = request.into();
     let response = exchange(&mut connect(node), &encode_request(&request, version, 1, "test"))?;
-    Some(decode_response(response, request.api(), version).expect("the answer is valid"))
+    Some(decode_response(response, request.api(), version).expect("the response is valid"))
 }
 
-fn ask(node: &str, request: impl Into<Request>, version: i16) -> Response {
-    try_ask(node, request, version).expect("the node answers")
+fn send_request(node: &str, request: impl Into<Request>, version: i16) -> Response {
+    try_send_request(node, request, version).expect("the node responds")
 }
 
 fn orders() -> m::TopicName {
@@ -110,7 +110,9 @@ fn orders() -> m::TopicName {
 /// The address of the partition's leader. The first broker knows it, because the cluster is ready.
 fn leader(broker: &str) -> String {
     let request = m::MetadataRequest::default().with_topics(None);
-    let Response::Metadata(metadata) = ask(broker, request, 1) else { panic!("another answer") };
+    let Response::Metadata(metadata) = send_request(broker, request, 1) else {
+        panic!("unexpected response type")
+    };
     let topic = metadata.topics.iter().find(|topic| topic.name == Some(orders()));
     let leader = topic.expect("the topic exists").partitions[0].leader_id;
     let broker = metadata.brokers.iter().find(|broker| broker.node_id == leader);
@@ -129,8 +131,8 @@ fn produce_request(records: Bytes) -> ProduceRequest {
 }
 
 fn produce_batch(leader: &str, batch: Bytes) -> PartitionProduceResponse {
-    let response = ask(leader, produce_request(batch), 8);
-    let Response::Produce(response) = response else { panic!("another answer") };
+    let response = send_request(leader, produce_request(batch), 8);
+    let Response::Produce(response) = response else { panic!("unexpected response type") };
     response.partitions[0].clone()
 }
 
@@ -158,36 +160,36 @@ fn fetch_everything() -> FetchRequest {
     }
 }
 
-/// The first batches of the partition.
+/// Fetches the partition's record batches from offset 0.
 fn fetch(leader: &str) -> Bytes {
-    let response = ask(leader, fetch_everything(), 11);
-    let Response::Fetch(response) = response else { panic!("another answer") };
+    let response = send_request(leader, fetch_everything(), 11);
+    let Response::Fetch(response) = response else { panic!("unexpected response type") };
     response.partitions[0].records.clone()
 }
 
 #[test]
-fn starts_again_with_all_records_after_any_end() {
+fn zookeeper_mode_keeps_all_records_after_any_signal() {
     assert_records_survive("--zookeepers", "--controllers");
 }
 
 #[test]
-fn kraft_starts_again_with_all_records_after_any_end() {
+fn kraft_mode_keeps_all_records_after_any_signal() {
     assert_records_survive("--controllers", "--zookeepers");
 }
 
 fn assert_records_survive(servers: &str, other_servers: &str) {
-    let folder = tempfile::tempdir().expect("a folder");
-    let data = folder.path().display().to_string();
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let data = directory.path().display().to_string();
     for (round, signal) in (0..).zip(["-KILL", "-INT", "-KILL", "-KILL", "-TERM", "-KILL"]) {
-        let mut up = Up::start(&format!("{servers} 1 --topic orders"), folder.path());
-        assert_eq!(produce(&leader(up.broker())), round, "all records before this one are there");
+        let mut up = Up::start(&format!("{servers} 1 --topic orders"), directory.path());
+        assert_eq!(produce(&leader(up.broker())), round, "all earlier records survived");
         let id = up.child.id().to_string();
-        let sent = Command::new("kill").args([signal, &id]).status().expect("kill is there");
+        let sent = Command::new("kill").args([signal, &id]).status().expect("kill is installed");
         assert!(sent.success());
-        up.child.wait().expect("it ends");
+        up.child.wait().expect("the process exits");
     }
     let output = run(&mut command(&["up", other_servers, "1", "--data", &data]));
-    assert_has(&output.err, &["has the files of another cluster"]);
+    assert_has(&output.err, &["contains data from a different cluster"]);
     let output =
         run(&mut command(&["up", servers, "1", "--first-broker-id", "7", "--data", &data]));
     assert_has(&output.err, &["choose --brokers"]);
@@ -195,17 +197,17 @@ fn assert_records_survive(servers: &str, other_servers: &str) {
 
 #[test]
 fn ctl_finds_the_cluster_and_injects_faults() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let data = folder.path().display().to_string();
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let data = directory.path().display().to_string();
     let ctl = |line: &str, code| {
         let output = run(command(&["ctl"]).args(line.split(' ')).env("XDG_CACHE_HOME", &data));
         assert_eq!(output.code, Some(code), "{line}: {}", output.err);
         output.out + &output.err
     };
-    let up = Up::start("--zookeepers 1 --topic orders", folder.path());
+    let up = Up::start("--zookeepers 1 --topic orders", directory.path());
     assert_eq!(produce(&leader(up.broker())), 0);
     let victim = ctl("kill leader(orders-0)", 0).trim().to_owned();
-    assert_has(&ctl("wait", 1), &[&victim, "is dead"]);
+    assert_has(&ctl("wait", 1), &[&victim, "is down"]);
     assert_has(&ctl(&format!("pause {victim}"), 1), &["is not running"]);
     ctl(&format!("expire-session {victim}"), 0);
     assert_has(&ctl(&format!("expire-session {victim}"), 1), &["no open session"]);
@@ -214,20 +216,25 @@ fn ctl_finds_the_cluster_and_injects_faults() {
     ctl("heal", 0);
     ctl(&format!("restart {victim}"), 0);
     ctl("wait", 0);
-    assert_has(&ctl("kill kafka-9", 3), &["`kafka-9` is no node"]);
+    assert_has(&ctl("kill kafka-9", 3), &["unknown node `kafka-9`"]);
     assert_has(&ctl("kill", 3), &["rehearsal ctl kill NODE"]);
-    assert_has(&ctl("slow-disk zk-1 soon", 3), &["`soon` is not a time"]);
+    assert_has(&ctl("slow-disk zk-1 soon", 3), &["`soon` is not a duration"]);
     drop(up);
-    assert_has(&ctl("status", 3), &["no cluster was found"]);
+    assert_has(&ctl("status", 3), &["no running cluster found"]);
 }
 
 #[test]
-fn the_first_producer_need_not_ask_twice_for_its_id() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let up = Up::start("--controllers 1", folder.path());
+fn the_first_init_producer_id_request_succeeds() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let up = Up::start("--controllers 1", directory.path());
     for broker in up.printed("bootstrap").split(',') {
-        let response =
-            ask(broker, m::InitProducerIdRequest::default().with_transactional_id(None), 1);
-        assert!(matches!(response, Response::InitProducerId(it) if it.error_code == error::NONE));
+        let response = send_request(
+            broker,
+            m::InitProducerIdRequest::default().with_transactional_id(None),
+            1,
+        );
+        assert!(
+            matches!(response, Response::InitProducerId(body) if body.error_code == error::NONE)
+        );
     }
 }

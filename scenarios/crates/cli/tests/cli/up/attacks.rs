@@ -1,4 +1,4 @@
-//! What a hostile or careless program can do to `rehearsal up` through its ports.
+//! `rehearsal up` withstands malicious or buggy clients.
 
 use std::io::{ErrorKind, Read, Write};
 use std::time::Duration;
@@ -10,12 +10,13 @@ use kafka_wire::{encode_request, error};
 
 use super::{
     Up, batch_of, connect, exchange, fetch, fetch_everything, leader, produce, produce_batch,
-    produce_request, try_ask,
+    produce_request, try_send_request,
 };
 use crate::assert_has;
 
-/// Vote in version 1, without a cluster id: node 77 is a candidate in the last possible epoch.
-fn vote_of_a_stranger() -> Vec<u8> {
+/// A Vote v1 request without a cluster id, in which node 77 is a candidate in the highest possible
+/// epoch.
+fn forged_vote() -> Vec<u8> {
     let header = [0, 52, 0, 1, 0, 0, 0, 1, 0xff, 0xff, 0];
     let voter = [0, 0, 0, 0, 101];
     let topic = b"\x02\x13__cluster_metadata\x02\0\0\0\0";
@@ -29,44 +30,48 @@ fn vote_of_a_stranger() -> Vec<u8> {
 }
 
 #[test]
-fn a_stranger_cannot_speak_for_a_kraft_node() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let up = Up::start("--controllers 1 --brokers 1 --topic orders", folder.path());
+fn a_client_cannot_impersonate_a_kraft_node() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let up = Up::start("--controllers 1 --brokers 1 --topic orders", directory.path());
     let controller = up.printed("controllers");
     let registration = m::BrokerRegistrationRequest::default().with_broker_id(BrokerId(1));
-    assert_eq!(try_ask(controller, registration, 1), None);
+    assert_eq!(try_send_request(controller, registration, 1), None);
     let heartbeat = m::BrokerHeartbeatRequest::default().with_broker_id(BrokerId(1));
-    assert_eq!(try_ask(controller, heartbeat.with_broker_epoch(-1).with_want_fence(true), 1), None);
-    assert_eq!(exchange(&mut connect(controller), &vote_of_a_stranger()), None);
-    // BeginQuorumEpoch and EndQuorumEpoch are refused by their keys, before they are decoded.
+    assert_eq!(
+        try_send_request(controller, heartbeat.with_broker_epoch(-1).with_want_fence(true), 1),
+        None
+    );
+    assert_eq!(exchange(&mut connect(controller), &forged_vote()), None);
+    // BeginQuorumEpoch and EndQuorumEpoch are rejected by API key, before they are decoded.
     for key in [53, 54] {
-        let mut request = vote_of_a_stranger();
+        let mut request = forged_vote();
         request[5] = key;
         assert_eq!(exchange(&mut connect(controller), &request), None);
     }
     let fetch = FetchRequest { replica_id: BrokerId(2), ..FetchRequest::default() };
-    assert_eq!(try_ask(up.broker(), fetch, 11), None);
-    assert!(try_ask(controller, m::DescribeQuorumRequest::default(), 1).is_some());
+    assert_eq!(try_send_request(up.broker(), fetch, 11), None);
+    assert!(try_send_request(controller, m::DescribeQuorumRequest::default(), 1).is_some());
     assert_eq!(produce(&leader(up.broker())), 0);
-    assert_has(&up.log(), &["only the nodes of the cluster may send BrokerRegistration"]);
-    assert_eq!(up.log().matches("may send requests of the quorum").count(), 3);
+    assert_has(&up.log(), &["only cluster nodes may send BrokerRegistration"]);
+    assert_eq!(up.log().matches("may send Raft requests").count(), 3);
 }
 
 #[test]
-fn a_stranger_cannot_speak_for_a_controller_with_zookeeper() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let up = Up::start("--zookeepers 1 --brokers 1", folder.path());
+fn a_client_cannot_impersonate_a_zookeeper_mode_controller() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let up = Up::start("--zookeepers 1 --brokers 1", directory.path());
     let outside = m::leader_and_isr_request::LeaderAndIsrTopicState::default()
         .with_topic_name(m::TopicName("../../../x".into()))
         .with_partition_states(vec![Default::default()]);
     let request = m::LeaderAndIsrRequest::default().with_topic_states(vec![outside]);
-    assert_eq!(try_ask(up.broker(), request, 4), None);
-    assert_eq!(try_ask(up.broker(), m::UpdateMetadataRequest::default(), 6), None);
-    assert_eq!(try_ask(up.broker(), m::StopReplicaRequest::default(), 2), None);
-    assert_eq!(try_ask(up.broker(), m::ControlledShutdownRequest::default(), 3), None);
+    assert_eq!(try_send_request(up.broker(), request, 4), None);
+    assert_eq!(try_send_request(up.broker(), m::UpdateMetadataRequest::default(), 6), None);
+    assert_eq!(try_send_request(up.broker(), m::StopReplicaRequest::default(), 2), None);
+    assert_eq!(try_send_request(up.broker(), m::ControlledShutdownRequest::default(), 3), None);
 }
 
-/// A figure of `/proc/PID/status`, such as `Threads`; `None` on other systems than Linux.
+/// Reads a numeric field from `/proc/PID/status`, such as `Threads`. Returns `None` on systems
+/// other than Linux.
 fn process_status(up: &Up, name: &str) -> Option<u64> {
     let status = std::fs::read_to_string(format!("/proc/{}/status", up.child.id())).ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
@@ -75,13 +80,13 @@ fn process_status(up: &Up, name: &str) -> Option<u64> {
 
 fn assert_peak_memory_below(up: &Up, megabytes: u64) {
     let peak = process_status(up, "VmHWM").unwrap_or_default() / 1000;
-    assert!(peak < megabytes, "it has used {peak} MB");
+    assert!(peak < megabytes, "peak memory usage was {peak} MB");
 }
 
 #[test]
-fn a_short_request_cannot_have_a_huge_response() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let up = Up::start("--controllers 1 --brokers 1", folder.path());
+fn a_small_request_cannot_trigger_a_huge_response() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let up = Up::start("--controllers 1 --brokers 1", directory.path());
     let describe = |times: usize| {
         let broker = m::describe_configs_request::DescribeConfigsResource::default()
             .with_resource_type(4)
@@ -89,11 +94,12 @@ fn a_short_request_cannot_have_a_huge_response() {
             .with_configuration_keys(None);
         m::DescribeConfigsRequest::default().with_resources(vec![broker; times])
     };
-    assert!(try_ask(up.broker(), describe(2), 2).is_some());
-    assert!(try_ask(up.broker(), describe(2000), 2).is_none());
+    assert!(try_send_request(up.broker(), describe(2), 2).is_some());
+    assert!(try_send_request(up.broker(), describe(2000), 2).is_none());
     let groups = vec![m::GroupId("group".into()); 2000];
     assert!(
-        try_ask(up.broker(), m::DescribeGroupsRequest::default().with_groups(groups), 5).is_none()
+        try_send_request(up.broker(), m::DescribeGroupsRequest::default().with_groups(groups), 5)
+            .is_none()
     );
     let topic = |number| {
         let name = m::TopicName(format!("t{number}").into());
@@ -101,25 +107,32 @@ fn a_short_request_cannot_have_a_huge_response() {
     };
     let creating =
         m::MetadataRequest::default().with_topics(Some((0..20_000).map(topic).collect()));
-    assert!(try_ask(up.broker(), creating, 4).is_none());
+    assert!(try_send_request(up.broker(), creating, 4).is_none());
     let fetch =
         FetchRequest { partitions: vec![Default::default(); 2000].into(), ..Default::default() };
-    assert!(try_ask(up.broker(), FetchRequest { replica_id: BrokerId(-1), ..fetch }, 11).is_none());
-    assert!(try_ask(up.broker(), m::ListOffsetsRequest::default(), 0).is_none());
-    let reasons =
-        ["DescribeConfigs repeats", "10000 topics", "Fetch repeats", "version 0 of ListOffsets"];
+    assert!(
+        try_send_request(up.broker(), FetchRequest { replica_id: BrokerId(-1), ..fetch }, 11)
+            .is_none()
+    );
+    assert!(try_send_request(up.broker(), m::ListOffsetsRequest::default(), 0).is_none());
+    let reasons = [
+        "DescribeConfigs request has more",
+        "10000 topics",
+        "Fetch request has more",
+        "version 0 of ListOffsets",
+    ];
     assert_has(&up.log(), &reasons);
 }
 
 #[test]
-fn unfinished_requests_take_limited_memory() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let up = Up::start("--controllers 1 --brokers 1 --topic orders", folder.path());
+fn partial_requests_use_bounded_memory() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let up = Up::start("--controllers 1 --brokers 1 --topic orders", directory.path());
     let mut beginning = vec![0; 60_000_000];
     beginning[..4].copy_from_slice(&90_000_000_u32.to_be_bytes());
     let mut streams: Vec<_> = (0..20).map(|_| connect(up.broker())).collect();
     for stream in &mut streams {
-        // It may be disconnected.
+        // The broker may close the connection.
         let _ = stream.write_all(&beginning);
     }
     assert_eq!(produce(up.broker()), 0);
@@ -128,9 +141,9 @@ fn unfinished_requests_take_limited_memory() {
 }
 
 #[test]
-fn unread_responses_take_limited_memory() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let up = Up::start("--controllers 1 --brokers 1 --topic orders", folder.path());
+fn unread_responses_use_bounded_memory() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let up = Up::start("--controllers 1 --brokers 1 --topic orders", directory.path());
     let batch = batch_of(vec![0; 500_000]);
     for _ in 0..100 {
         assert_eq!(produce_batch(up.broker(), batch.clone()).error_code, error::NONE);
@@ -138,34 +151,37 @@ fn unread_responses_take_limited_memory() {
     let request = encode_request(&fetch_everything().into(), 11, 1, "test");
     let mut streams: Vec<_> = (0..30).map(|_| connect(up.broker())).collect();
     for stream in &mut streams {
-        stream.write_all(&request).and_then(|()| stream.read_exact(&mut [0])).expect("it answers");
+        stream
+            .write_all(&request)
+            .and_then(|()| stream.read_exact(&mut [0]))
+            .expect("the broker responds");
     }
-    assert!(!fetch(up.broker()).is_empty(), "others are served");
+    assert!(!fetch(up.broker()).is_empty(), "other clients are still served");
     assert_peak_memory_below(&up, 600);
 }
 
 #[test]
 fn a_fast_producer_is_slowed_down_while_its_first_request_waits() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let up = Up::start("--controllers 1 --brokers 1 --topic orders", folder.path());
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let up = Up::start("--controllers 1 --brokers 1 --topic orders", directory.path());
     let mut stream = connect(up.broker());
     let waiting = FetchRequest { max_wait_ms: 60_000, min_bytes: 1, ..fetch_everything() };
-    stream.write_all(&encode_request(&waiting.into(), 11, 1, "test")).expect("it reads");
+    stream.write_all(&encode_request(&waiting.into(), 11, 1, "test")).expect("the request is sent");
     let request =
         encode_request(&produce_request(batch_of(vec![0; 1_000_000])).into(), 7, 2, "test");
-    stream.set_write_timeout(Some(Duration::from_millis(200))).expect("it is connected");
+    stream.set_write_timeout(Some(Duration::from_millis(200))).expect("the socket is connected");
     let error = (0..200).find_map(|_| stream.write_all(&request).err());
     assert_eq!(error.map(|error| error.kind()), Some(ErrorKind::WouldBlock));
     assert_eq!(produce(up.broker()), 0);
     for what in ["the fetch", "the first batch"] {
-        assert!(exchange(&mut stream, &[]).is_some(), "{what} is answered");
+        assert!(exchange(&mut stream, &[]).is_some(), "{what} gets a response");
     }
 }
 
 #[test]
 fn many_partitions_need_few_threads() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let up = Up::start("--controllers 1 --brokers 1 --topic orders:300", folder.path());
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let up = Up::start("--controllers 1 --brokers 1 --topic orders:300", directory.path());
     let threads = process_status(&up, "Threads").unwrap_or_default();
     assert!(threads < 20, "{threads} threads");
 }
