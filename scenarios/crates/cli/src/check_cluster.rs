@@ -1,26 +1,26 @@
-//! `rehearsal check` for the files of a cluster: their problems, and how the cluster behaves.
-
-use std::time::Duration;
+//! `rehearsal check` for cluster files: reports configuration problems and the resulting cluster
+//! behaviour.
 
 use clap::Args;
 use cluster::Cluster;
-use indicatif::ProgressBar;
 use inspect::inspect;
 use inspect::text::{SettingsDetail, render};
-use report::inspect::json;
 
+use crate::json::{self, ObjectType};
+use crate::progress;
 use crate::terminal::{self, Exit};
 
 #[derive(Args, Debug)]
 pub struct InspectionArgs {
-    /// Show the settings that matter, and where each value comes from; for a scenario, show its
+    /// Show the relevant settings and where each value comes from. For a scenario, inspect its
     /// cluster
     #[arg(long)]
     settings: bool,
-    /// Also show the settings that are left at their defaults
+    /// Show all settings, including those left at their defaults
     #[arg(long)]
     all: bool,
-    /// The seed: it decides, for example, which ZooKeeper server a broker connects to
+    /// Seed for the simulation. It determines, for example, which ZooKeeper server a broker
+    /// connects to
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
 }
@@ -32,8 +32,7 @@ impl InspectionArgs {
 }
 
 pub fn report(cluster: &Cluster, files: &[String], args: &InspectionArgs, is_json: bool) -> Exit {
-    let progress = ProgressBar::new_spinner().with_message("simulating the cluster");
-    progress.enable_steady_tick(Duration::from_millis(100));
+    let progress = progress::start(None, "simulating the cluster");
     let inspection = inspect(cluster, files, args.seed);
     progress.finish_and_clear();
     let detail = match (args.all, args.settings) {
@@ -42,7 +41,7 @@ pub fn report(cluster: &Cluster, files: &[String], args: &InspectionArgs, is_jso
         (false, false) => SettingsDetail::Hidden,
     };
     let text = if is_json {
-        format!("{}\n", json(&inspection))
+        json::line(ObjectType::Cluster, &inspection)
     } else {
         render(&inspection, detail, &terminal::stdout_style())
     };

@@ -1,4 +1,4 @@
-//! The files that `run` and `sweep` write for CI.
+//! The JUnit and Markdown reports that commands write for CI.
 
 use std::path::PathBuf;
 
@@ -9,26 +9,37 @@ use scenario::ScenarioError;
 use crate::output::{Destination, Kind, Outputs};
 
 #[derive(Args, Clone, Debug)]
-pub struct CiReportArgs {
-    /// Write the result as a JUnit report
+pub struct JUnitArgs {
+    /// Write a JUnit XML report
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Output")]
     junit: Option<PathBuf>,
-    /// Write the result as Markdown, for a pull request or a job summary
+}
+
+impl JUnitArgs {
+    /// Validates the output path and truncates any previous report; see [`CiReportArgs::open`].
+    pub fn open(&self, outputs: &mut Outputs) -> Result<Option<Destination>, ScenarioError> {
+        let junit = outputs.optional(self.junit.as_deref(), Kind::JUnit)?;
+        junit.iter().try_for_each(Destination::clear)?;
+        Ok(junit)
+    }
+}
+
+#[derive(Args, Clone, Debug)]
+pub struct CiReportArgs {
+    #[command(flatten)]
+    junit: JUnitArgs,
+    /// Write a Markdown report for a pull request or CI job summary
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Output")]
     markdown: Option<PathBuf>,
 }
 
 impl CiReportArgs {
-    pub fn is_given(&self) -> bool {
-        self.junit.is_some() || self.markdown.is_some()
-    }
-
-    /// Validates the files, and empties earlier reports in them, so that no earlier result stays if
-    /// this command ends with an error. Call it even if the inputs could not be loaded.
+    /// Validates the output paths and truncates any previous reports, so that no stale result
+    /// remains if the command fails. Call this even if the inputs could not be loaded.
     pub fn open(&self, outputs: &mut Outputs) -> Result<CiReports, ScenarioError> {
-        let junit = outputs.optional(self.junit.as_deref(), Kind::JUnit)?;
+        let junit = self.junit.open(outputs)?;
         let markdown = outputs.optional(self.markdown.as_deref(), Kind::Markdown)?;
-        junit.iter().chain(&markdown).try_for_each(Destination::clear)?;
+        markdown.iter().try_for_each(Destination::clear)?;
         Ok(CiReports { junit, markdown })
     }
 }

@@ -1,7 +1,7 @@
-//! Shell completion: the script that a shell loads, and the candidates for its requests.
+//! Shell completion: the registration script and the completion candidates.
 //!
-//! The shell asks this command for candidates (`COMPLETE=bash rehearsal -- …`), so the names of
-//! library scenarios are completed as well as files.
+//! The shell calls this binary for candidates (`COMPLETE=bash rehearsal -- …`), so it can complete
+//! built-in scenario names as well as files.
 
 use std::path::Path;
 
@@ -13,25 +13,33 @@ use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Install completions for Bash
   rehearsal completions bash \\
       > ~/.local/share/bash-completion/completions/rehearsal
+
+  # Install completions for fish
   rehearsal completions fish > ~/.config/fish/completions/rehearsal.fish
+
+  # Install completions for Zsh
   echo 'source <(rehearsal completions zsh)' >> ~/.zshrc
-      names of scenarios, files and options are completed in every new shell";
+
+New shells then complete commands, options, files and built-in scenario names.";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct CompletionsArgs {
+    /// Shell to generate completions for
     #[arg(value_name = "SHELL")]
     shell: Shell,
 }
 
-/// Prints the completion script. It calls this command by name, or by its full path if it was
-/// started by a path.
+/// Prints the completion script. The script calls this binary by name, or by its absolute path if
+/// the binary was invoked with a path.
 pub fn print(args: &CompletionsArgs) -> Exit {
     let shell = args.shell.to_string();
     let shells = Shells::builtins();
-    let completer = shells.completer(&shell).expect("both lists have the same shells");
+    let completer =
+        shells.completer(&shell).expect("clap_complete has a completer for every shell");
     let called = std::env::args_os().next().unwrap_or_default();
     let path = Some(Path::new(&called)).filter(|called| called.components().count() > 1);
     let path = path.and_then(|path| path.canonicalize().ok());
@@ -45,6 +53,6 @@ pub fn print(args: &CompletionsArgs) -> Exit {
 }
 
 /// If a shell requests completions, prints the candidates and exits.
-pub fn answer_shell(command: fn() -> Command) {
+pub fn complete_if_requested(command: fn() -> Command) {
     CompleteEnv::with_factory(command).complete();
 }

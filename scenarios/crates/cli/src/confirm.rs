@@ -1,81 +1,102 @@
-//! `rehearsal confirm`: plays a scenario on real Kafka, and compares it with simulated runs.
+//! `rehearsal confirm`: runs a scenario on real Kafka and compares the result with simulated runs.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
+use differential::comparison::Agreement;
+use differential::executor::{self, Progress};
+use differential::observation::Observation;
+use differential::recording::RealRecording;
+use differential::reproducible::{self, Unreproducible};
+use explore::parallel::in_parallel;
 use indicatif::ProgressBar;
-use kafka_wire::release::KafkaRelease;
 use launcher::{Distribution, KafkaVersion, LaunchError, Sandbox};
 use report::run::Verdict;
 use scenario::ScenarioError;
+use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::{self, Plan};
-use scenario::platform::Platform;
 use serde_json::json;
-use witness::comparison::Agreement;
-use witness::observation::Observation;
-use witness::playable::{self, Unplayable};
-use witness::player::{self, Progress};
-use witness::recording::Recording;
 
 use crate::diagnostics::exit_of;
+use crate::json::ObjectType;
 use crate::library;
 use crate::load::{LoadedScenario, quote};
+use crate::options::JobsArgs;
 use crate::output::{Kind, OutputArgs, Outputs};
+use crate::progress;
 use crate::single_run::RunSelection;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Run a scenario on real brokers and compare it with 50 simulated runs
   rehearsal confirm lose-the-leader-broker
-      the same steps on real brokers, beside 50 simulated runs
-  rehearsal confirm finding.toml --kafka 4.4.0
-      on this release
-  rehearsal confirm --chaos --seed 36 --leave-out
-      the random faults of a seed, as far as they can be played
 
-It needs a JDK and, once for each release, Maven. It takes as long as the scenario, and about 20 s.
-The exit code is 1 if the real run fails, and 2 if it only differs from the simulation.";
+  # Check whether the scenario's expectations hold on an exact Kafka release
+  rehearsal confirm finding.toml --kafka-version 4.4.0
+
+  # Use an exact release in ZooKeeper mode
+  rehearsal confirm finding.toml --kafka-version 3.9.2-zookeeper
+
+  # Inject a seed's random faults, skipping those unsupported on real Kafka
+  rehearsal confirm --chaos --seed 36 --skip-unsupported
+
+Requires a JDK, and Maven for the first download of each Kafka release. The
+command takes the duration of the scenario plus about 20 s.
+
+Exit codes:
+  0  the real run passed and matches the simulation
+  1  the real run failed
+  2  the real run differs from the simulation or is inconclusive
+  3  invalid or unsupported input, or real Kafka could not be started";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct ConfirmArgs {
-    /// A scenario, or a run that was saved with `run --save`
+    /// Scenario, or a run saved with `run --save`
     #[arg(value_name = "FILE", required_unless_present = "chaos")]
     #[arg(value_hint = ValueHint::FilePath)]
     #[arg(add = ArgValueCompleter::new(library::complete_scenario))]
     file: Option<String>,
-    /// The real release, such as 4.4.0 [default: the last one of the scenario's version]
-    #[arg(long, value_name = "VERSION")]
-    kafka: Option<KafkaVersion>,
     #[command(flatten)]
     run: RunSelection,
-    /// Leave out settings, steps and expectations that cannot be played, instead of refusing them
+    /// Skip settings, steps and expectations that are not supported on real Kafka, instead of
+    /// reporting an error
     #[arg(long)]
-    leave_out: bool,
-    /// How many simulated runs the real one is compared with
+    skip_unsupported: bool,
+    /// Number of simulated runs to compare the real run with
     #[arg(long, value_name = "N", default_value_t = 50)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=10_000))]
     runs: u64,
-    /// Add the recording of the real run to this file
+    #[command(flatten)]
+    jobs: JobsArgs,
+    /// Append the recording of the real run to this file
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     record: Option<PathBuf>,
-    /// Compare with the recordings in this file instead of playing. This needs no Java
+    /// Compare with the recordings in this file instead of running Kafka. Does not require Java
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     #[arg(conflicts_with_all = ["record", "keep"])]
     recorded: Option<PathBuf>,
-    /// Keep the settings, logs and data of the real nodes in this new folder
-    #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
+    /// Keep the configs, logs and data of the real nodes in this new directory
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     keep: Option<PathBuf>,
-    /// One JSON object on stdout for each real run: its recording, and the comparison
+    /// Print results and errors as JSON, one object per line
     #[arg(long)]
     json: bool,
     #[command(flatten)]
     output: OutputArgs,
 }
 
+impl ConfirmArgs {
+    /// The value of `--kafka-version`, if it is an exact release such as 4.4.0.
+    fn exact_release(&self) -> Option<KafkaVersion> {
+        self.run.target.kafka_versions.first()?.number.parse().ok()
+    }
+}
+
 pub fn confirm(args: &ConfirmArgs) -> Exit {
+    args.jobs.apply();
     exit_of(confirm_scenario(args))
 }
 
@@ -86,40 +107,53 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
         outputs.directory(directory)?;
     }
     let record_file = outputs.optional(args.record.as_deref(), Kind::Recording)?;
-    let mut plan = plan::make_plan(&loaded.script, &loaded.cluster, seed);
-    // With `--kafka`, the question is whether the expectations hold on that release.
-    plan.is_moved &= args.kafka.is_none() || !args.run.target.platforms.is_empty();
-    refuse(&playable::obstacles(&plan, &loaded.cluster), "")?;
-    let left_out = playable::remove_unplayable(&mut plan, &mut loaded.cluster, version);
-    if !args.leave_out {
-        refuse(&left_out, "--leave-out plays the rest, and simulates the same")?;
+    let mut plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
+    // If the user requested an exact release, the scenario's expectations apply even if they were
+    // written for another version.
+    plan.is_moved &= args.exact_release().is_none();
+    reject_unsupported(&reproducible::blockers(&plan, &loaded.cluster), "")?;
+    let left_out = reproducible::remove_unreproducible(&mut plan, &mut loaded.cluster, version);
+    if !args.skip_unsupported {
+        reject_unsupported(
+            &left_out,
+            "use --skip-unsupported to omit unsupported parts from both the real and the \
+             simulated runs",
+        )?;
     }
-    let platform = Platform::of(&loaded.cluster).expect("it has Kafka").to_string();
-    let progress = ProgressBar::new_spinner();
-    progress.enable_steady_tick(Duration::from_millis(200));
+    let kafka_variant =
+        KafkaVariant::of(&loaded.cluster).expect("the cluster has Kafka nodes").to_string();
+    let progress = progress::start(None, "starting");
     let recordings = match &args.recorded {
-        Some(file) => read_recordings(file, &plan, &platform, args.kafka),
-        None => record(args, &loaded, &plan, version, left_out, &progress).map(|one| vec![one]),
+        Some(file) => read_recordings(file, &plan, &kafka_variant, args.exact_release()),
+        None => record(args, &loaded, &plan, version, left_out, &progress)
+            .map(|recording| vec![recording]),
     };
     let recordings = recordings.inspect_err(|_| progress.finish_and_clear())?;
     // The real run is saved first, so that interrupting the simulations does not lose it.
     let recorded = record_file.map_or(Ok(()), |file| {
-        file.write(recordings.iter().map(Recording::to_line).collect::<String>())
+        file.write(recordings.iter().map(RealRecording::to_line).collect::<String>())
     });
     let mut exit = Exit::Pass;
     for recording in &recordings {
         let mut plan = plan.clone();
         recording.run.pin_replicas(&mut plan);
-        let simulate = |index: u64| {
-            progress.set_message(format!("simulating: run {} of {}", index + 1, args.runs));
-            Observation::of_simulation(&plan, &loaded.cluster, seed.wrapping_add(index))
-        };
-        let simulated: Vec<_> = (0..args.runs).map(simulate).collect();
+        let on_progress = |done, all| progress.set_message(format!("{done} of {all} simulations"));
+        let simulated = in_parallel(&Vec::from_iter(0..args.runs), &on_progress, |index| {
+            Observation::of_simulation(&plan, &loaded.cluster, seed.wrapping_add(*index))
+        });
         progress.finish_and_clear();
         let (text, comparison) =
-            witness::text::side_by_side(recording, &simulated, &terminal::stdout_style());
+            differential::text::side_by_side(recording, &simulated, &terminal::stdout_style());
         if args.json {
-            terminal::print_json(&json!({ "real": recording, "comparison": comparison }));
+            let RealRecording { scenario, kafka, seed, run, .. } = recording;
+            let result = json!({
+                "scenario": scenario,
+                "kafka_version": kafka,
+                "seed": seed,
+                "real_verdict": run.verdict,
+                "comparison": comparison,
+            });
+            terminal::print_json(ObjectType::Confirm, &result);
         } else {
             terminal::print(&text);
         }
@@ -137,33 +171,18 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, ScenarioError> {
     Ok(exit)
 }
 
-/// The scenario on the platform that simulates the real release, with its seed and that release.
+/// Returns the scenario, its seed, and the real Kafka release to run it on.
 fn load(args: &ConfirmArgs) -> Result<(LoadedScenario, u64, KafkaVersion), ScenarioError> {
     let (loaded, seed) = args.run.load(args.file.as_deref())?;
-    let Some(own) = Platform::of(&loaded.cluster) else {
-        return Ok((loaded, seed, KafkaVersion::OLDEST));
-    };
-    let version = args.kafka.unwrap_or(KafkaVersion(own.version.real_version));
-    let release = KafkaRelease::for_version(version.0);
-    let is_kraft = !release.has_zookeeper || own.is_kraft && release.has_kraft();
-    let platform = Platform { version: release, is_kraft };
-    if platform == own {
-        return Ok((loaded, seed, version));
-    }
-    if args.kafka.is_some() && !args.run.target.platforms.is_empty() {
-        let message = format!("Kafka {version} is simulated by {platform}, not by {own}");
-        return Err(ScenarioError::new("", message, "leave out --platform or --kafka"));
-    }
-    let moved = RunSelection { target: args.run.target.on(Some(platform)), ..args.run.clone() };
-    let (loaded, seed) = moved.load(args.file.as_deref())?;
-    Ok((loaded, seed, version))
+    let own = KafkaVariant::of(&loaded.cluster).map(|own| KafkaVersion(own.version.real_version));
+    Ok((loaded, seed, args.exact_release().or(own).unwrap_or(KafkaVersion::OLDEST)))
 }
 
-fn refuse(parts: &[Unplayable], help: &str) -> Result<(), ScenarioError> {
+fn reject_unsupported(parts: &[Unreproducible], help: &str) -> Result<(), ScenarioError> {
     let mut diagnostics = Vec::new();
     for (index, part) in parts.iter().enumerate() {
         let help = if index + 1 == parts.len() { help } else { "" };
-        let error = ScenarioError::new("", format!("real Kafka cannot play {part}"), help);
+        let error = ScenarioError::new("", format!("not supported on real Kafka: {part}"), help);
         diagnostics.extend_from_slice(error.diagnostics());
     }
     if diagnostics.is_empty() { Ok(()) } else { Err(diagnostics.into()) }
@@ -174,9 +193,9 @@ fn record(
     loaded: &LoadedScenario,
     plan: &Plan,
     version: KafkaVersion,
-    left_out: Vec<Unplayable>,
+    left_out: Vec<Unreproducible>,
     progress: &ProgressBar,
-) -> Result<Recording, ScenarioError> {
+) -> Result<RealRecording, ScenarioError> {
     let failed = |error: LaunchError| ScenarioError::new("", error.message, &error.help);
     let sandbox = args.keep.as_deref().map_or_else(Sandbox::new, Sandbox::keeping);
     let sandbox = sandbox.map_err(|error| failed(error.into()))?;
@@ -186,27 +205,28 @@ fn record(
     let mut on_progress = |now| {
         progress.set_message(match now {
             Progress::Starting => format!("starting real Kafka {version}"),
-            Progress::Playing(at) => format!("playing: {} s of {}", at.as_secs(), plan.duration),
-            Progress::ReadingBack => "reading everything back".to_owned(),
+            Progress::Running(at) => format!("running: {} s of {}", at.as_secs(), plan.duration),
+            Progress::ReadingBack => "reading back all records".to_owned(),
         });
     };
-    let played = player::play(plan, &loaded.cluster, distribution, sandbox, &mut on_progress);
-    let played = played.map_err(failed)?;
-    Ok(Recording {
+    let executed =
+        executor::execute(plan, &loaded.cluster, distribution, sandbox, &mut on_progress);
+    let executed = executed.map_err(failed)?;
+    Ok(RealRecording {
         scenario: plan.scenario.clone(),
         kafka: version.to_string(),
-        platform: Platform::of(&loaded.cluster).expect("it has Kafka").to_string(),
+        model: KafkaVariant::of(&loaded.cluster).expect("the cluster has Kafka nodes").to_string(),
         seed: plan.seed,
         command: command_line(args, loaded, plan.seed, version),
         java,
         left_out,
-        unread: played.unread,
-        load: played.load,
-        run: played.observation,
+        unread: executed.unread,
+        load: executed.load,
+        run: executed.observation,
     })
 }
 
-/// The command that plays the same plan again.
+/// The command line that runs the same plan again.
 fn command_line(
     args: &ConfirmArgs,
     loaded: &LoadedScenario,
@@ -216,32 +236,43 @@ fn command_line(
     let mut words = vec!["rehearsal confirm".to_owned()];
     words.extend(args.file.as_deref().map(quote));
     words.extend(args.run.chaos.then(|| "--chaos".to_owned()));
-    words.push(format!("--seed {seed} --kafka {version}"));
-    words.extend(args.leave_out.then(|| "--leave-out".to_owned()));
-    words.extend(args.run.target.repeating(loaded).words());
+    words.push(format!("--seed {seed}"));
+    words.extend(args.run.deny.words());
+    let mut target = args.run.target.for_replay(loaded);
+    if args.exact_release().is_some() {
+        let is_kraft = loaded.cluster.is_kraft();
+        words.push(format!(
+            "--kafka-version {version}-{}",
+            if is_kraft { "kraft" } else { "zookeeper" }
+        ));
+        target = target.on(None);
+    }
+    words.extend(args.skip_unsupported.then(|| "--skip-unsupported".to_owned()));
+    words.extend(target.words());
     words.join(" ")
 }
 
-/// Those of this plan.
+/// Reads the recordings that match this plan and Kafka version.
 fn read_recordings(
     path: &Path,
     plan: &Plan,
-    platform: &str,
+    kafka_variant: &str,
     version: Option<KafkaVersion>,
-) -> Result<Vec<Recording>, ScenarioError> {
+) -> Result<Vec<RealRecording>, ScenarioError> {
     let name = path.display().to_string();
     let failed = |why: String, help| ScenarioError::new(&name, format!("`{name}`: {why}"), help);
     let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string(), ""))?;
-    let help = "`rehearsal confirm --record` writes such files";
-    let mut recordings = Recording::parse_all(&text).map_err(|why| failed(why, help))?;
-    recordings.retain(|it| it.is_of(plan) && it.platform == platform);
-    recordings.retain(|it| version.is_none_or(|version| it.kafka == version.to_string()));
+    let help = "create a recording with `rehearsal confirm --record`";
+    let mut recordings = RealRecording::parse_all(&text).map_err(|why| failed(why, help))?;
+    recordings.retain(|recording| recording.is_of(plan) && recording.model == kafka_variant);
+    recordings
+        .retain(|recording| version.is_none_or(|version| recording.kafka == version.to_string()));
     if recordings.is_empty() {
         let why = format!(
-            "no recording is of {} as it is now, on this release ({platform}) with seed {}",
+            "no recording matches the current contents of {} on Kafka {kafka_variant} with seed {}",
             plan.scenario, plan.seed
         );
-        return Err(failed(why, "each recording has the command that made it"));
+        return Err(failed(why, "each recording contains the command that created it"));
     }
     Ok(recordings)
 }

@@ -1,41 +1,42 @@
-//! Prints diagnostics as text or as JSON, and turns errors into exit codes.
+//! Prints errors and warnings, and turns errors into exit codes.
 
 use cluster::diagnostic::Diagnostic;
-use report::style::Style;
 use scenario::ScenarioError;
 
+use crate::json::{self, ObjectType};
 use crate::terminal::{self, Exit};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DiagnosticFormat {
-    Text,
-    /// One object per line.
-    Json,
+/// Formats diagnostics as `--json` output lines.
+pub fn to_json_lines(diagnostics: &[Diagnostic]) -> String {
+    let line = |diagnostic: &Diagnostic| json::line(ObjectType::Diagnostic, &diagnostic.to_json());
+    diagnostics.iter().map(line).collect()
 }
 
-impl DiagnosticFormat {
-    /// The format for a command with or without `--json`.
-    pub fn new(is_json: bool) -> Self {
-        if is_json { Self::Json } else { Self::Text }
-    }
-
-    pub fn render(self, diagnostics: &[Diagnostic], style: &Style) -> String {
-        match self {
-            Self::Text => scenario::render_diagnostics(diagnostics, style),
-            Self::Json => diagnostics.iter().map(|one| one.to_json() + "\n").collect(),
-        }
-    }
-
-    pub fn print(self, diagnostics: &[Diagnostic]) {
-        terminal::print_to_stderr(&self.render(diagnostics, &terminal::stderr_style()));
-    }
+/// Prints diagnostics as text to stderr, whether or not `--json` was given.
+pub fn print_as_text(diagnostics: &[Diagnostic]) {
+    let text = scenario::render_diagnostics(diagnostics, &terminal::stderr_style());
+    terminal::print_to_stderr(&text);
 }
 
+/// Prints an error as text to stderr and, with `--json`, also as JSON to stdout.
 pub fn print_error(error: &ScenarioError) {
-    DiagnosticFormat::Text.print(error.diagnostics());
+    print_as_text(error.diagnostics());
+    print_json_error(error);
 }
 
-/// The exit code of a command, after printing its error if it has one.
+/// Prints an error to stdout if `--json` was given.
+pub fn print_json_error(error: &ScenarioError) {
+    if json::is_enabled() {
+        terminal::print(&to_json_lines(error.diagnostics()));
+    }
+}
+
+/// Prints an error that has no location in a file, as [`print_error`] does.
+pub fn print_message(message: &str, help: Option<&str>) {
+    print_error(&ScenarioError::new("", message, help.unwrap_or_default()));
+}
+
+/// Returns the exit code of a command, after printing its error, if any.
 pub fn exit_of(result: Result<Exit, ScenarioError>) -> Exit {
     result.unwrap_or_else(|error| {
         print_error(&error);

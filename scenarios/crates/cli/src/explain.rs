@@ -1,5 +1,5 @@
-//! `rehearsal explain`: what led to a failure or an interruption in a run. Names of checks and
-//! codes go to `explain_code`.
+//! `rehearsal explain`: explains the cause of a failure or an outage in a run. Invariant names,
+//! known issues and diagnostic codes are handled by `explain_code`.
 
 use std::path::Path;
 
@@ -12,42 +12,50 @@ use explore::shrink;
 use machine::Duration;
 use render::explain::Explanation;
 use report::run::Run;
-use runner::{RunObserver, check_list};
+use runner::{RunObserver, invariant_list};
 use scenario::{ScenarioError, plan};
 
 use crate::diagnostics::exit_of;
-use crate::load::{DenyArgs, LoadedScenario};
+use crate::json::ObjectType;
+use crate::load::LoadedScenario;
+use crate::options::DenyArgs;
 use crate::single_run::{RunSelection, run_once};
 use crate::terminal::{self, Exit};
-use crate::{explain_code, library};
+use crate::{explain_code, library, signals};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Explain the cause of a client outage
   rehearsal explain lose-the-leader-broker
-      why clients had to wait
+
+  # Explain the first invariant violation in a saved run
   rehearsal explain failure.toml
-      what led to the first failed check of a saved run
+
+  # Explain what led to the cluster state at a given time
   rehearsal explain lose-the-leader-broker --at 34s
-      what led to the state at this time
+
+  # Look up error and warning codes
   rehearsal explain E0504 Z02
-      what the codes of errors, warnings and findings mean
+
+  # Look up an invariant and a known Kafka issue
   rehearsal explain committed-record-lost hanging-transaction
-      what a check demands, and what a known behaviour of Kafka is
-  rehearsal explain
-      all codes, checks and known behaviours";
+
+  # List all diagnostic codes, invariants and known issues
+  rehearsal explain";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct ExplainArgs {
-    /// A scenario or a saved run; or codes, checks and known behaviours
+    /// Scenario or saved run to explain, or diagnostic codes, invariants and known issues to look
+    /// up
     #[arg(value_name = "FILE|NAME", add = ArgValueCompleter::new(complete))]
     names: Vec<String>,
     #[command(flatten)]
     run: RunSelection,
-    /// The time to explain [default: the first failed check, or else the longest interruption]
+    /// Simulated time to explain [default: the first violation, otherwise the longest outage]
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     at: Option<Duration>,
-    /// One JSON object for the run, or one for each name
+    /// Print results and errors as JSON, one object per line
     #[arg(long)]
     json: bool,
 }
@@ -72,7 +80,9 @@ fn is_scenario(name: &str) -> bool {
 
 fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, ScenarioError> {
     let (mut loaded, seed) = args.run.load(file)?;
-    let is_random = args.run.chaos || loaded.script.fingerprint.is_some();
+    signals::exit_on_stop_request();
+    loaded.warn_of_settings_not_simulated();
+    let is_random = args.run.chaos || loaded.scenario.fingerprint.is_some();
     if is_random
         && args.at.is_none()
         && let Some(shrunk) = shrunk(&loaded, args.run.target.files(), seed)
@@ -81,38 +91,43 @@ fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, ScenarioE
     }
     let run = run_with_reasons(&loaded, seed);
     match Explanation::of(&run, args.at.map(Duration::as_micros)) {
-        explanation if args.json => terminal::print_json(&explanation),
+        explanation if args.json => terminal::print_json(
+            ObjectType::Explanation,
+            &serde_json::json!({ "explanation": explanation }),
+        ),
         Some(explanation) => terminal::print(&explanation.render(&terminal::stdout_style())),
-        None => terminal::print("nothing to explain: no client was interrupted, no check failed\n"),
+        None => terminal::print("Nothing to explain: the run had no outages or failures.\n"),
     };
     Ok(Exit::Pass)
 }
 
-/// The few steps with which a random run breaks a guarantee; `None` if it breaks none.
+/// Shrinks a run with random faults to a minimal scenario. Returns `None` if the run violates no
+/// invariant or cannot be shrunk.
 fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<LoadedScenario> {
     let first = run_once(loaded, seed).main_violation()?.clone();
-    if first.is_about_outages() || first.check == check_list::EXPECT.name {
+    if first.is_about_outages() || first.invariant == invariant_list::EXPECT.name {
         return None;
     }
     let shrunk =
-        shrink::shrink_on(&loaded.script, &loaded.cluster, files, seed, &mut |_| {}).ok()?;
-    let script = shrunk.scenario;
-    let cluster = scenario::TargetCluster::FromScenario.resolve(&script).ok()?;
+        shrink::shrink_on(&loaded.scenario, &loaded.cluster, files, seed, &mut |_| {}).ok()?;
+    let scenario = shrunk.scenario;
+    let cluster = scenario::TargetCluster::FromScenario.resolve(&scenario).ok()?;
     let (before, after) = shrunk.steps;
     terminal::print_to_stderr(&format!(
-        "The run was first shrunk from {before} steps to {after}; `rehearsal shrink` writes it.\n\n"
+        "The run was first shrunk from {before} to {after} steps. Use `rehearsal shrink` to save \
+         the shrunk run.\n\n"
     ));
     Some(LoadedScenario {
-        script,
+        scenario,
         cluster,
         path: loaded.path.clone(),
         chaos: None,
-        platform: loaded.platform,
+        kafka_variant: loaded.kafka_variant,
         deny: DenyArgs::default(),
     })
 }
 
 fn run_with_reasons(loaded: &LoadedScenario, seed: u64) -> Run {
-    let plan = plan::make_plan(&loaded.script, &loaded.cluster, seed);
+    let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
     diagnosis::run(&plan, &loaded.cluster, &mut RunObserver::default())
 }

@@ -1,46 +1,51 @@
-//! `rehearsal explain` for a check, a known behaviour, or a diagnostic code with a wrong and a
-//! right example.
+//! `rehearsal explain` for an invariant, a known issue or a diagnostic code. Each code comes with
+//! an incorrect and a correct example.
 
 use std::ffi::OsStr;
 
 use clap_complete::CompletionCandidate;
 use cluster::diagnostic::codes::{self, Rule};
 use report::style::{Paint, Style};
-use runner::check_list::{self, CheckDescription, KnownBehaviour};
+use runner::invariant_list::{self, InvariantDescription, KnownIssue};
 use serde_json::{Value, json};
 
+use crate::diagnostics;
+use crate::json::{self, ObjectType};
 use crate::library;
 use crate::terminal::{self, Exit};
 
-/// Something that has an explanation.
+/// An item that `explain` can look up by name.
 #[derive(Clone, Copy)]
 enum Entry {
     Code(Rule),
-    Check(&'static CheckDescription),
-    Known(KnownBehaviour),
+    Invariant(&'static InvariantDescription),
+    Known(KnownIssue),
 }
 
 impl Entry {
     fn all() -> impl Iterator<Item = Self> {
-        let known = KnownBehaviour::ALL.iter().copied().map(Self::Known);
-        codes::all_rules().map(Self::Code).chain(check_list::all().map(Self::Check)).chain(known)
+        let known = KnownIssue::ALL.iter().copied().map(Self::Known);
+        codes::all_rules()
+            .map(Self::Code)
+            .chain(invariant_list::all().map(Self::Invariant))
+            .chain(known)
     }
 
     fn name(self) -> &'static str {
         match self {
             Self::Code(rule) => rule.code,
-            Self::Check(check) => check.name,
-            Self::Known(behaviour) => behaviour.name(),
+            Self::Invariant(invariant) => invariant.name,
+            Self::Known(issue) => issue.name(),
         }
     }
 
     fn summary(self) -> String {
         match self {
             Self::Code(rule) => rule.title.to_owned(),
-            Self::Check(check) => check.rule.to_owned(),
-            Self::Known(behaviour) => {
-                let known = behaviour.description();
-                format!("A known behaviour of {} ({}).", known.affects, known.source)
+            Self::Invariant(invariant) => invariant.rule.to_owned(),
+            Self::Known(issue) => {
+                let known = issue.description();
+                format!("Known issue in {} ({}).", known.affects, known.source)
             }
         }
     }
@@ -48,8 +53,8 @@ impl Entry {
     fn render(self, style: &Style) -> String {
         match self {
             Self::Code(rule) => render_rule(&rule, style),
-            Self::Check(check) => render_check(check, style),
-            Self::Known(behaviour) => render_known(behaviour, style),
+            Self::Invariant(invariant) => render_invariant(invariant, style),
+            Self::Known(issue) => render_known(issue, style),
         }
     }
 
@@ -64,16 +69,16 @@ impl Entry {
                 });
                 ("code", details)
             }
-            Self::Check(check) => {
-                let explanation = check.paragraphs().collect::<Vec<_>>().join("\n\n");
-                let exemptions: Vec<_> = check.exemptions.iter().map(|it| it.name()).collect();
-                let causes: Vec<_> = check.suspended_by.iter().map(|it| it.name()).collect();
-                let details = json!({ "explanation": explanation, "exemptions": exemptions, "suspended_by": causes });
-                ("check", details)
+            Self::Invariant(invariant) => {
+                let explanation = invariant.paragraphs().collect::<Vec<_>>().join("\n\n");
+                let exemptions: Vec<_> =
+                    invariant.exemptions.iter().map(|exemption| exemption.name()).collect();
+                let causes: Vec<_> =
+                    invariant.exempt_during.iter().map(|cause| cause.name()).collect();
+                let details = json!({ "explanation": explanation, "exemptions": exemptions, "exempt_during": causes });
+                ("invariant", details)
             }
-            Self::Known(behaviour) => {
-                ("known-behaviour", json!(check_list::describe_known(behaviour)))
-            }
+            Self::Known(issue) => ("known-issue", json!(invariant_list::describe_known(issue))),
         };
         json!({ "name": self.name(), "kind": kind, "summary": self.summary(), "details": details })
     }
@@ -85,7 +90,7 @@ pub fn complete(start: &OsStr) -> impl Iterator<Item = CompletionCandidate> {
     entries.map(|entry| CompletionCandidate::new(entry.name()).help(Some(entry.summary().into())))
 }
 
-/// Explains these names, or lists all there are.
+/// Explains each name, or lists all entries if `names` is empty.
 pub fn explain(names: &[String], is_json: bool) -> Exit {
     let mut exit = Exit::Pass;
     let mut entries = if names.is_empty() { Entry::all().collect() } else { Vec::new() };
@@ -93,8 +98,9 @@ pub fn explain(names: &[String], is_json: bool) -> Exit {
         if let Some(entry) = Entry::all().find(|entry| entry.name().eq_ignore_ascii_case(name)) {
             entries.push(entry);
         } else {
-            let message = format!("there is no scenario, code or check `{name}`");
-            terminal::print_error(&message, Some(&suggestion(name)));
+            let message =
+                format!("no scenario, diagnostic code, invariant or known issue named `{name}`");
+            diagnostics::print_message(&message, Some(&suggestion(name)));
             exit = Exit::Unusable;
         }
     }
@@ -102,7 +108,7 @@ pub fn explain(names: &[String], is_json: bool) -> Exit {
     let mut texts = Vec::new();
     for entry in entries {
         texts.push(if is_json {
-            format!("{}\n", entry.to_json())
+            json::line(ObjectType::Definition, &entry.to_json())
         } else if names.is_empty() {
             let width = if matches!(entry, Entry::Code(_)) { 7 } else { 34 };
             style.wrap_after(&format!("{:width$}", entry.name()), &entry.summary())
@@ -119,22 +125,30 @@ fn suggestion(name: &str) -> String {
     similar.extend(Entry::all().map(Entry::name).filter(|other| other.contains(name)).take(3));
     similar.extend(library::similar_names(name));
     terminal::did_you_mean(&similar).unwrap_or_else(|| {
-        "`rehearsal explain` lists all codes and checks, `rehearsal library` the scenarios"
+        "run `rehearsal explain` to list all codes, invariants and known issues, or `rehearsal \
+         library` to list the built-in scenarios"
             .to_owned()
     })
 }
 
-fn render_check(check: &CheckDescription, style: &Style) -> String {
-    let heading = style.paint(Paint::Bold, &format!("{} (check)", check.name));
-    let mut text = format!("{heading}\n{}", style.wrap_after("", check.rule));
-    for paragraph in check.paragraphs() {
+fn render_invariant(invariant: &InvariantDescription, style: &Style) -> String {
+    let heading = style.paint(Paint::Bold, &format!("{} (invariant)", invariant.name));
+    let mut text = format!("{heading}\n{}", style.wrap_after("", invariant.rule));
+    for paragraph in invariant.paragraphs() {
         text.push_str(&format!("\n{}", style.wrap_after("", &paragraph)));
     }
-    let exemptions: Vec<_> = check.exemptions.iter().map(|it| it.reason()).collect();
-    let causes: Vec<_> = check.suspended_by.iter().map(|it| it.reason()).collect();
+    let exemptions: Vec<_> =
+        invariant.exemptions.iter().map(|exemption| exemption.reason()).collect();
+    let causes: Vec<_> = invariant.exempt_during.iter().map(|cause| cause.reason()).collect();
     for (heading, reasons) in [
-        ("A violation is exempted for a node, a partition or the cluster if", exemptions),
-        ("It is not evaluated for a node or the cluster while", causes),
+        (
+            "A node, a partition or the cluster is exempt from this invariant in these cases:",
+            exemptions,
+        ),
+        (
+            "Evaluation is suspended for the affected node or the whole cluster in these cases:",
+            causes,
+        ),
     ] {
         text.extend(reasons.first().map(|_| format!("\n{heading}\n")));
         text.extend(reasons.iter().map(|reason| style.wrap_after("  - ", reason)));
@@ -142,9 +156,9 @@ fn render_check(check: &CheckDescription, style: &Style) -> String {
     text
 }
 
-fn render_known(behaviour: KnownBehaviour, style: &Style) -> String {
-    let known = check_list::describe_known(behaviour);
-    let heading = style.paint(Paint::Bold, &format!("{} (known behaviour)", known.name));
+fn render_known(issue: KnownIssue, style: &Style) -> String {
+    let known = invariant_list::describe_known(issue);
+    let heading = style.paint(Paint::Bold, &format!("{} (known issue)", known.name));
     let about = known.render("", style);
     let accept = style.wrap_after("", &known.how_to_accept());
     format!("{heading}\n{about}\n{accept}")
@@ -169,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_has_one_meaning() {
+    fn names_are_unique_across_entries_and_scenarios() {
         let mut names = machine::SortedSet::new();
         for name in Entry::all().map(Entry::name) {
             assert!(names.insert(name), "{name}");

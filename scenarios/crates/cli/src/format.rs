@@ -8,21 +8,22 @@ use crate::{diagnostics, output};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Format scenario files in place
   rehearsal fmt scenarios/*.toml
-      formats the files that need it
-  rehearsal fmt --check scenarios/*.toml
-      only lists them, and exits with 1 if there is one
 
-Comments, line breaks and the order of everything stay as they are. What a
-scenario means never changes.";
+  # List unformatted files, and exit with 1 if there are any
+  rehearsal fmt --check scenarios/*.toml
+
+Comments, line breaks and ordering are preserved. Formatting never changes the
+meaning of a scenario.";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct FormatArgs {
-    /// Scenario files
+    /// Scenario files to format
     #[arg(value_name = "FILE", required = true, value_hint = ValueHint::FilePath)]
     files: Vec<String>,
-    /// Write nothing; exit with 1 if a file would be changed
+    /// List unformatted files without modifying them, and exit with 1 if there are any
     #[arg(long)]
     check: bool,
 }
@@ -47,7 +48,7 @@ pub fn format(args: &FormatArgs) -> Exit {
     exit
 }
 
-/// Formats the file, unless `only_check`. Returns whether its formatting was wrong.
+/// Formats the file, unless `only_check` is set. Returns `true` if the file needed formatting.
 fn format_file(file: &str, only_check: bool) -> Result<bool, ScenarioError> {
     let source = std::fs::read_to_string(file)
         .map_err(|error| ScenarioError::new(file, format!("cannot read `{file}`: {error}"), ""))?;

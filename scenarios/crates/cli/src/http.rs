@@ -1,8 +1,9 @@
-//! The HTTP server of `rehearsal ui`, `learn` and `up`. It listens on loopback only, and every
-//! address begins with a random token: `http://127.0.0.1:PORT/TOKEN/`.
+//! The HTTP server for `rehearsal ui`, `learn` and `up`. It listens only on loopback, and every URL
+//! path starts with a random token: `http://127.0.0.1:PORT/TOKEN/`.
 //!
-//! Any web page can send requests to loopback, also under a name of its own (DNS rebinding).
-//! Requests with a foreign `Host` or `Origin` are therefore refused, even if they have the token.
+//! Any web page can send requests to loopback, even under its own host name (DNS rebinding).
+//! Requests with a non-local `Host` or a foreign `Origin` are therefore rejected, even if the token
+//! is valid.
 
 use std::convert::Infallible;
 use std::io;
@@ -22,17 +23,17 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
-/// Longer requests are refused.
+/// The maximum size of a request body.
 const BODY_BYTES_MAX: usize = 1 << 20;
-/// The pause after a connection could not be accepted, for example without a free file handle.
+/// The backoff after a failed `accept`, for example when file descriptors are exhausted.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
-/// A request that has the token.
+/// A request with a valid token.
 #[derive(Clone)]
 pub struct Request {
-    /// `GET`, `POST`
+    /// The HTTP method, such as `GET` or `POST`.
     pub method: String,
-    /// What follows `/TOKEN/`, without the query.
+    /// The path after `/TOKEN/`, without the query string.
     pub path: String,
     pub body: Bytes,
 }
@@ -49,11 +50,11 @@ impl Response {
     }
 
     pub fn json(value: &impl serde::Serialize) -> Self {
-        let json = serde_json::to_string(value).expect("text, numbers and lists are always JSON");
+        let json = serde_json::to_string(value).expect("responses serialise to JSON");
         Self::ok("application/json", json)
     }
 
-    /// `{"error": MESSAGE}`
+    /// An error response with the body `{"error": MESSAGE}`.
     pub fn error(status: u16, message: &str) -> Self {
         Self { status, ..Self::json(&serde_json::json!({ "error": message })) }
     }
@@ -68,7 +69,7 @@ pub struct HttpServer {
 }
 
 impl HttpServer {
-    /// Listens on a port of loopback; on any free one if `port` is 0.
+    /// Binds to a loopback port, or to any free port if `port` is 0.
     pub fn bind(port: u16) -> io::Result<Self> {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
         listener.set_nonblocking(true)?;
@@ -78,13 +79,13 @@ impl HttpServer {
         Ok(Self { address: listener.local_addr()?, listener, token })
     }
 
-    /// `http://127.0.0.1:PORT/TOKEN/`
+    /// The base URL: `http://127.0.0.1:PORT/TOKEN/`.
     pub fn url(&self) -> String {
         format!("http://{}/{}/", self.address, self.token)
     }
 
-    /// Serves on a thread of its own, which only ends if the server cannot start. Each request is
-    /// handled on another thread, so `handler` may block.
+    /// Serves on a dedicated thread, which exits only if the server fails to start. Each request is
+    /// handled on a separate thread, so `handler` may block.
     pub fn spawn(
         self,
         handler: impl Fn(&Request) -> Response + Send + Sync + 'static,
@@ -120,22 +121,22 @@ fn runtime() -> io::Result<Runtime> {
 async fn handle(request: hyper::Request<Incoming>, token: Arc<str>, handler: Handler) -> Response {
     let (head, body) = request.into_parts();
     if !is_local(&head.headers) {
-        return Response::error(403, "requests with a foreign Host or Origin are refused");
+        return Response::error(403, "request rejected: foreign Host or Origin header");
     }
     let Some(path) = path_after(&token, head.uri.path()) else {
-        return Response::error(403, "wrong token: use the whole address that rehearsal printed");
+        return Response::error(403, "invalid token: use the full URL that rehearsal printed");
     };
     let Ok(body) = Limited::new(body, BODY_BYTES_MAX).collect().await else {
-        return Response::error(413, "the request is incomplete, or longer than 1 MiB");
+        return Response::error(413, "the request body is incomplete or larger than 1 MiB");
     };
     let request =
         Request { method: head.method.to_string(), path: path.to_owned(), body: body.to_bytes() };
     let response = tokio::task::spawn_blocking(move || handler(&request)).await;
-    response.unwrap_or_else(|_| Response::error(500, "rehearsal has panicked: see its terminal"))
+    response.unwrap_or_else(|_| Response::error(500, "rehearsal panicked; see its terminal output"))
 }
 
-/// Whether the request is for loopback and, if a page has sent it, from a page of this server. The
-/// port is not compared: a tunnel may have another one.
+/// Whether `Host` is a loopback name and `Origin`, if present, matches it. The port in `Host` is
+/// not checked, because a tunnel may use a different one.
 fn is_local(headers: &HeaderMap) -> bool {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
@@ -143,8 +144,8 @@ fn is_local(headers: &HeaderMap) -> bool {
         && headers.get(header::ORIGIN).is_none_or(|origin| *origin == format!("http://{host}"))
 }
 
-/// The rest of a path that begins with the token. The time it takes does not tell how much of a
-/// wrong token was right.
+/// Returns the rest of the path if it starts with the token. The comparison takes constant time, so
+/// it does not leak how much of a token was correct.
 fn path_after<'p>(token: &str, path: &'p str) -> Option<&'p str> {
     let path = path.strip_prefix('/')?;
     let (given, rest) = path.split_once('/').unwrap_or((path, ""));
@@ -183,15 +184,16 @@ mod tests {
             (&*token, "Host: localhost:1\r\nOrigin: http://localhost:2", "foreign"),
             (&*token, "Host: localhost:1\r\nOrigin: null", "foreign"),
             (&*token, "Host: localhost.example.com:1", "foreign"),
-            (&token[..31], "Host: localhost", "wrong token"),
-            (&"0".repeat(32), "Host: localhost", "wrong token"),
+            (&token[..31], "Host: localhost", "invalid token"),
+            (&"0".repeat(32), "Host: localhost", "invalid token"),
         ] {
-            let mut stream = std::net::TcpStream::connect(address).expect("it listens");
+            let mut stream =
+                std::net::TcpStream::connect(address).expect("the server is listening");
             let rest = "Connection: close\r\nContent-Length: 1\r\n\r\nx";
             let request = format!("POST /{token}/a/b?c HTTP/1.1\r\n{headers}\r\n{rest}");
-            stream.write_all(request.as_bytes()).expect("it reads");
+            stream.write_all(request.as_bytes()).expect("the request is sent");
             let mut response = String::new();
-            stream.read_to_string(&mut response).expect("it answers");
+            stream.read_to_string(&mut response).expect("the server responds");
             assert!(response.contains(expected), "{request}\n{response}");
         }
     }

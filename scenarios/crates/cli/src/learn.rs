@@ -1,44 +1,47 @@
-//! `rehearsal learn`: serves lessons, those that come with the command or a teacher's own.
+//! `rehearsal learn`: serves the built-in lessons or user-written ones.
 
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use import::Source;
-use lessons::{Lesson, LessonSource};
+use lessons::{Lesson, LessonSource, Scene};
 use scenario::ScenarioError;
 use serde_json::json;
 use web::Backend;
 
 use crate::diagnostics::exit_of;
+use crate::json::ObjectType;
 use crate::library;
 use crate::load::read_text;
 use crate::terminal::{self, Exit};
 use crate::ui::ServerArgs;
 
-const ENDING: &str = ".lesson.toml";
+const LESSON_SUFFIX: &str = ".lesson.toml";
 
 const EXAMPLES: &str = "\
 Examples:
+  # Open the built-in lessons on quorums, replication and clients
   rehearsal learn
-      lessons about quorums, replication and clients, in English and Korean
+
+  # Open your own lessons: each NAME.lesson.toml next to its scenario NAME.toml
   rehearsal learn week-3/
-      your own lessons: each NAME.lesson.toml beside its scenario NAME.toml
-  rehearsal learn week-3/ --check
-      whether the runs give the answers that you expect";
+
+  # Verify that the simulation produces the answers your lessons expect
+  rehearsal learn week-3/ --check";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct LearnArgs {
-    /// Lesson files, or folders with them [default: those that come with this command]
+    /// Lesson files, or directories that contain them [default: the built-in lessons]
     #[arg(value_name = "PATH", value_hint = ValueHint::AnyPath)]
     paths: Vec<PathBuf>,
-    /// Compute all answers and compare them with the expected ones, without a browser
+    /// Verify the expected answers against the simulation, without opening a browser
     #[arg(long, conflicts_with_all = ["port", "no_open"])]
     check: bool,
-    /// With --check: one JSON object for each lesson
+    /// Print results and errors as JSON, one object per line
     #[arg(long, requires = "check")]
     json: bool,
-    /// The seed of all runs whose scenarios have none
+    /// Seed for scenarios that do not set their own
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
     #[command(flatten)]
@@ -63,17 +66,24 @@ fn load(paths: &[PathBuf]) -> Result<Vec<LessonSource>, ScenarioError> {
     let mut lessons = Vec::new();
     let mut names = Vec::new();
     for file in paths.iter().flat_map(|path| lesson_files(path)) {
-        let Some(beside) = file.strip_suffix(ENDING).map(|stem| format!("{stem}.toml")) else {
-            let message = format!("`{file}` is neither a lesson nor a folder with lessons");
-            let help = "a lesson is a file NAME.lesson.toml beside its scenario NAME.toml";
+        let Some(scenario_file) =
+            file.strip_suffix(LESSON_SUFFIX).map(|stem| format!("{stem}.toml"))
+        else {
+            let message =
+                format!("`{file}` is not a lesson file or a directory containing lessons");
+            let help = "a lesson is a NAME.lesson.toml file next to its scenario NAME.toml";
             return Err(ScenarioError::new(&file, message, help));
         };
         let read = |name: &String| read_text(name).map(|text| Source { name: name.clone(), text });
-        let source = LessonSource { lesson: read(&file)?, scenario: read(&beside)? };
+        let source = LessonSource { lesson: read(&file)?, scenario: read(&scenario_file)? };
         let name = Lesson::parse(&source)?.name;
         if names.contains(&name) {
-            let message = format!("two lessons are about a scenario called `{name}`");
-            return Err(ScenarioError::new(&file, message, &format!("change `name` in {beside}")));
+            let message = format!("two lessons use a scenario named `{name}`");
+            return Err(ScenarioError::new(
+                &file,
+                message,
+                &format!("change `name` in {scenario_file}"),
+            ));
         }
         names.push(name);
         lessons.push(source);
@@ -81,11 +91,11 @@ fn load(paths: &[PathBuf]) -> Result<Vec<LessonSource>, ScenarioError> {
     Ok(lessons)
 }
 
-/// The lessons in a folder, sorted; the path itself if there are none.
+/// Returns the sorted lesson files in a directory, or `path` itself if there are none.
 fn lesson_files(path: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
     let files = entries.map(|entry| entry.path().display().to_string());
-    let mut files: Vec<_> = files.filter(|file| file.ends_with(ENDING)).collect();
+    let mut files: Vec<_> = files.filter(|file| file.ends_with(LESSON_SUFFIX)).collect();
     files.sort();
     if files.is_empty() { vec![path.display().to_string()] } else { files }
 }
@@ -94,21 +104,27 @@ fn check(lessons: &[LessonSource], seed: u64, is_json: bool) -> Result<Exit, Sce
     let mut exit = Exit::Pass;
     for source in lessons {
         let lesson = Lesson::parse(source)?;
-        let (scenes, surprises) = lesson.check(seed)?;
-        if !surprises.is_empty() {
+        let (scenes, mismatches) = lesson.check(seed)?;
+        if !mismatches.is_empty() {
             exit = Exit::Fail;
         }
         if is_json {
             let name = &lesson.name;
+            let in_seconds = |scene: &Scene| {
+                let [from, to] = [scene.from, scene.to].map(|micros| micros as f64 / 1e6);
+                json!({ "step": scene.step, "from": from, "to": to, "answer": scene.answer })
+            };
+            let scenes: Vec<_> = scenes.iter().map(in_seconds).collect();
             terminal::print_json(
-                &json!({ "lesson": name, "scenes": scenes, "surprises": surprises }),
+                ObjectType::Lesson,
+                &json!({ "lesson": name, "scenes": scenes, "surprises": mismatches }),
             );
             continue;
         }
-        let verdict = if surprises.is_empty() { "PASS" } else { "FAIL" };
+        let verdict = if mismatches.is_empty() { "PASS" } else { "FAIL" };
         terminal::print(&format!("{verdict}  {}  {} steps\n", lesson.name, scenes.len()));
-        for surprise in surprises {
-            terminal::print(&format!("  not as expected: {surprise}\n"));
+        for mismatch in mismatches {
+            terminal::print(&format!("  mismatch: {mismatch}\n"));
         }
     }
     Ok(exit)

@@ -1,5 +1,5 @@
-//! The scenario library built into the command. Its scenarios can be listed, shown and run by name
-//! from any directory.
+//! The built-in scenario library. Its scenarios can be listed, printed and run by name from any
+//! directory.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -13,75 +13,80 @@ use import::Source;
 use lessons::LessonSource;
 use report::style::Paint;
 
+use crate::diagnostics;
+use crate::json::{self, ObjectType};
 use crate::terminal::{self, Exit};
 
 #[derive(Clone, Copy, Debug)]
 pub struct LibraryScenario {
-    /// The name of its file, without `.toml`.
+    /// The file name, without `.toml`.
     pub name: &'static str,
-    /// The content of its file.
+    /// The file contents.
     pub source: &'static str,
 }
 
-/// All scenarios of the library, sorted by name.
+/// All built-in scenarios, sorted by name.
 const LIBRARY: &[LibraryScenario] = include!(concat!(env!("OUT_DIR"), "/library.rs"));
-/// The files of `scenarios/lessons`, sorted by name: each scenario, followed by its lesson.
+/// The files in `scenarios/lessons`, sorted by name, so each scenario is followed by its lesson.
 const LESSONS: &[LibraryScenario] = include!(concat!(env!("OUT_DIR"), "/lessons.rs"));
 
 const EXAMPLES: &str = "\
 Examples:
+  # List all built-in scenarios
   rehearsal library
-      all of them
+
+  # List the scenarios whose name or description contains both words
   rehearsal library broker lose
-      those with both words in their name or description
+
+  # Copy a scenario to edit it, then use `rehearsal run mine.toml`
   rehearsal library lose-the-leader-broker > mine.toml
-      one to change, and to run with `rehearsal run mine.toml`
-  rehearsal library --json | jq -r .name
-      for programs: one JSON object per line";
+
+  # List the scenario names in a script
+  rehearsal library --json | jq -r .name";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct LibraryArgs {
-    /// The name of a scenario, to print it; or words that its name or description must have
+    /// Scenario to print, or words to search for in names and descriptions
     #[arg(value_name = "NAME|WORD", add = ArgValueCompleter::new(complete_name))]
     words: Vec<String>,
-    /// One JSON object per scenario: name, summary, description and file
+    /// Print results and errors as JSON, one object per line
     #[arg(long)]
     json: bool,
 }
 
 impl LibraryScenario {
     /// The description on one line.
-    fn about(&self) -> String {
-        let script = scenario::parse(self.source, self.name);
-        let about = script.map_or_else(|_| String::new(), |script| script.about);
-        about.split_whitespace().collect::<Vec<_>>().join(" ")
+    fn description(&self) -> String {
+        let scenario = scenario::parse(self.source, self.name);
+        let description = scenario.map_or_else(|_| String::new(), |scenario| scenario.description);
+        description.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
     fn to_json(self) -> String {
-        let json = serde_json::json!({
+        let content = serde_json::json!({
             "name": self.name,
             "summary": self.summary(),
-            "about": self.about(),
+            "description": self.description(),
             "source": self.source,
         });
-        format!("{json}\n")
+        json::line(ObjectType::LibraryScenario, &content)
     }
 
     /// The first sentence of the description.
     fn summary(&self) -> String {
-        let about = self.about();
-        let end = about.find(". ").map_or(about.len(), |end| end + 1);
-        about[..end].to_owned()
+        let description = self.description();
+        let end = description.find(". ").map_or(description.len(), |end| end + 1);
+        description[..end].to_owned()
     }
 }
 
-/// The text of all scenarios.
+/// The source text of all built-in scenarios.
 pub fn sources() -> Vec<String> {
     LIBRARY.iter().map(|scenario| scenario.source.to_owned()).collect()
 }
 
-/// The lessons that come with the command.
+/// The built-in lessons.
 pub fn lessons() -> Vec<LessonSource> {
     let source = |file: &LibraryScenario| Source {
         name: format!("{}.toml", file.name),
@@ -102,13 +107,13 @@ pub fn find_scenario(name: &str) -> Option<LibraryScenario> {
     LIBRARY.iter().find(|scenario| scenario.name == name).copied()
 }
 
-/// What to try instead of an unknown name.
+/// The hint for an unknown scenario name.
 pub fn suggestion(name: &str) -> String {
     terminal::did_you_mean(&similar_names(name))
-        .unwrap_or_else(|| "`rehearsal library` shows all of them".to_owned())
+        .unwrap_or_else(|| "run `rehearsal library` to list the built-in scenarios".to_owned())
 }
 
-/// Scenarios with a similar name, or with all its words.
+/// Returns up to three scenario names that are similar to `name` or contain all its words.
 pub fn similar_names(name: &str) -> Vec<&'static str> {
     let name = name.strip_suffix(".toml").unwrap_or(name).to_lowercase();
     let names = || LIBRARY.iter().map(|scenario| scenario.name);
@@ -133,7 +138,7 @@ fn complete_name(start: &OsStr) -> Vec<CompletionCandidate> {
 
 /// Completes the names of library scenarios, and scenario files.
 pub fn complete_scenario(start: &OsStr) -> Vec<CompletionCandidate> {
-    let is_scenario = |path: &Path| path.extension().is_some_and(|ending| ending == "toml");
+    let is_scenario = |path: &Path| path.extension().is_some_and(|extension| extension == "toml");
     let mut candidates = complete_name(start);
     candidates.extend(PathCompleter::file().filter(is_scenario).complete(start));
     candidates
@@ -148,13 +153,13 @@ pub fn library(args: &LibraryArgs) -> Exit {
     }
     let words: Vec<_> = args.words.iter().map(|word| word.to_lowercase()).collect();
     let matches = |scenario: &&LibraryScenario| {
-        let text = format!("{} {}", scenario.name, scenario.about()).to_lowercase();
+        let text = format!("{} {}", scenario.name, scenario.description()).to_lowercase();
         words.iter().all(|word| text.contains(word))
     };
     let found: Vec<_> = LIBRARY.iter().filter(matches).collect();
     if found.is_empty() {
-        let message = format!("no scenario of the library has `{}`", args.words.join(" "));
-        terminal::print_error(&message, Some(&suggestion(&args.words.join("-"))));
+        let message = format!("no built-in scenario matches `{}`", args.words.join(" "));
+        diagnostics::print_message(&message, Some(&suggestion(&args.words.join("-"))));
         return Exit::Unusable;
     }
     let style = terminal::stdout_style();
@@ -177,26 +182,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_scenario_of_the_folder_has_its_name_and_a_summary() {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../library");
-        let files = std::fs::read_dir(folder).expect("the library is in the repository");
+    fn every_built_in_scenario_matches_its_file_name_and_has_a_summary() {
+        let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../library");
+        let files = std::fs::read_dir(directory).expect("the library is in the repository");
         assert_eq!(LIBRARY.len(), files.count());
         for scenario in LIBRARY {
-            let script = scenario::parse(scenario.source, scenario.name).expect("it can be read");
-            assert_eq!(script.name.value, scenario.name);
+            let parsed =
+                scenario::parse(scenario.source, scenario.name).expect("the scenario parses");
+            assert_eq!(parsed.name.value, scenario.name);
             assert!(scenario.summary().ends_with('.'), "{}", scenario.name);
         }
     }
 
     #[test]
-    fn names_that_were_meant() {
-        for (wrong, right) in [
+    fn mistyped_names_get_suggestions() {
+        for (typo, expected) in [
             ("lose-the-leader-brokr", "did you mean `lose-the-leader-broker`?"),
             ("lose-controller.toml", "did you mean `lose-the-controller`?"),
             ("steady_state", "did you mean `steady-state`?"),
-            ("zzz", "`rehearsal library` shows all of them"),
+            ("zzz", "run `rehearsal library` to list the built-in scenarios"),
         ] {
-            assert_eq!(suggestion(wrong), right);
+            assert_eq!(suggestion(typo), expected);
         }
     }
 }

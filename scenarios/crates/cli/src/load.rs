@@ -4,84 +4,115 @@ use std::borrow::Cow;
 use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
-use clap::{Args, ValueEnum, ValueHint};
+use clap::{Args, ValueHint};
 use cluster::Cluster;
 use cluster::secrets::{MASK, mask_value};
 use explore::chaos::ChaosSource;
 use import::{ImportOptions, import_files_with};
 use machine::SortedSet;
+use report::not_simulated::NotSimulated;
 use report::style::Paint;
-use scenario::expect::Expectations;
-use scenario::platform::Platform;
-use scenario::{Scenario, ScenarioError, TargetCluster, move_to_platform, record};
+use scenario::kafka_variant::KafkaVariant;
+use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant, record};
 
+use crate::options::{DenyArgs, RequestedKafka, parse_kafka_version};
 use crate::{library, terminal};
 
-pub const ARGUMENT_ORDER: &str = "put scenarios before --cluster, which takes all files after it";
+pub const ARGUMENT_ORDER: &str =
+    "put scenarios before --cluster, which consumes all following file arguments";
 
 /// A scenario and the cluster it will run on.
 pub struct LoadedScenario {
-    /// The name or path given on the command line; empty for random faults on a default cluster.
+    /// The name or path given on the command line; empty for `--chaos` without a scenario.
     pub path: String,
-    pub script: Scenario,
+    pub scenario: Scenario,
     pub cluster: Cluster,
-    /// Set if each seed draws a timeline of its own.
+    /// Set if the timeline is generated from the seed.
     pub chaos: Option<ChaosSource>,
-    /// The platform that was asked for.
-    pub platform: Option<Platform>,
-    /// What fails its runs, even if it accepts it.
+    /// The Kafka version and mode requested with `--kafka-version`.
+    pub kafka_variant: Option<KafkaVariant>,
+    /// Results that fail a run even if the scenario accepts them.
     pub deny: DenyArgs,
 }
 
 impl LoadedScenario {
-    /// The name of its runs in summaries.
+    /// The name under which summaries list this scenario's runs.
     pub fn title(&self) -> String {
-        let platform = self.platform.map(|platform| format!(" on {platform}"));
-        format!("{}{}", self.script.name, platform.unwrap_or_default())
+        let kafka_variant = self.kafka_variant.map(|kafka_variant| format!(" on {kafka_variant}"));
+        format!("{}{}", self.scenario.name, kafka_variant.unwrap_or_default())
     }
 
-    /// The scenario file, and all files that it makes a command read.
+    /// The settings in the input files that are not simulated in any run of this scenario.
+    pub fn settings_not_simulated(&self) -> impl Iterator<Item = NotSimulated> {
+        self.scenario.not_simulated(&self.cluster).into_iter().filter(NotSimulated::is_setting)
+    }
+
+    /// Warns about [`Self::settings_not_simulated`], for output that has no report of a single run.
+    pub fn warn_of_settings_not_simulated(&self) {
+        for setting in self.settings_not_simulated() {
+            terminal::print_warning(&format!("{}: not simulated: {setting}", self.title()));
+        }
+    }
+
+    /// The scenario file and all files that it references.
     pub fn input_files(&self) -> Vec<PathBuf> {
-        let mut files = indirect_inputs(&self.script, &self.cluster);
+        let mut files = indirect_inputs(&self.scenario, &self.cluster);
         files.push(PathBuf::from(&self.path));
         files
     }
 
-    /// The scenario of this seed alone.
+    /// Returns the concrete scenario for this seed, with any random faults already generated.
     pub fn fixed_at(&self, seed: u64) -> Self {
-        let (script, cluster) = self.at_seed(seed);
-        let script = script.into_owned();
+        let (scenario, cluster) = self.at_seed(seed);
+        let scenario = scenario.into_owned();
         let cluster = cluster.into_owned();
         let path = self.path.clone();
-        let platform = self.platform;
-        Self { path, script, cluster, chaos: None, platform, deny: DenyArgs::default() }
+        let kafka_variant = self.kafka_variant;
+        Self { path, scenario, cluster, chaos: None, kafka_variant, deny: DenyArgs::default() }
     }
 
     /// The scenario and the cluster for a seed.
     pub fn at_seed(&self, seed: u64) -> (Cow<'_, Scenario>, Cow<'_, Cluster>) {
-        let (mut script, cluster) = match &self.chaos {
-            None => (Cow::Borrowed(&self.script), Cow::Borrowed(&self.cluster)),
+        let (mut scenario, cluster) = match &self.chaos {
+            None => (Cow::Borrowed(&self.scenario), Cow::Borrowed(&self.cluster)),
             Some(chaos) => {
-                // Whatever depends on the files alone was checked when they were loaded.
-                let drawn = chaos.draw(seed);
-                let (script, cluster) = drawn
-                    .unwrap_or_else(|error| panic!("seed {seed} drew a wrong scenario: {error}"));
-                (Cow::Owned(script), Cow::Owned(cluster))
+                // Everything that does not depend on the seed was validated when the files were
+                // loaded.
+                let generated = chaos.generate(seed);
+                let (scenario, cluster) = generated.unwrap_or_else(|error| {
+                    panic!("seed {seed} generated an invalid scenario: {error}")
+                });
+                (Cow::Owned(scenario), Cow::Owned(cluster))
             }
         };
         if !self.deny.is_empty() {
-            self.deny.apply(&mut script.to_mut().expect);
+            self.deny.apply(&mut scenario.to_mut().expect);
         }
-        (script, cluster)
+        (scenario, cluster)
     }
 }
 
-/// The files of a scenario's cluster, and every path that its application's command may name.
-pub fn indirect_inputs(script: &Scenario, cluster: &Cluster) -> Vec<PathBuf> {
+/// Fails if a scenario would override the Kafka version that the `--cluster` files specify. A CI
+/// gate would then keep testing the old version after an upgrade.
+fn check_version_is_kept(loaded: &LoadedScenario, imported: &Cluster) -> Result<(), ScenarioError> {
+    let stated = imported.brokers.first().and_then(|broker| broker.stated_version);
+    let simulated = KafkaVariant::of(&loaded.cluster);
+    let changed = stated.zip(simulated).filter(|_| simulated != KafkaVariant::of(imported));
+    let Some(((major, minor), variant)) = changed else { return Ok(()) };
+    let message =
+        format!("the scenario sets Kafka {variant}, but the cluster files specify {major}.{minor}");
+    let help = "remove the version from the scenario, or choose one with `--kafka-version`";
+    Err(ScenarioError::new(&loaded.path, message, help))
+}
+
+/// Returns the scenario's cluster files and every path that its application command might
+/// reference.
+pub fn indirect_inputs(scenario: &Scenario, cluster: &Cluster) -> Vec<PathBuf> {
     let mut files: Vec<_> = cluster.source_files.iter().cloned().collect();
-    let Some(application) = &script.application else { return files };
+    let Some(application) = &scenario.application else { return files };
     for word in application.command.iter().chain(&application.reset) {
-        // As in `sh -c 'python shop.py'`, `--config=shop.ini` and `-cp a.jar:b.jar`.
+        // Paths may be embedded in an argument: `sh -c 'python shop.py'`, `--config=shop.ini`, `-cp
+        // a.jar:b.jar`.
         let parts = word.split([' ', '=', ':', ';', '<', '"', '\'']);
         files.extend(parts.chain([word.as_str()]).map(PathBuf::from));
     }
@@ -91,18 +122,19 @@ pub fn indirect_inputs(script: &Scenario, cluster: &Cluster) -> Vec<PathBuf> {
     files
 }
 
-/// The cluster to run scenarios on, instead of their own.
+/// Options that override a scenario's own cluster.
 #[derive(Args, Clone, Debug, Default)]
 pub struct TargetArgs {
-    /// Your own cluster: one docker-compose.yml, or one zoo.cfg per server. Goes after the
-    /// scenarios
+    /// Use the cluster defined by these files, such as a docker-compose.yml or one zoo.cfg per
+    /// server. Must come after the scenarios
     #[arg(long, value_name = "FILE", num_args = 1.., action = clap::ArgAction::Append)]
     #[arg(value_hint = ValueHint::FilePath)]
     cluster: Vec<PathBuf>,
-    /// Move the cluster to a platform: kafka-3.9-zookeeper, kafka-4.1-kraft, … The scenario's
-    /// expectations apply there too. `run` compares several platforms, separated by commas
-    #[arg(long = "platform", value_name = "NAME", value_delimiter = ',')]
-    pub platforms: Vec<Platform>,
+    /// Kafka version to run, such as 4.1 or 2.8.2. Kafka 3 also needs a mode: 3.9-zookeeper or
+    /// 3.9-kraft. `run` accepts a comma-separated list and compares the versions
+    #[arg(long = "kafka-version", value_name = "VERSION", value_delimiter = ',')]
+    #[arg(value_parser = parse_kafka_version)]
+    pub kafka_versions: Vec<RequestedKafka>,
     #[command(flatten)]
     pub import: ImportArgs,
     /// Set by the commands that have [`DenyArgs`].
@@ -110,73 +142,64 @@ pub struct TargetArgs {
     pub deny: DenyArgs,
 }
 
-/// What fails a run although its scenario accepts it.
-#[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
-pub struct DenyArgs {
-    /// Fail for what random faults only report: `known` behaviours of Kafka, `data-loss`, or both
-    #[arg(long, value_name = "WHAT", value_delimiter = ',', hide_possible_values = true)]
-    deny: Vec<Denied>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Denied {
-    Known,
-    DataLoss,
-}
-
-impl DenyArgs {
-    pub fn is_empty(&self) -> bool {
-        self.deny.is_empty()
-    }
-
-    fn apply(&self, expect: &mut Expectations) {
-        if self.deny.contains(&Denied::Known) {
-            expect.known.clear();
-        }
-        expect.denies_data_loss |= self.deny.contains(&Denied::DataLoss);
-    }
-
-    /// These arguments as words of a shell command.
-    pub fn words(&self) -> Vec<String> {
-        let all = [(Denied::Known, "--deny known"), (Denied::DataLoss, "--deny data-loss")];
-        let given = all.into_iter().filter(|(denied, _)| self.deny.contains(denied));
-        given.map(|(_, words)| words.to_owned()).collect()
-    }
-}
-
 impl TargetArgs {
     pub fn new(cluster: Vec<PathBuf>, import: ImportArgs) -> Self {
-        Self { cluster, import, platforms: Vec::new(), deny: DenyArgs::default() }
+        Self { cluster, import, kafka_versions: Vec::new(), deny: DenyArgs::default() }
     }
 
-    /// These arguments with more files of the cluster.
+    /// Returns a copy with additional cluster files.
     pub fn with_files(&self, files: impl IntoIterator<Item = PathBuf>) -> Self {
         Self { cluster: files.into_iter().chain(self.cluster.clone()).collect(), ..self.clone() }
     }
 
-    /// These arguments for a single platform, or for the cluster's own.
-    pub fn on(&self, platform: Option<Platform>) -> Self {
-        Self { platforms: platform.into_iter().collect(), ..self.clone() }
+    /// Returns a copy for a single Kafka version. `None` keeps the cluster's own version.
+    pub fn on(&self, kafka_variant: Option<KafkaVariant>) -> Self {
+        let requested = |variant: KafkaVariant| {
+            let given = self.kafka_versions.iter().find(|given| given.variant == variant);
+            given
+                .cloned()
+                .unwrap_or(RequestedKafka { variant, number: variant.version.to_string() })
+        };
+        Self { kafka_versions: Vec::from_iter(kafka_variant.map(requested)), ..self.clone() }
     }
 
-    /// Each platform once; a single `None` if there are none.
-    pub fn each_platform(&self) -> Vec<Option<Platform>> {
+    /// The requested Kafka versions without duplicates, or a single `None` if none was requested.
+    pub fn each_variant(&self) -> Vec<Option<KafkaVariant>> {
         let mut all = Vec::new();
-        for platform in self.platforms.iter().copied().map(Some) {
-            if !all.contains(&platform) {
-                all.push(platform);
+        for kafka_variant in self.kafka_versions.iter().map(|requested| Some(requested.variant)) {
+            if !all.contains(&kafka_variant) {
+                all.push(kafka_variant);
             }
         }
         if all.is_empty() { vec![None] } else { all }
     }
 
-    /// The only platform, if one is given.
-    pub fn platform(&self) -> Result<Option<Platform>, ScenarioError> {
-        let [platform] = self.each_platform()[..] else {
-            let help = "`rehearsal run` and `rehearsal sweep` take several";
-            return Err(ScenarioError::new("", "this command takes one platform", help));
+    /// Fails if two of the requested Kafka versions run as the same model, because they would be
+    /// run only once.
+    pub fn check_distinct_versions(&self) -> Result<(), ScenarioError> {
+        for (index, later) in self.kafka_versions.iter().enumerate() {
+            let is_alias = |other: &&RequestedKafka| {
+                other.variant == later.variant && other.number != later.number
+            };
+            if let Some(earlier) = self.kafka_versions[..index].iter().find(is_alias) {
+                let message = format!("{earlier} and {later} both run as {}", later.variant);
+                return Err(ScenarioError::new("", message, "remove one of them"));
+            }
+        }
+        Ok(())
+    }
+
+    /// The requested Kafka version, if any. Fails if more than one was requested.
+    pub fn kafka_variant(&self) -> Result<Option<KafkaVariant>, ScenarioError> {
+        let [kafka_variant] = self.each_variant()[..] else {
+            let help = "use `rehearsal run` or `rehearsal sweep` for multiple versions";
+            return Err(ScenarioError::new(
+                "",
+                "this command accepts only one Kafka version",
+                help,
+            ));
         };
-        Ok(platform)
+        Ok(kafka_variant)
     }
 
     /// Imports the files given with `--cluster`; `None` if there are none.
@@ -184,8 +207,8 @@ impl TargetArgs {
         load_cluster(&self.cluster, &self.import.options())
     }
 
-    /// Reads a scenario file or a library scenario, to run on `imported` or else on its own
-    /// cluster.
+    /// Loads a scenario file or a built-in scenario. It runs on `imported` if given, and otherwise
+    /// on its own cluster.
     pub fn load_scenario(
         &self,
         name: &str,
@@ -194,41 +217,47 @@ impl TargetArgs {
         let options = self.import.options();
         let own = load_scenario(name, imported, &options)?;
         let own = LoadedScenario { deny: self.deny.clone(), ..own };
-        let Some(platform) = self.platform()? else { return Ok(own) };
-        let script = move_to_platform(&own.script, &own.cluster, platform)?;
+        let Some(kafka_variant) = self.kafka_variant()? else {
+            imported.map_or(Ok(()), |imported| check_version_is_kept(&own, imported))?;
+            return Ok(own);
+        };
+        let mut scenario = move_to_variant(&own.scenario, &own.cluster, kafka_variant)?;
+        scenario.source.request_kafka(&self.kafka_versions[0].number, kafka_variant.version);
         let target = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
-        let cluster = target.resolve_with(&script, &options)?;
-        Ok(LoadedScenario { script, cluster, platform: Some(platform), ..own })
+        let cluster = target.resolve_with(&scenario, &options)?;
+        Ok(LoadedScenario { scenario, cluster, kafka_variant: Some(kafka_variant), ..own })
     }
 
-    /// Random faults for a scenario, or else for `imported` or the default cluster with drawn
-    /// clients.
+    /// Loads a scenario with random faults. Without `name`, the clients are generated too, and run
+    /// against `imported` or a generated cluster.
     pub fn load_chaos(
         &self,
         name: Option<&str>,
         imported: Option<&Cluster>,
     ) -> Result<LoadedScenario, ScenarioError> {
-        let mut platform = self.platform()?;
+        let mut kafka_variant = self.kafka_variant()?;
         let source = match (name, imported) {
             (Some(name), _) => {
-                let LoadedScenario { mut script, cluster, .. } =
+                let LoadedScenario { mut scenario, cluster, .. } =
                     self.load_scenario(name, imported)?;
                 if imported.is_some() {
-                    script = record::importing(&script, &cluster, &self.cluster)?;
+                    scenario = record::importing(&scenario, &cluster, &self.cluster)?;
                 }
-                ChaosSource::Scenario(Box::new(script), Box::new(cluster))
+                ChaosSource::Scenario(Box::new(scenario), Box::new(cluster))
             }
             (None, Some(cluster)) => {
                 let files = self.cluster.iter().map(|file| file.display().to_string()).collect();
-                ChaosSource::Files(files, Box::new(cluster.clone()), platform)
+                ChaosSource::Files(files, Box::new(cluster.clone()), kafka_variant)
             }
-            (None, None) => ChaosSource::Platform(*platform.get_or_insert(Platform::KRAFT)),
+            (None, None) => {
+                ChaosSource::KafkaVariant(*kafka_variant.get_or_insert(KafkaVariant::KRAFT))
+            }
         };
-        let (script, cluster) = source.draw(1)?;
+        let (scenario, cluster) = source.generate(1)?;
         let path = name.unwrap_or_default().to_owned();
         let chaos = Some(source);
         let deny = self.deny.clone();
-        Ok(LoadedScenario { path, script, cluster, chaos, platform, deny })
+        Ok(LoadedScenario { path, scenario, cluster, chaos, kafka_variant, deny })
     }
 
     /// The files given with `--cluster`.
@@ -236,23 +265,29 @@ impl TargetArgs {
         &self.cluster
     }
 
-    /// These arguments for a command that repeats a run of `loaded`, and that a report may show.
-    pub fn repeating(&self, loaded: &LoadedScenario) -> Self {
-        Self { import: self.import.without_secrets(&loaded.cluster), ..self.on(loaded.platform) }
+    /// Returns the arguments that replay a run of `loaded`. Secrets are masked, because reports
+    /// show the command.
+    pub fn for_replay(&self, loaded: &LoadedScenario) -> Self {
+        Self {
+            import: self.import.without_secrets(&loaded.cluster),
+            ..self.on(loaded.kafka_variant)
+        }
     }
 
-    /// These arguments as words of a shell command.
+    /// Formats these options as shell arguments.
     pub fn words(&self) -> Vec<String> {
         let mut words = self.import.words();
         words.extend(self.deny.words());
-        words.extend(self.platforms.iter().map(|platform| format!("--platform {platform}")));
+        words.extend(
+            self.kafka_versions.iter().map(|requested| format!("--kafka-version {requested}")),
+        );
         words.extend((!self.cluster.is_empty()).then(|| "--cluster".to_owned()));
         words.extend(self.cluster.iter().map(|file| quote(&file.to_string_lossy())));
         words
     }
 
-    /// Warns if errors in the files of `cluster` mean that no run on it can pass. `scenario` names
-    /// them if the command line does not.
+    /// Warns if the cluster files have errors that fail every run. The hint refers to `scenario` if
+    /// the files were not given on the command line.
     pub fn print_cluster_errors(&self, cluster: &Cluster, scenario: &str) {
         let rules: SortedSet<_> = cluster.simulated_errors().map(|finding| finding.rule).collect();
         if rules.is_empty() {
@@ -264,7 +299,7 @@ impl TargetArgs {
         words.extend(self.cluster.is_empty().then(|| format!("{} --settings", quote(scenario))));
         let rules = rules.into_iter().collect::<Vec<_>>().join(", ");
         let words = words.join(" ");
-        let text = format!("the cluster's files have errors ({rules}): no run on them passes\n");
+        let text = format!("the cluster files have errors ({rules}), so every run will fail\n");
         terminal::print_to_stderr(&format!(
             "{} {text}help: rehearsal check {words}\n",
             style.paint(Paint::Warning, "warning:")
@@ -272,19 +307,19 @@ impl TargetArgs {
     }
 }
 
-/// How the files of a cluster are read.
+/// Options for importing cluster files.
 #[derive(Args, Clone, Debug, Default)]
 pub struct ImportArgs {
-    /// A variable in the files, as if exported in the shell; may be given several times
+    /// Set a variable used in the cluster files, as if exported in the shell. Can be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable)]
     env: Vec<(String, String)>,
-    /// If the files describe several Kafka clusters: the one with this node
+    /// Select the Kafka cluster that contains this node, if the files define several
     #[arg(long, value_name = "NODE")]
     only: Option<String>,
-    /// If one `server.properties` stands for all brokers: their number
+    /// Number of brokers, if they all share one server.properties
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_000))]
     brokers: Option<u16>,
-    /// Whether `env` has no secrets.
+    /// Whether secrets in `env` are already masked.
     #[arg(skip)]
     is_masked: bool,
 }
@@ -295,7 +330,7 @@ impl ImportArgs {
         ImportOptions { variables, only: self.only.clone(), brokers: self.brokers.map(usize::from) }
     }
 
-    /// Masks the variables on which the simulation of `cluster` does not depend.
+    /// Masks the values of the variables that do not affect the simulation of `cluster`.
     pub fn without_secrets(&self, cluster: &Cluster) -> Self {
         let variable = |(name, _): &(String, String)| (name.clone(), shown_value(name, cluster));
         Self { env: self.env.iter().map(variable).collect(), is_masked: true, ..self.clone() }
@@ -316,7 +351,7 @@ fn shown_value(variable: &str, cluster: &Cluster) -> String {
     cluster.import_options.variables.get(variable).map_or(MASK, String::as_str).to_owned()
 }
 
-/// The arguments of this process, with `--env` as after [`ImportArgs::without_secrets`].
+/// Returns the process arguments, with `--env` values masked as in [`ImportArgs::without_secrets`].
 pub fn arguments_for_reports(cluster: &Cluster) -> Vec<String> {
     let mut words: Vec<String> = Vec::new();
     for word in std::env::args() {
@@ -332,7 +367,7 @@ pub fn arguments_for_reports(cluster: &Cluster) -> Vec<String> {
 }
 
 fn parse_variable(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("write it as in RELEASE=7.4.0")?;
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE, such as RELEASE=7.4.0")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
@@ -341,42 +376,48 @@ pub fn load_cluster(
     files: &[PathBuf],
     options: &ImportOptions,
 ) -> Result<Option<Cluster>, ScenarioError> {
-    let is_scenario = |file: &&PathBuf| file.extension().is_some_and(|ending| ending == "toml");
+    let is_scenario =
+        |file: &&PathBuf| file.extension().is_some_and(|extension| extension == "toml");
     if let Some(file) = files.iter().find(is_scenario) {
         let name = file.display().to_string();
-        let message = format!("`{name}` is a scenario, not a file of a cluster");
+        let message = format!("`{name}` is a scenario, not a cluster file");
         return Err(ScenarioError::new(&name, message, ARGUMENT_ORDER));
     }
     if files.is_empty() { Ok(None) } else { Ok(Some(import_files_with(files, options)?)) }
 }
 
-/// Reads a scenario file or a library scenario, to run on `imported` or else on its own cluster.
+/// Loads a scenario file or a built-in scenario. It runs on `imported` if given, and otherwise on
+/// its own cluster.
 pub fn load_scenario(
     name: &str,
     imported: Option<&Cluster>,
     options: &ImportOptions,
 ) -> Result<LoadedScenario, ScenarioError> {
-    let script = scenario::parse(&read_text(name)?, name)?;
+    let scenario = scenario::parse(&read_text(name)?, name)?;
     let cluster = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
-    let cluster = cluster.resolve_with(&script, options)?;
+    let cluster = cluster.resolve_with(&scenario, options)?;
     let path = name.to_owned();
     Ok(LoadedScenario {
         path,
-        script,
+        scenario,
         cluster,
         chaos: None,
-        platform: None,
+        kafka_variant: None,
         deny: DenyArgs::default(),
     })
 }
 
-/// Refuses to save a scenario whose cluster comes from a pipe.
+/// Fails if a cluster file is a pipe, because a saved scenario could not read it again.
 pub fn check_saveable(files: &[PathBuf]) -> Result<(), ScenarioError> {
     let is_pipe = |file: &&PathBuf| file.as_os_str() == "-" || file.starts_with("/dev");
     let Some(file) = files.iter().find(is_pipe) else { return Ok(()) };
     let name = file.display().to_string();
-    let message = format!("a saved scenario cannot read `{name}` again");
-    Err(ScenarioError::new(&name, message, "save its text in a file first"))
+    let message = format!("`{name}` cannot be read again when the saved scenario is replayed");
+    Err(ScenarioError::new(
+        &name,
+        message,
+        "write the cluster configuration to a regular file first",
+    ))
 }
 
 /// Quotes a word for a POSIX shell.
@@ -384,10 +425,10 @@ pub fn quote(word: &str) -> String {
     shlex::try_quote(word).map_or_else(|_| word.to_owned(), std::borrow::Cow::into_owned)
 }
 
-/// Longer files are refused.
+/// The maximum size of a scenario file.
 const SCENARIO_BYTES_MAX: usize = 1 << 20;
 
-/// Reads a file, but not much more than is allowed: `/dev/zero` never ends.
+/// Reads at most one byte more than the size limit, because a file such as `/dev/zero` never ends.
 fn read_start(path: &Path) -> std::io::Result<String> {
     let mut text = String::new();
     let file = std::fs::File::open(path)?;
@@ -395,36 +436,36 @@ fn read_start(path: &Path) -> std::io::Result<String> {
     Ok(text)
 }
 
-/// Reads a file, or a scenario of the library.
+/// Reads a scenario file or a built-in scenario.
 pub fn read_text(name: &str) -> Result<String, ScenarioError> {
     let path = Path::new(name);
     let is_bare = !name.contains(['/', '\\']);
-    let ending = path.extension().and_then(|ending| ending.to_str());
+    let extension = path.extension().and_then(|extension| extension.to_str());
     let (message, help) = match read_start(path) {
         Ok(text) if text.len() > SCENARIO_BYTES_MAX => {
-            let message = format!("`{name}` is longer than {} KiB", SCENARIO_BYTES_MAX >> 10);
+            let message = format!("`{name}` is larger than {} KiB", SCENARIO_BYTES_MAX >> 10);
             (message, "split it into several scenarios".to_owned())
         }
-        Ok(_) if matches!(ending, Some("yml" | "yaml" | "cfg" | "properties")) => {
+        Ok(_) if matches!(extension, Some("yml" | "yaml" | "cfg" | "properties")) => {
             let help = format!(
-                "to see what it configures: rehearsal check {name}; to run a scenario on it: \
-                 rehearsal run lose-the-leader --cluster {name}"
+                "inspect it with `rehearsal check {name}`, or run a scenario on it with \
+                 `rehearsal run lose-the-leader --cluster {name}`"
             );
-            (format!("`{name}` is a file of a cluster, not a scenario"), help)
+            (format!("`{name}` is a cluster file, not a scenario"), help)
         }
         Ok(text) => return Ok(text),
         Err(error) => match library::find_scenario(name) {
             Some(scenario) => return Ok(scenario.source.to_owned()),
             None if path.is_dir() => {
                 let help = format!("rehearsal run {}/*.toml", name.trim_end_matches('/'));
-                (format!("`{name}` is a folder, not a scenario"), help)
+                (format!("`{name}` is a directory, not a scenario"), help)
             }
             None if error.kind() == ErrorKind::NotFound && is_bare => {
-                let message = format!("there is no file and no scenario of the library `{name}`");
+                let message = format!("no file or built-in scenario named `{name}`");
                 (message, library::suggestion(name))
             }
             None => {
-                let help = "`rehearsal library` shows the scenarios that come with this command";
+                let help = "run `rehearsal library` to list the built-in scenarios";
                 (format!("cannot read `{name}`: {error}"), help.to_owned())
             }
         },

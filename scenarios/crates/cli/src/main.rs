@@ -1,5 +1,5 @@
-//! The `rehearsal` command: parses the command line and calls the module of the subcommand. Results
-//! go to stdout, everything else to stderr.
+//! The `rehearsal` binary: parses the command line and dispatches to the subcommand's module.
+//! Results go to stdout, and everything else to stderr.
 
 mod accept;
 mod check;
@@ -12,15 +12,19 @@ mod explain;
 mod explain_code;
 mod format;
 mod http;
+mod json;
 mod learn;
 mod library;
 mod load;
 mod manual;
+mod options;
 mod output;
 mod plan;
+mod progress;
 mod run;
 mod schema;
 mod shrink;
+mod signals;
 mod single_run;
 mod snapshot;
 mod sweep;
@@ -28,13 +32,14 @@ mod terminal;
 mod test;
 mod ui;
 mod up;
+mod usage_hints;
 mod what_if;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ColorChoice, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
+use scenario::ScenarioError;
 
 use terminal::{EXIT_CODES, Exit};
 
@@ -42,18 +47,18 @@ use terminal::{EXIT_CODES, Exit};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Rehearse the failures of a Kafka cluster before they happen.
+/// A deterministic cluster simulator and test harness for Apache Kafka
 ///
-/// Our own implementation of Kafka's and ZooKeeper's servers runs in a simulated world: the same
-/// seed always gives the same run, minutes pass in milliseconds, and every guarantee is checked
-/// after every event.
+/// Runs an independent implementation of the Kafka and ZooKeeper servers on a simulated network,
+/// disk and clock. The same seed always replays the same run, minutes of cluster time take
+/// milliseconds, and invariants are checked after every event.
 #[derive(Debug, Parser)]
 #[command(name = "rehearsal", version, max_term_width = 100, after_help = EXAMPLES)]
 #[command(after_long_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"))]
 struct Cli {
     #[command(subcommand)]
     command: Command,
-    /// When to use colours; auto: on terminals, unless NO_COLOR is set
+    /// Control coloured output. By default, colour is used on terminals unless NO_COLOR is set
     #[arg(long, global = true, value_name = "auto|always|never", default_value = "auto")]
     #[arg(hide_default_value = true, hide_possible_values = true, display_order = 998)]
     color: ColorChoice,
@@ -61,71 +66,78 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Tell what clients notice when nodes of your cluster are lost
+    /// Show how node failures in your cluster would affect clients
     WhatIf(Box<what_if::WhatIfArgs>),
-    /// Rehearse a restart, an upgrade or the migration to KRaft, and get its runbook
+    /// Simulate a restart, upgrade or KRaft migration, and write a runbook
     Plan(Box<plan::PlanArgs>),
-    /// Read a running cluster into a file, for the other commands
+    /// Save a running cluster's metadata and configuration to a file
     Snapshot(snapshot::SnapshotArgs),
-    /// Find mistakes in the files of a cluster, or in scenarios
+    /// Check cluster configuration files or scenarios for errors
     Check(check::CheckArgs),
-    /// Run scenarios, and report what clients noticed and what failed
+    /// Run scenarios and report outages and invariant violations
     Run(run::RunArgs),
-    /// Try your own program with faults: does it lose or repeat records?
+    /// Test your application for lost or duplicate records under faults
     Test(Box<test::TestArgs>),
-    /// Look for failures in thousands of runs with random faults
+    /// Search for failures across thousands of runs with random faults
     Sweep(sweep::SweepArgs),
-    /// Explain what led to a failure, or what a check or a code means
+    /// Explain a failure, or look up an invariant or a diagnostic code
     Explain(explain::ExplainArgs),
-    /// Reduce a failing run to the few steps that matter
+    /// Reduce a failing run to a minimal scenario
     Shrink(shrink::ShrinkArgs),
-    /// Play a scenario on real Apache Kafka, and compare the two
+    /// Run a scenario on real Apache Kafka and compare the results
     Confirm(confirm::ConfirmArgs),
-    /// Write the interruptions of a run into its scenario as expected
+    /// Add the observed outages to a scenario's expectations
     Accept(accept::AcceptArgs),
-    /// Take short lessons about quorums, in English or Korean
+    /// Open interactive lessons on quorums, in English or Korean
     Learn(learn::LearnArgs),
-    /// Watch a cluster in your browser, and break it by hand
+    /// Watch a simulated cluster and inject faults in your browser
     Ui(ui::UiArgs),
-    /// List the scenarios that come with this command, or print one
+    /// List or print the built-in scenarios
     Library(library::LibraryArgs),
-    /// Start our servers on real ports, for your own clients
+    /// Start a local Kafka-compatible cluster for real clients
     Up(up::UpArgs),
-    /// Kill, pause or isolate their nodes meanwhile
+    /// Inject faults into a running local cluster
     Ctl(up::CtlArgs),
     /// Format scenario files
     Fmt(format::FormatArgs),
-    /// Print the JSON Schema of scenario files, for editors
+    /// Print the JSON Schema for scenario files
     Schema(schema::SchemaArgs),
-    /// Print the completion script for a shell
+    /// Generate a shell completion script
     Completions(completions::CompletionsArgs),
-    /// Print the manual page, or write all of them to a folder
+    /// Print the man page, or write all man pages to a directory
     Man(manual::ManArgs),
 }
 
-/// The commands under the headings of the help. All others are only named there.
+/// The command groups in the top-level help. All other commands are listed by name only.
 const HEADINGS: [(&str, &[&str]); 4] = [
-    ("Ask about your cluster", &["what-if", "plan", "snapshot", "check"]),
-    ("Test", &["run", "test", "sweep", "explain", "shrink", "confirm", "accept"]),
-    ("Learn", &["learn", "ui", "library"]),
+    ("Analyse your cluster", &["what-if", "plan", "snapshot", "check"]),
+    (
+        "Test with fault injection",
+        &["run", "test", "sweep", "explain", "shrink", "confirm", "accept"],
+    ),
+    ("Learn and explore", &["learn", "ui", "library"]),
     ("Run a local cluster", &["up", "ctl"]),
 ];
 
 const EXAMPLES: &str = "\
 Examples:
+  # Find out which failures your cluster tolerates
   rehearsal what-if docker-compose.yml
-      what your cluster can lose, and what clients notice
-  rehearsal check docker-compose.yml
-      what is wrong with your files
-  rehearsal run lose-the-leader-broker
-      run a scenario of the library (`rehearsal library` lists them)
-  rehearsal library lose-the-leader-broker > mine.toml
-      start a scenario of your own
-  rehearsal help run
-      everything about a command";
 
-/// The command line, with a help that lists the commands under [`HEADINGS`]. clap has headings only
-/// for options.
+  # Check your cluster configuration for errors
+  rehearsal check docker-compose.yml
+
+  # Run a built-in scenario (`rehearsal library` lists them)
+  rehearsal run lose-the-leader-broker
+
+  # Copy a built-in scenario as a starting point for your own
+  rehearsal library lose-the-leader-broker > mine.toml
+
+  # Show the full help for a command
+  rehearsal help run";
+
+/// Builds the clap command with a help template that groups the subcommands under [`HEADINGS`].
+/// clap itself supports headings only for options.
 fn command_line() -> clap::Command {
     let command = Cli::command();
     let heading = *command.get_styles().get_header();
@@ -142,7 +154,7 @@ fn command_line() -> clap::Command {
     }
     let mut others: Vec<_> = command.get_subcommands().map(clap::Command::get_name).collect();
     others.retain(|name| HEADINGS.iter().all(|(_, names)| !names.contains(name)));
-    list += &format!("{heading}For editors and shells:{heading:#} {}\n", others.join(", "));
+    list += &format!("{heading}Other commands:{heading:#} {}\n", others.join(", "));
     command.help_template(format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{list}\n\
          {heading}Options:{heading:#}\n{{options}}{{after-help}}"
@@ -150,16 +162,17 @@ fn command_line() -> clap::Command {
 }
 
 fn main() -> ExitCode {
-    completions::answer_shell(Cli::command);
+    completions::complete_if_requested(Cli::command);
     let words: Vec<OsString> = std::env::args_os().collect();
+    // Arguments after `--` belong to the program under test.
+    if words.iter().take_while(|word| *word != "--").any(|word| word == "--json") {
+        json::enable();
+    }
     let Cli { command, color } = match parse(&words) {
         Ok(cli) => cli,
         Err(error) => {
             terminal::set_colour(requested_colour(&words));
-            let exit = if error.use_stderr() { Exit::Unusable } else { Exit::Pass };
-            // A closed output cannot be reported anywhere.
-            let _ = with_hint(error, &words).print();
-            return exit.into();
+            return report_usage(&usage_hints::add(error, &words)).into();
         }
     };
     terminal::set_colour(color);
@@ -188,6 +201,20 @@ fn main() -> ExitCode {
     exit.into()
 }
 
+/// Prints the help, the version or a usage error.
+fn report_usage(error: &clap::Error) -> Exit {
+    // If the output is closed, there is nowhere to report the error.
+    let _ = error.print();
+    if !error.use_stderr() {
+        return Exit::Pass;
+    }
+    let text = error.render().to_string();
+    let (message, help) = text.split_once("\n\n").unwrap_or((&text, ""));
+    let message = message.trim_start_matches("error: ");
+    diagnostics::print_json_error(&ScenarioError::new("", message, help.trim()));
+    Exit::Unusable
+}
+
 fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     Cli::from_arg_matches(&command_line().try_get_matches_from(words)?)
 }
@@ -195,24 +222,9 @@ fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
 /// The value of `--color` in a command line that could not be parsed.
 fn requested_colour(words: &[OsString]) -> ColorChoice {
     let words: Vec<_> = words.iter().map(|word| word.to_string_lossy()).collect();
-    let value = words.iter().enumerate().find_map(|(place, word)| match word.as_ref() {
-        "--color" => words.get(place + 1).map(AsRef::as_ref),
+    let value = words.iter().enumerate().find_map(|(index, word)| match word.as_ref() {
+        "--color" => words.get(index + 1).map(AsRef::as_ref),
         word => word.strip_prefix("--color="),
     });
     value.and_then(|value| ColorChoice::from_str(value, false).ok()).unwrap_or_default()
-}
-
-/// Adds a hint for two mistakes that are easy to make.
-fn with_hint(mut error: clap::Error, words: &[OsString]) -> clap::Error {
-    let has = |option: &str| words.iter().any(|word| word == option);
-    let hint = match error.kind() {
-        // It takes all files that follow it, including a scenario meant to be run.
-        ErrorKind::MissingRequiredArgument if has("--cluster") => load::ARGUMENT_ORDER,
-        ErrorKind::ArgumentConflict if has("--chaos") && has("--seeds") => {
-            "`rehearsal sweep` runs many seeds with random faults"
-        }
-        _ => return error,
-    };
-    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![hint.into()]));
-    error
 }

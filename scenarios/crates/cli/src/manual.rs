@@ -12,51 +12,56 @@ use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Read the man page
   rehearsal man | man -l -
-      read it
-  rehearsal man ~/.local/share/man/man1
-      install it for `man rehearsal`, `man rehearsal-run` …";
+
+  # Install the man pages for `man rehearsal`, `man rehearsal-run` and so on
+  rehearsal man ~/.local/share/man/man1";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct ManArgs {
-    /// Write the pages of all commands to this folder
+    /// Directory to write the man pages of all commands to
     #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
-    folder: Option<PathBuf>,
+    directory: Option<PathBuf>,
     #[command(flatten)]
     output: OutputArgs,
 }
 
-/// Prints the manual page of `command`, or writes the pages of all its subcommands to a folder.
+/// Prints the man page of `command`, or writes it and the pages of all subcommands to a directory.
 pub fn write(args: &ManArgs, command: Command) -> Exit {
     let mut command = command.disable_help_subcommand(true);
     command.build();
-    let Some(folder) = &args.folder else {
+    let Some(directory) = &args.directory else {
         terminal::print(&page(command).1);
         return Exit::Pass;
     };
     let commands = command.get_subcommands().chain([&command]);
     let pages: Vec<_> = commands.cloned().map(page).collect();
-    exit_of(write_pages(folder, &pages, Outputs::new(args.output, [])))
+    exit_of(write_pages(directory, &pages, Outputs::new(args.output, [])))
 }
 
 fn write_pages(
-    folder: &Path,
+    directory: &Path,
     pages: &[(String, String)],
     mut outputs: Outputs,
 ) -> Result<Exit, ScenarioError> {
-    outputs.directory(folder)?;
+    outputs.directory(directory)?;
     let mut files = Vec::new();
     for (name, page) in pages {
-        files.push((outputs.file(&folder.join(name), Kind::ManualPage)?, page));
+        files.push((outputs.file(&directory.join(name), Kind::ManualPage)?, page));
     }
     files.iter().try_for_each(|(destination, page)| destination.write(page))?;
     let names: Vec<_> = pages.iter().map(|(name, _)| name.as_str()).collect();
-    terminal::print_to_stderr(&format!("in {}: {}\n", folder.display(), names.join(", ")));
+    terminal::print_to_stderr(&format!(
+        "wrote man pages to {}: {}\n",
+        directory.display(),
+        names.join(", ")
+    ));
     Ok(Exit::Pass)
 }
 
-/// Returns a manual page and its file name.
+/// Returns the file name and the content of a man page.
 fn page(command: Command) -> (String, String) {
     let page = Man::new(command);
     let mut text = Vec::new();

@@ -1,28 +1,35 @@
-//! `rehearsal plan`: rehearses an operation on the user's cluster, and writes its runbook.
+//! `rehearsal plan`: simulates a maintenance operation on the user's cluster and writes a runbook
+//! for it.
 
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, ValueHint};
-use indicatif::ProgressBar;
+use cluster::secrets::mask_text;
 use kafka_wire::release::KafkaRelease;
 use machine::Duration;
 use operations::{Operation, PlanOptions};
-use report::run::Verdict;
-use scenario::ScenarioError;
-use scenario::platform::Platform;
+use render::sweep::junit_of_analysis;
+use report::style::Style;
 use scenario::roll::TOOLS;
+use scenario::{ScenarioError, versions};
 
+use crate::ci_reports::JUnitArgs;
 use crate::diagnostics::exit_of;
-use crate::load::{ImportArgs, check_saveable};
+use crate::json::ObjectType;
+use crate::load::{ImportArgs, arguments_for_reports, check_saveable, quote};
+use crate::options::{JobsArgs, KafkaVersionArgs};
 use crate::output::{Kind, OutputArgs, Outputs};
+use crate::progress;
+use crate::signals;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Find out which restart tools are safe if brokers need 2 minutes to catch up
   rehearsal plan restart docker-compose.yml --catch-up 2m
-      which tools restart it safely, if a broker needs two minutes to catch up
-  rehearsal plan migrate docker-compose.yml --save migration
-      from ZooKeeper to KRaft, with the runbook and a page for each run";
+
+  # Plan a KRaft migration, and save the runbook and an HTML report per run
+  rehearsal plan migrate docker-compose.yml --save migration";
 
 const RUNBOOK: &str = "runbook.md";
 
@@ -31,38 +38,38 @@ const RUNBOOK: &str = "runbook.md";
 pub struct PlanArgs {
     #[command(subcommand)]
     operation: OperationArgs,
-    /// One JSON object on stdout
+    /// Print results and errors as JSON, one object per line
     #[arg(long, global = true)]
     json: bool,
 }
 
 #[derive(Subcommand, Debug)]
 enum OperationArgs {
-    /// A rolling restart, by each tool
+    /// Simulate a rolling restart with each supported tool
     Restart(CommonArgs),
-    /// A change of server.properties on all nodes
+    /// Simulate a server.properties change on all nodes
     Set {
-        /// The new line; may be given several times
+        /// Config to set. Can be repeated
         #[arg(long, value_name = "KEY=VALUE", required = true, value_parser = parse_line)]
         config: Vec<(String, String)>,
         #[command(flatten)]
         common: CommonArgs,
     },
-    /// An upgrade of the software, and then of its features or protocol
+    /// Simulate a software upgrade, followed by the feature or protocol version upgrade
     Upgrade {
-        /// The new release, such as 4.1
-        #[arg(long, value_name = "RELEASE", value_parser = parse_release)]
+        /// Kafka version to upgrade to, such as 4.1
+        #[arg(long, value_name = "VERSION", value_parser = parse_release)]
         to: &'static KafkaRelease,
         #[command(flatten)]
         common: CommonArgs,
     },
-    /// A broker or a controller gets an empty disk
+    /// Simulate replacing the disk of a broker or controller
     Replace(NodeArgs),
-    /// A broker hands over its replicas, and leaves
+    /// Simulate reassigning a broker's replicas and decommissioning it
     Remove(NodeArgs),
-    /// The migration from ZooKeeper to KRaft, or the rest of it
+    /// Simulate a ZooKeeper to KRaft migration, or its remaining steps
     Migrate {
-        /// How many controllers are added, unless the files have them
+        /// Number of controllers to add, unless the cluster files already define them
         #[arg(long, value_name = "N", default_value_t = 3)]
         #[arg(value_parser = clap::value_parser!(u64).range(1..=9))]
         controllers: u64,
@@ -73,7 +80,7 @@ enum OperationArgs {
 
 #[derive(Args, Debug)]
 struct NodeArgs {
-    /// Its name in the files
+    /// Name of the node in the cluster files
     #[arg(long, value_name = "NODE")]
     node: String,
     #[command(flatten)]
@@ -82,37 +89,47 @@ struct NodeArgs {
 
 #[derive(Args, Debug)]
 struct CommonArgs {
-    /// The files of the cluster, or its snapshot
+    /// Cluster files, or a snapshot
     #[arg(value_name = "FILE", required = true, value_hint = ValueHint::FilePath)]
     files: Vec<PathBuf>,
     #[command(flatten)]
     import: ImportArgs,
-    /// The tool that restarts the nodes
+    /// Tool that restarts the nodes
     #[arg(long, value_name = "TOOL", default_value = TOOLS[0], value_parser = TOOLS)]
     by: String,
-    /// How long a restarted broker needs until it is in sync again
+    /// Time that a restarted broker needs to catch up and rejoin the ISR
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     catch_up: Option<Duration>,
-    /// Move the cluster to a platform first, such as kafka-3.9-zookeeper
-    #[arg(long, value_name = "NAME")]
-    platform: Option<Platform>,
-    /// The seed of the runs
+    #[command(flatten)]
+    kafka_version: KafkaVersionArgs,
+    /// Seed for the simulation
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u32,
-    /// Write runbook.md, and the scenario and the page of each run, into this folder
-    #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
+    #[command(flatten)]
+    jobs: JobsArgs,
+    /// Write runbook.md, plus a scenario and an HTML report for each run, to this directory
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     save: Option<PathBuf>,
+    /// Write an HTML report of the fault-free run
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Output")]
+    html: Option<PathBuf>,
+    #[command(flatten)]
+    junit: JUnitArgs,
     #[command(flatten)]
     output: OutputArgs,
 }
 
 fn parse_line(text: &str) -> Result<(String, String), &'static str> {
-    let (key, value) = text.split_once('=').ok_or("write it as in server.properties: KEY=VALUE")?;
+    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE, as in server.properties")?;
     Ok((key.trim().to_owned(), value.trim().to_owned()))
 }
 
+/// Parses the target of an upgrade: a modelled release or one of its patch releases.
 fn parse_release(text: &str) -> Result<&'static KafkaRelease, String> {
-    KafkaRelease::named(text).ok_or_else(|| format!("choose {}", KafkaRelease::kraft_choices()))
+    let model = versions::kafka_model(text, false);
+    model.filter(|model| versions::approximation("Kafka", text, model.name()).is_none()).ok_or_else(
+        || format!("only upgrades to Kafka {} are simulated", KafkaRelease::kraft_choices()),
+    )
 }
 
 pub fn plan(args: &PlanArgs) -> Exit {
@@ -140,47 +157,72 @@ fn rehearse(
     if args.save.is_some() {
         check_saveable(&args.files)?;
     }
-    let source = what_if::read_source(&args.files, &args.import.options())?;
-    let inputs = args.files.iter().chain(&source.cluster.source_files).cloned();
-    let mut outputs = Outputs::new(args.output, inputs);
-    let mut runbook = None;
-    if let Some(folder) = &args.save {
-        outputs.directory(folder)?;
-        runbook = Some(outputs.file(&folder.join(RUNBOOK), Kind::Runbook)?);
+    args.jobs.apply();
+    signals::exit_on_stop_request();
+    let source = what_if::read_source(&args.files, &args.import.options());
+    let indirect_inputs = source.iter().flat_map(|source| &source.cluster.source_files);
+    let inputs = args.files.iter().chain(indirect_inputs).cloned();
+    let mut outputs = Outputs::new(args.output, inputs).with_json(is_json);
+    let junit = args.junit.open(&mut outputs);
+    let mut source = source?;
+    if let Some(requested) = args.kafka_version.requested() {
+        source.request_kafka(&requested.number, requested.variant.version);
     }
-    let progress = ProgressBar::new_spinner().with_finish(indicatif::ProgressFinish::AndClear);
+    let junit = junit?;
+    let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
+    let mut runbook = None;
+    if let Some(directory) = &args.save {
+        outputs.directory(directory)?;
+        runbook = Some(outputs.file(&directory.join(RUNBOOK), Kind::Runbook)?);
+    }
+    let progress = progress::start(None, "starting");
     let options = PlanOptions {
         tool: &args.by,
         catch_up_time: args.catch_up,
-        platform: args.platform,
+        kafka_variant: args.kafka_version.variant(),
         controllers,
         seed: args.seed.into(),
-        folder: args.save.as_deref().unwrap_or(Path::new(".")),
-        on_progress: &|done, all| progress.set_message(format!("{done} of {all}")),
+        directory: args.save.as_deref().unwrap_or(Path::new(".")),
+        on_progress: &|done, all| progress.set_message(format!("{done} of {all} runs")),
     };
     let report = operations::rehearse(&source, operation, &options)?;
     let pages =
         if runbook.is_some() { operations::pages(&source, &report, &options) } else { Vec::new() };
     progress.finish_and_clear();
     if is_json {
-        terminal::print_json(&serde_json::json!({ "verdict": report.verdict(), "plan": report }));
+        terminal::print_json(
+            ObjectType::Plan,
+            &serde_json::json!({ "verdict": report.verdict(), "plan": report }),
+        );
     } else {
         terminal::print(&format!("{}\n", report.to_text(&terminal::stdout_style())));
     }
-    let mut last_line = "`--save FOLDER` writes the runbook, and a page for each run.".to_owned();
+    if let Some(junit) = junit {
+        let text = report.to_text(&Style::default());
+        junit.write(junit_of_analysis(&report.operation, report.verdict(), &text))?;
+    }
+    if let Some(html) = html {
+        let words: Vec<_> = arguments_for_reports(&source.cluster)
+            .iter()
+            .map(|word| quote(&mask_text(word)))
+            .collect();
+        html.write(operations::page(&source, &report.fault_free, words.join(" ")))?;
+    }
+    let mut last_line =
+        "Use `--save DIR` to write the runbook and an HTML report for each run.".to_owned();
     if let Some(runbook) = runbook {
-        // The names of the runs are only known now. Nothing is written unless all can be.
+        // The run names are only known now. Validate all destinations before writing any of them.
         let mut files = vec![(runbook, report.to_markdown())];
         for (run, page) in pages {
-            let path = |extension| options.folder.join(format!("{}.{extension}", run.name));
+            let path = |extension| options.directory.join(format!("{}.{extension}", run.name));
             files.push((outputs.file(&path("toml"), Kind::Scenario)?, run.scenario.to_toml()));
             files.push((outputs.file(&path("html"), Kind::Html)?, page));
         }
         files.iter().try_for_each(|(destination, text)| destination.write(text))?;
-        last_line = format!("The runbook is in {}.", options.folder.join(RUNBOOK).display());
+        last_line = format!("Wrote the runbook to {}.", options.directory.join(RUNBOOK).display());
     }
     if !is_json {
         terminal::print(&format!("{last_line}\n"));
     }
-    Ok(if report.verdict() == Verdict::Pass { Exit::Pass } else { Exit::Fail })
+    Ok(report.verdict().into())
 }

@@ -1,20 +1,30 @@
-//! `rehearsal schema`: the JSON Schema of scenario files, for editors.
+//! `rehearsal schema`: prints the JSON Schema for scenario files or for `--json` output.
 
 use clap::Args;
 
+use crate::json;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Write the schema for a TOML editor plugin, such as Taplo or Even Better TOML
   rehearsal schema > scenario.schema.json
-      for editors that read TOML with a schema (Taplo, Even Better TOML): write
-      `#:schema scenario.schema.json` into the first line of a scenario";
+
+To use it, put `#:schema scenario.schema.json` on the first line of a scenario.";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct SchemaArgs {}
+pub struct SchemaArgs {
+    /// Print the schema for `--json` output instead
+    #[arg(long)]
+    output: bool,
+}
 
-pub fn print(_: &SchemaArgs) -> Exit {
-    terminal::print(&scenario::schema::to_json_text());
+pub fn print(args: &SchemaArgs) -> Exit {
+    terminal::print(&if args.output {
+        json::SCHEMA.to_owned()
+    } else {
+        scenario::schema::to_json_text()
+    });
     Exit::Pass
 }

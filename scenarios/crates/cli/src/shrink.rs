@@ -1,34 +1,37 @@
-//! `rehearsal shrink`: reduces a failing run to the few steps that matter.
+//! `rehearsal shrink`: reduces a failing run to a minimal scenario.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
 use explore::shrink::{self, ShrinkProgress};
-use indicatif::ProgressBar;
 use scenario::record;
 use serde_json::json;
 
 use crate::diagnostics::exit_of;
+use crate::json::ObjectType;
 use crate::library;
 use crate::output::{Kind, OutputArgs, Outputs};
+use crate::progress;
+use crate::signals;
 use crate::single_run::RunSelection;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Minimise a failing seed that a sweep found
   rehearsal shrink --chaos --seed 36 > smallest.toml
-      the few steps behind a failure of random faults
+
+  # Minimise a saved run
   rehearsal shrink failure.toml --save smallest.toml
-      the same for a saved run
-  rehearsal shrink failure.toml --rust >> tests/failures.rs
-      as a Rust test";
+
+  # Turn a failure into a Rust regression test
+  rehearsal shrink failure.toml --rust >> tests/failures.rs";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct ShrinkArgs {
-    /// A scenario, or a run that was saved with `run --save`
+    /// Scenario, or a run saved with `run --save`
     #[arg(value_name = "FILE", required_unless_present = "chaos")]
     #[arg(value_hint = ValueHint::FilePath)]
     #[arg(add = ArgValueCompleter::new(library::complete_scenario))]
@@ -41,7 +44,7 @@ pub struct ShrinkArgs {
     /// Print a Rust test instead of a scenario
     #[arg(long)]
     rust: bool,
-    /// One JSON object on stdout: the violation, the numbers of steps, and the scenario
+    /// Print results and errors as JSON, one object per line
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -49,44 +52,47 @@ pub struct ShrinkArgs {
 }
 
 pub fn shrink(args: &ShrinkArgs) -> Exit {
+    signals::exit_on_stop_request();
     exit_of(args.run.load(args.file.as_deref()).and_then(|(loaded, seed)| {
         let kind = if args.rust { Kind::RustTest } else { Kind::Scenario };
         let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);
         let save = outputs.optional(args.save.as_deref(), kind)?;
-        let progress = ProgressBar::new_spinner();
-        progress.enable_steady_tick(Duration::from_millis(200));
+        let progress = progress::start(None, "shrinking");
         let mut on_progress = |now: ShrinkProgress| {
-            progress.set_message(format!("{} runs, {} steps are left", now.runs, now.steps));
+            progress.set_message(format!("{} runs, {} steps left", now.runs, now.steps));
         };
-        let script = &loaded.script;
+        let scenario = &loaded.scenario;
         let files = args.run.target.files();
-        let shrunk = shrink::shrink_on(script, &loaded.cluster, files, seed, &mut on_progress);
+        let shrunk = shrink::shrink_on(scenario, &loaded.cluster, files, seed, &mut on_progress);
         progress.finish_and_clear();
         let shrunk = shrunk?;
         let text = record::saved_text(&shrunk.scenario);
-        let text = if args.rust { record::rust_test(&loaded.script.name, &text) } else { text };
+        let text = if args.rust { record::rust_test(&loaded.scenario.name, &text) } else { text };
         if args.json {
-            terminal::print_json(&json!({
-                "violation": shrunk.violation,
-                "steps_before": shrunk.steps.0,
-                "steps": shrunk.steps.1,
-                "runs": shrunk.runs,
-                "scenario": text,
-            }));
+            terminal::print_json(
+                ObjectType::Shrink,
+                &json!({
+                    "violation": shrunk.violation,
+                    "steps_before": shrunk.steps.0,
+                    "steps": shrunk.steps.1,
+                    "runs": shrunk.runs,
+                    "scenario": text,
+                }),
+            );
         } else if args.save.is_none() {
             terminal::print(&text);
         }
         let (before, after) = shrunk.steps;
         let runs = shrunk.runs;
         terminal::print_to_stderr(&format!(
-            "{} still fails with {after} of {before} steps, after {runs} runs: {}\n",
-            shrunk.violation.check, shrunk.violation.message
+            "Shrunk from {before} to {after} steps in {runs} runs.\nFailure: {}: {}\n",
+            shrunk.violation.invariant, shrunk.violation.message
         ));
         if let Some(known) = shrunk.violation.kind.known() {
-            terminal::print_to_stderr(&format!("this is the known behaviour {}\n", known.name));
+            terminal::print_to_stderr(&format!("Known issue: {}\n", known.name));
         }
         if let Some(save) = save {
-            // The search may have been long, so its result is not lost with the file.
+            // Shrinking can take a long time, so print the result if the file cannot be written.
             save.write(&text).inspect_err(|_| terminal::print_to_stderr(&text))?;
         }
         Ok(Exit::Fail)

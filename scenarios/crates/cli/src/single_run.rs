@@ -1,4 +1,4 @@
-//! The choice of a single run, for `explain` and `shrink`.
+//! Selects a single run for `explain`, `shrink` and `confirm`.
 
 use clap::Args;
 use report::run::Run;
@@ -6,37 +6,42 @@ use runner::RunObserver;
 use scenario::{ScenarioError, plan};
 
 use crate::load::{LoadedScenario, TargetArgs};
+use crate::options::DenyArgs;
 
-/// Which run of a scenario is meant.
+/// Options that select one run of a scenario.
 #[derive(Args, Clone, Debug)]
 pub struct RunSelection {
-    /// The seed [default: that of a saved run, or else 1]
+    /// Seed to run [default: the seed of a saved run, otherwise 1]
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
-    /// The random faults of this seed, as in a sweep, instead of the timeline
+    /// Replace the timeline with random faults, as a sweep does for this seed
     #[arg(long)]
     pub chaos: bool,
     #[command(flatten)]
     pub target: TargetArgs,
+    #[command(flatten)]
+    pub deny: DenyArgs,
 }
 
 impl RunSelection {
-    /// The scenario and the seed.
+    /// Returns the selected scenario and seed.
     pub fn load(&self, file: Option<&str>) -> Result<(LoadedScenario, u64), ScenarioError> {
-        let imported = self.target.import_cluster()?;
+        let mut target = self.target.clone();
+        target.deny = self.deny.clone();
+        let imported = target.import_cluster()?;
         let imported = imported.as_ref();
         if self.chaos {
             let seed = self.seed.unwrap_or(1);
-            let loaded = self.target.load_chaos(file, imported)?;
+            let loaded = target.load_chaos(file, imported)?;
             return Ok((loaded.fixed_at(seed), seed));
         }
-        let loaded = self.target.load_scenario(file.unwrap_or_default(), imported)?;
-        let seed = self.seed.or(loaded.script.seed).unwrap_or(1);
-        Ok((loaded, seed))
+        let loaded = target.load_scenario(file.unwrap_or_default(), imported)?;
+        let seed = self.seed.or(loaded.scenario.seed).unwrap_or(1);
+        Ok((loaded.fixed_at(seed), seed))
     }
 }
 
 pub fn run_once(loaded: &LoadedScenario, seed: u64) -> Run {
-    let plan = plan::make_plan(&loaded.script, &loaded.cluster, seed);
+    let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
     runner::run(&plan, &loaded.cluster, &mut RunObserver::default())
 }

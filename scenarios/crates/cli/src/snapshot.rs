@@ -1,36 +1,43 @@
-//! `rehearsal snapshot`: reads a running cluster into a file.
+//! `rehearsal snapshot`: saves a running cluster's metadata and configuration to a file.
 
 use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
-use indicatif::ProgressBar;
 use scenario::ScenarioError;
 use snapshot::{ClientConfig, Snapshot};
 
 use crate::diagnostics::exit_of;
 use crate::load::quote;
 use crate::output::{Kind, OutputArgs, Outputs};
+use crate::progress;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Save a snapshot of a running cluster
   rehearsal snapshot --bootstrap-server kafka-1:9092 --save cluster.yaml
-  rehearsal snapshot --bootstrap-server kafka-1:9093 --command-config client.properties
-      with TLS, mutual TLS, SASL PLAIN or SCRAM, as for Kafka's own tools
-  rehearsal snapshot --bootstrap-server kafka-1:9092 | rehearsal what-if - --may-restart kafka-2
 
-It sends only requests that read, and writes no secret. What it may not read is said and assumed.";
+  # Connect with TLS, mutual TLS, SASL/PLAIN or SASL/SCRAM
+  rehearsal snapshot --bootstrap-server kafka-1:9093 \\
+      --command-config client.properties
+
+  # Check whether it is safe to restart a broker now
+  rehearsal snapshot --bootstrap-server kafka-1:9092 |
+      rehearsal what-if - --may-restart kafka-2
+
+The command sends only read requests, and the snapshot contains no secrets. If
+it is not authorised to read something, it prints the assumption it makes.";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct SnapshotArgs {
-    /// The addresses of some brokers, with commas
+    /// Comma-separated list of brokers to connect to
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', required = true)]
     bootstrap_server: Vec<String>,
-    /// The properties file that Kafka's own tools take
+    /// Client properties file, as used by the Kafka command-line tools
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     command_config: Option<PathBuf>,
-    /// Write it to this file [default: to stdout]
+    /// Write the snapshot to this file instead of stdout
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     save: Option<PathBuf>,
     #[command(flatten)]
@@ -49,9 +56,9 @@ fn take(args: &SnapshotArgs) -> Result<Exit, ScenarioError> {
     };
     let inputs = args.command_config.iter().chain(&config.store_files).cloned();
     let save = Outputs::new(args.output, inputs).optional(args.save.as_deref(), Kind::Snapshot)?;
-    let progress = ProgressBar::new_spinner();
-    let snapshot = Snapshot::take(&args.bootstrap_server, &config, &|doing| {
-        progress.set_message(doing.to_owned())
+    let progress = progress::start(None, "connecting");
+    let snapshot = Snapshot::take(&args.bootstrap_server, &config, &|activity| {
+        progress.set_message(activity.to_owned())
     });
     progress.finish_and_clear();
     let snapshot = snapshot.map_err(failed)?;
@@ -67,7 +74,7 @@ fn take(args: &SnapshotArgs) -> Result<Exit, ScenarioError> {
     save.write(snapshot.to_yaml())?;
     if let Some(path) = save.file() {
         let name = quote(&path.display().to_string());
-        terminal::print(&format!("to ask about it: rehearsal what-if {name}\n"));
+        terminal::print(&format!("to analyse it: rehearsal what-if {name}\n"));
     }
     Ok(Exit::Pass)
 }

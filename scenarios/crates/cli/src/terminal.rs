@@ -7,7 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anstream::AutoStream;
 use anstream::stream::RawStream;
 use clap::ColorChoice;
+use report::run::Verdict;
 use report::style::Style;
+
+use crate::json::{self, ObjectType};
 
 /// Longer lines are hard to read, even on a wide terminal.
 const WIDTH_MAX: usize = 120;
@@ -27,18 +30,31 @@ pub enum Exit {
     Interrupted = 130,
     /// 128 + SIGPIPE, as shells report it.
     BrokenPipe = 141,
+    /// 128 + SIGTERM, as shells report it.
+    Terminated = 143,
+}
+
+impl From<Verdict> for Exit {
+    fn from(verdict: Verdict) -> Self {
+        match verdict {
+            Verdict::Pass => Self::Pass,
+            Verdict::Fail => Self::Fail,
+            Verdict::Inconclusive => Self::Inconclusive,
+        }
+    }
 }
 
 pub const EXIT_CODES: &str = "\
 Exit codes:
-  0  all runs passed
-  1  a check or an expectation failed
-  2  nothing failed, but something could not be judged
-  3  a scenario, a cluster's files or the command line cannot be used
-  4  a run could not be repeated (with --twice)
-  101  the simulator itself panicked
-  130  interrupted (Ctrl-C)
-  141  output pipe closed early";
+  0    PASS
+  1    FAIL: an invariant or an expectation was violated
+  2    INCONCLUSIVE: nothing failed, but something could not be evaluated
+  3    invalid command line, scenario or cluster files
+  4    two runs with the same seed differed
+  101  the simulator panicked
+  130  stopped by SIGINT (Ctrl-C)
+  141  the output pipe was closed
+  143  stopped by SIGTERM";
 
 impl From<Exit> for ExitCode {
     fn from(exit: Exit) -> Self {
@@ -56,7 +72,7 @@ pub fn set_colour(choice: ColorChoice) {
     .write_global();
 }
 
-/// Keeps stdout for an output file: from now on, [`print`] writes to stderr.
+/// Reserves stdout for an output file. From now on, [`print`] writes to stderr.
 pub fn reserve_stdout() {
     IS_STDOUT_RESERVED.store(true, Ordering::Relaxed);
 }
@@ -87,15 +103,15 @@ fn stream_style(stream: &impl RawStream) -> Style {
     Style { colour, width: width.unwrap_or(Style::default().width).min(WIDTH_MAX) }
 }
 
-/// Prints a result: to stdout, unless that is reserved. Returns `false` if the reader has closed
-/// the pipe. Any other error, such as a full disk, ends the process.
+/// Prints a result to stdout, or to stderr if stdout is reserved. Returns `false` if the reader has
+/// closed the pipe. Any other error, such as a full disk, terminates the process.
 pub fn print(text: &str) -> bool {
     if is_stdout_reserved() {
         print_to_stderr(text);
         return true;
     }
     write_to_stdout(text.as_bytes()).unwrap_or_else(|error| {
-        print_error(&format!("cannot write the output: {error}"), None);
+        print_to_stderr(&stderr_style().error(&format!("cannot write the output: {error}"), None));
         std::process::exit(Exit::Unusable as i32)
     })
 }
@@ -110,25 +126,20 @@ pub fn write_to_stdout(bytes: &[u8]) -> std::io::Result<bool> {
 }
 
 /// Prints one line of JSON.
-pub fn print_json(value: &impl serde::Serialize) -> bool {
-    print(&format!("{}\n", serde_json::to_string(value).expect("text and numbers are always JSON")))
+pub fn print_json(object_type: ObjectType, content: &impl serde::Serialize) -> bool {
+    print(&json::line(object_type, content))
 }
 
 pub fn print_to_stderr(text: &str) {
-    // A closed stderr cannot be reported anywhere.
+    // If stderr is closed, there is nowhere to report the error.
     let _ = std::io::stderr().lock().write_all(text.as_bytes());
-}
-
-/// Prints an error and, if there is one, a suggestion.
-pub fn print_error(message: &str, help: Option<&str>) {
-    print_to_stderr(&stderr_style().error(message, help));
 }
 
 pub fn print_warning(message: &str) {
     print_to_stderr(&stderr_style().wrap_after("warning: ", message));
 }
 
-/// ``did you mean `a` or `b`?``
+/// Formats a hint such as ``did you mean `a` or `b`?``.
 pub fn did_you_mean(names: &[&str]) -> Option<String> {
     let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
     (!names.is_empty()).then(|| format!("did you mean {}?", names.join(" or ")))

@@ -1,85 +1,90 @@
-//! `rehearsal test`: tries the user's own program with faults, and judges its results.
+//! `rehearsal test`: runs the user's application under injected faults and verifies its results.
 
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use cluster::Cluster;
 use explore::search::{self, SearchOptions};
-use indicatif::{ProgressBar, ProgressStyle};
 use render::search::{PointOutcome, Search};
 use render::sweep::{SweepSummary, SweptRun};
-use report::recording;
 use report::run::Verdict;
+use report::run_data;
 use scenario::application::{Application, ApplicationOverrides, IdLocation, RESTART_POLICIES};
 use scenario::application_secrets::Secrets;
-use scenario::platform::Platform;
 use scenario::target_cluster::{cluster_files, import_options};
-use scenario::{Scenario, ScenarioError, TargetCluster, move_to_platform};
+use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant};
 
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
+use crate::json::ObjectType;
 use crate::load::{self, ImportArgs, quote};
+use crate::options::{DenyArgs, JobsArgs, KafkaVersionArgs};
 use crate::output::{Destination, Kind, OutputArgs, Outputs};
 use crate::terminal::{self, Exit};
+use crate::{progress, signals};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Test a processor: input record 17 must result in an invoice with key 17
   rehearsal test --input orders --output invoices -- python shop.py
-      it finds the brokers in KAFKA_BOOTSTRAP_SERVERS; order 17 must get an invoice with key 17
-  rehearsal test --input orders -- node mailer.js
-      it prints `rehearsal: done 17` when it has handled record 17
-  rehearsal test --output clicks -- ./tracker {bootstrap}
-      it prints `rehearsal: sent KEY` for each record that it takes as stored";
 
-/// How many names are tried for the default failure file.
+  # Test a consumer that prints `rehearsal: done 17` after processing record 17
+  rehearsal test --input orders -- node mailer.js
+
+  # Test a producer that prints `rehearsal: sent KEY` for each successful send
+  rehearsal test --output clicks -- ./tracker {bootstrap}
+
+The broker addresses are passed in the KAFKA_BOOTSTRAP_SERVERS environment
+variable, and replace {bootstrap} in the command.";
+
+/// The maximum number of names to try for the default failure file.
 const FAILURE_FILES_MAX: u32 = 100;
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct TestArgs {
-    /// A scenario, or the files of your cluster [default: three brokers]
+    /// Scenario or cluster files [default: a cluster of three brokers]
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     files: Vec<PathBuf>,
-    /// The program and its arguments
+    /// Command that starts the application, with its arguments
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
-    /// The seed [default: that of a saved run, or else 1]
+    /// Seed to run [default: the seed of a saved run, otherwise 1]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Move the cluster to a platform: kafka-3.9-zookeeper, …
-    #[arg(long, value_name = "NAME")]
-    platform: Option<Platform>,
-    /// Stop trying faults after this time
+    #[command(flatten)]
+    kafka_version: KafkaVersionArgs,
+    /// Stop injecting faults after this time
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration, default_value = "10m")]
     time_limit: machine::Duration,
-    /// Stop after so many of them
+    /// Maximum number of injection points to test
     #[arg(long, value_name = "N")]
     points: Option<usize>,
-    /// Leave out the points with this text in their title
+    /// Skip injection points whose title contains this text. Can be repeated
     #[arg(long, value_name = "TEXT")]
     skip: Vec<String>,
-    /// Also fail a point for a known bug of Kafka or of the client library
-    #[arg(long)]
-    deny_known: bool,
-    /// Runs in parallel [default: as many as the cores allow]
-    #[arg(long, short, value_name = "N")]
-    jobs: Option<NonZeroUsize>,
+    #[command(flatten)]
+    deny: DenyArgs,
+    #[command(flatten)]
+    jobs: JobsArgs,
     #[command(flatten)]
     import: ImportArgs,
     #[command(flatten)]
     application: ApplicationArgs,
-    /// List every point that was tried
+    /// List every tested injection point
     #[arg(long, short, help_heading = "Output")]
     verbose: bool,
-    /// One JSON object on stdout, and nothing else there
+    /// Print results and errors as JSON, one object per line
     #[arg(long, help_heading = "Output")]
     json: bool,
-    /// Write the deciding run as a web page, with the program's output
+    /// Write an HTML report of the run that determined the verdict, including the application's
+    /// output
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Output")]
     html: Option<PathBuf>,
-    /// Write it as a scenario [default for a failure: NAME.failure.toml]
+    /// Save the run that determined the verdict as a scenario [default on failure:
+    /// NAME.failure.toml]
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Output")]
     save: Option<PathBuf>,
     #[command(flatten)]
@@ -89,73 +94,77 @@ pub struct TestArgs {
 }
 
 #[derive(Args, Debug)]
-#[command(next_help_heading = "The application")]
+#[command(next_help_heading = "Application")]
 struct ApplicationArgs {
-    /// The topic that it reads, which is fed with numbered records
+    /// Topic that the application consumes. The test produces numbered records to it
     #[arg(long, value_name = "TOPIC")]
     input: Option<String>,
-    /// The topic of its results
+    /// Topic that the application produces its results to
     #[arg(long, value_name = "TOPIC")]
     output: Option<String>,
-    /// A topic in which a result may be instead
+    /// Dead-letter topic. A result may appear there instead of in the output topic
     #[arg(long, value_name = "TOPIC")]
     dead_letters: Option<String>,
-    /// Where a result names its input: key, value, header:NAME or json:FIELD [default: key]
-    #[arg(long = "match", value_name = "WHERE")]
+    /// Where an output record carries the id of its input record: key, value, header:NAME or
+    /// json:FIELD [default: key]
+    #[arg(long = "match", value_name = "LOCATION")]
     id_location: Option<IdLocation>,
-    /// What it promises [default: at-least-once]
-    #[arg(long, value_name = "WORD", value_parser = ["at-least-once", "exactly-once"])]
-    promise: Option<String>,
-    /// It also promises to keep the order of each partition
+    /// Delivery guarantee to verify [default: at-least-once]
+    #[arg(long, value_name = "GUARANTEE", value_parser = ["at-least-once", "exactly-once"])]
+    guarantee: Option<String>,
+    /// Also verify that the application preserves the order within each partition
     #[arg(long)]
     in_order: bool,
-    /// It may commit offsets before their results are acknowledged
+    /// Allow the application to commit offsets before its output records are acknowledged
     #[arg(long)]
     allow_at_risk: bool,
-    /// Values for the input, one in each line, with {id} for the number
+    /// File of input record values, one per line. {id} is replaced with the record number
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     samples: Option<PathBuf>,
-    /// Input records, before a last one for each partition [default: 240]
+    /// Number of input records, not counting one final record per partition [default: 240]
     #[arg(long, value_name = "N")]
     records: Option<u64>,
-    /// Input records in a second [default: 20]
+    /// Input records per second [default: 20]
     #[arg(long, value_name = "N")]
     rate: Option<u64>,
-    /// Write the input in transactions, and abort some
+    /// Produce the input in transactions, and abort some of them
     #[arg(long)]
     transactional_input: bool,
-    /// Without an input: it must not finish with fewer records [default: as without faults]
+    /// Minimum number of records that an application without --input must send before it finishes
+    /// [default: as many as in the fault-free run]
     #[arg(long, value_name = "N")]
     sends: Option<u64>,
-    /// Processes side by side [default: 1]
+    /// Number of application instances to run concurrently [default: 1]
     #[arg(long, value_name = "N")]
-    copies: Option<u32>,
-    /// Its clock. `real` runs any program, but unconfined: it can reach real clusters and
-    /// databases [default: simulated]
-    #[arg(long, value_name = "WORD", value_parser = ["simulated", "real"])]
+    instances: Option<u32>,
+    /// Clock that the application runs on. `real` works with any program, but disables the sandbox,
+    /// so the program can reach real clusters and databases [default: simulated]
+    #[arg(long, value_name = "CLOCK", value_parser = ["simulated", "real"])]
     clock: Option<String>,
-    /// When it is started again after it has exited [default: on-failure]
-    #[arg(long, value_name = "WHEN", value_parser = ["on-failure", "always", "never"])]
+    /// When to restart the application after it exits [default: on-failure]
+    #[arg(long, value_name = "POLICY", value_parser = ["on-failure", "always", "never"])]
     restart: Option<String>,
-    /// For how long it may make no progress after the faults [default: 120s]
+    /// Maximum time without progress after the faults end [default: 120s]
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     recovers_within: Option<machine::Duration>,
-    /// Replace its session.timeout.ms, to save time on the real clock: 6s
+    /// Override the application's session.timeout.ms (for example, 6s) to speed up runs on the real
+    /// clock
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     session_timeout: Option<machine::Duration>,
-    /// A shell command before each run, to empty its database; runs then take turns
+    /// Shell command to run before each run, for example to empty a database. Disables parallel
+    /// runs
     #[arg(long, value_name = "COMMAND")]
     reset: Option<String>,
-    /// One more variable that gets the addresses of the brokers
+    /// Additional environment variable to set to the broker addresses
     #[arg(long, value_name = "NAME")]
     bootstrap_variable: Option<String>,
-    /// Its name in steps and reports [default: that of its file]
+    /// Name of the application in steps and reports [default: derived from its file name]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
 }
 
 impl ApplicationArgs {
-    /// Replaces the settings for which there is an option.
+    /// Overrides the application settings that were given on the command line.
     fn apply(&self, command: &[String], samples: Option<&Vec<String>>, own: &mut Application) {
         fn replace<T: Clone, U: From<T>>(setting: &mut U, option: &Option<T>) {
             if let Some(value) = option {
@@ -169,7 +178,7 @@ impl ApplicationArgs {
         replace(&mut own.id_location, &self.id_location);
         replace(
             &mut own.is_exactly_once,
-            &self.promise.as_ref().map(|word| word == "exactly-once"),
+            &self.guarantee.as_ref().map(|word| word == "exactly-once"),
         );
         own.is_in_order |= self.in_order;
         own.allows_at_risk |= self.allow_at_risk;
@@ -178,7 +187,7 @@ impl ApplicationArgs {
         replace(&mut own.records_per_second, &self.rate);
         own.has_transactional_input |= self.transactional_input;
         replace(&mut own.sends, &self.sends);
-        replace(&mut own.copies, &self.copies);
+        replace(&mut own.instances, &self.instances);
         replace(&mut own.has_real_clock, &self.clock.as_ref().map(|word| word == "real"));
         let restart =
             RESTART_POLICIES.iter().find(|(word, _)| self.restart.as_deref() == Some(word));
@@ -192,28 +201,31 @@ impl ApplicationArgs {
 
 fn read_samples(path: &Path) -> Result<Vec<String>, ScenarioError> {
     let name = path.display().to_string();
-    let help = "it is text with one value in each line, such as {\"order\": {id}, \"total\": 5}";
+    let help =
+        "expected a text file with one value per line, such as {\"order\": {id}, \"total\": 5}";
     let error =
         |why: String| ScenarioError::new(&name, format!("cannot use `{name}`: {why}"), help);
     let text = std::fs::read_to_string(path).map_err(|why| error(why.to_string()))?;
     let samples: Vec<_> =
-        text.lines().filter(|it| !it.trim().is_empty()).map(str::to_owned).collect();
-    if samples.is_empty() { Err(error("it is empty".to_owned())) } else { Ok(samples) }
+        text.lines().filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
+    if samples.is_empty() { Err(error("the file is empty".to_owned())) } else { Ok(samples) }
 }
 
-/// `shop` for `python shop.py` and for `./shop`; `app` if there is no file with a usable name.
+/// Derives the application name from its command: `shop` for `python shop.py` or `./shop`. Falls
+/// back to `app`.
 fn name_of(command: &[String]) -> String {
     let mut paths = command.iter().map(Path::new);
     let is_script = |path: &&Path| {
-        path.extension()
-            .is_some_and(|it| ["py", "js", "mjs", "jar", "java", "sh"].iter().any(|own| it == *own))
+        path.extension().is_some_and(|extension| {
+            ["py", "js", "mjs", "jar", "java", "sh"].iter().any(|own| extension == *own)
+        })
     };
-    let file = paths.clone().find(is_script).or(paths.next().filter(|it| it.is_file()));
-    let stem = file.and_then(Path::file_stem).and_then(|it| it.to_str()).unwrap_or_default();
+    let file = paths.clone().find(is_script).or(paths.next().filter(|path| path.is_file()));
+    let stem = file.and_then(Path::file_stem).and_then(|stem| stem.to_str()).unwrap_or_default();
     let name = stem.replace('_', "-").to_lowercase();
     let is_usable = name
         .split('-')
-        .all(|word| !word.is_empty() && word.bytes().all(|it| it.is_ascii_lowercase()))
+        .all(|word| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase()))
         && !["start", "kafka", "controller", "clients"].contains(&name.as_str());
     if is_usable { name } else { "app".to_owned() }
 }
@@ -228,25 +240,25 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
         &|own: &mut Application| args.application.apply(&args.command, samples.as_ref(), own);
     let default_name = &args.application.name.clone().unwrap_or_else(|| name_of(&args.command));
     let mut target = TargetCluster::FromScenario;
-    let script = match &args.files[..] {
+    let scenario = match &args.files[..] {
         [file]
-            if file.extension().is_some_and(|it| it == "toml")
+            if file.extension().is_some_and(|extension| extension == "toml")
                 || file.extension().is_none() && !file.exists() =>
         {
             let name = file.to_string_lossy();
             let source = load::read_text(&name)?;
             let overrides = ApplicationOverrides { default_name, apply };
-            let script = scenario::parse_with_application(&source, &name, overrides)?;
-            let section = &script.cluster_section;
+            let scenario = scenario::parse_with_application(&source, &name, overrides)?;
+            let section = &scenario.cluster_section;
             let options = import_options(section, &args.import.options());
             let imported = load::load_cluster(&cluster_files(section, &name), &options)?;
             target = imported.map_or(target, TargetCluster::from);
-            script
+            scenario
         }
         _ if args.command.is_empty()
             || args.application.input.is_none() && args.application.output.is_none() =>
         {
-            let message = "a test needs a program, and its --input, its --output or both";
+            let message = "a test requires a command and at least one of --input and --output";
             let help = "rehearsal test --input orders --output invoices -- python shop.py";
             return Err(ScenarioError::new("", message, help));
         }
@@ -257,13 +269,30 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), ScenarioError> {
             let imported = load::load_cluster(files, &args.import.options())?;
             let mut application = Application::new(default_name);
             apply(&mut application);
-            let script = search::default_scenario(application, files, imported.as_ref())?;
+            let scenario = search::default_scenario(application, files, imported.as_ref())?;
             target = imported.map_or(target, TargetCluster::from);
-            script
+            scenario
         }
     };
-    let Some(platform) = args.platform else { return Ok((script, target)) };
-    Ok((move_to_platform(&script, &target.resolve(&script)?, platform)?, target))
+    let Some(requested) = args.kafka_version.requested() else { return Ok((scenario, target)) };
+    let mut scenario = move_to_variant(&scenario, &target.resolve(&scenario)?, requested.variant)?;
+    scenario.source.request_kafka(&requested.number, requested.variant.version);
+    Ok((scenario, target))
+}
+
+/// A missing program is invalid input, like a missing file.
+fn check_program_exists(scenario: &Scenario) -> Result<(), ScenarioError> {
+    let program = scenario.application.as_ref().and_then(|application| application.command.first());
+    // A placeholder such as `{env:NAME}` is only replaced when the program starts.
+    let Some(program) = program.filter(|program| !program.contains('{')) else { return Ok(()) };
+    let search_path = std::env::var_os("PATH").unwrap_or_default();
+    let mut directories = std::env::split_paths(&search_path);
+    if Path::new(program).exists() || directories.any(|directory| directory.join(program).exists())
+    {
+        return Ok(());
+    }
+    let message = format!("the program `{program}` was not found");
+    Err(ScenarioError::new("", message, "specify its path, or add its directory to PATH"))
 }
 
 struct TestFiles {
@@ -285,7 +314,8 @@ impl TestFiles {
         })
     }
 
-    /// `NAME.failure.toml`, or `NAME.failure-2.toml` and so on if that must not be replaced.
+    /// Returns `NAME.failure.toml`, or `NAME.failure-2.toml` and so on if that file must not be
+    /// overwritten.
     fn default_failure_file(&mut self, name: &str) -> Result<Destination, ScenarioError> {
         let mut open = |suffix: String| {
             self.outputs.file(Path::new(&format!("{name}.failure{suffix}.toml")), Kind::Scenario)
@@ -297,49 +327,51 @@ impl TestFiles {
 }
 
 fn search_and_report(args: &TestArgs) -> Result<Exit, ScenarioError> {
-    let loaded = load(args).and_then(|(script, target)| {
-        let inputs = load::indirect_inputs(&script, &target.resolve(&script)?);
-        Ok((script, target, inputs))
+    let loaded = load(args).and_then(|(scenario, target)| {
+        let inputs = load::indirect_inputs(&scenario, &target.resolve(&scenario)?);
+        Ok((scenario, target, inputs))
     });
     let inputs = loaded.as_ref().map(|(.., inputs)| inputs.clone()).unwrap_or_default();
     let files = TestFiles::open(args, inputs);
-    let (script, target, _) = loaded?;
+    let (mut scenario, target, _) = loaded?;
     let files = files?;
-    let style =
-        ProgressStyle::with_template("{spinner} {msg}, {elapsed}").expect("it is a constant");
-    let progress = ProgressBar::new_spinner().with_style(style).with_message("the first runs");
-    progress.enable_steady_tick(Duration::from_millis(200));
+    check_program_exists(&scenario)?;
+    args.deny.apply(&mut scenario.expect);
+    let progress = progress::start(None, "running the baseline");
+    let signal_exit = Arc::new(OnceLock::new());
+    let signal_slot = Arc::clone(&signal_exit);
+    signals::on_stop_request(move |exit| {
+        _ = signal_slot.set(exit);
+        terminal::print_to_stderr("finishing the current runs; signal again to exit at once\n");
+    });
     let options = SearchOptions {
-        seed: args.seed.or(script.seed).unwrap_or(1),
+        seed: args.seed.or(scenario.seed).unwrap_or(1),
         time_limit: Duration::from_micros(args.time_limit.as_micros()),
         points_max: args.points,
         skip: &args.skip,
-        denies_known: args.deny_known,
-        jobs: args.jobs.map(usize::from),
-        on_progress: &|done, all| progress.set_message(format!("{done} of {all} points")),
+        denies_known: args.deny.has_known_issues(),
+        jobs: args.jobs.requested(),
+        is_cancelled: &|| signal_exit.get().is_some(),
+        on_progress: &|done, all| progress.set_message(format!("{done} of {all} injection points")),
     };
-    let found = search::search(&script, &target, &options);
+    let found = search::search(&scenario, &target, &options);
     progress.finish_and_clear();
     let mut found = found?;
 
     if args.json {
         let mut printed = found.clone();
-        *recording::story_mut(&mut printed.run) = None;
-        terminal::print_json(&printed);
+        *run_data::recording_mut(&mut printed.run) = None;
+        terminal::print_json(ObjectType::Test, &printed);
     } else {
         terminal::print(&found.render(args.verbose, &terminal::stdout_style()));
     }
-    write_files(args, &script, &target.resolve(&script)?, files, &mut found)?;
-    Ok(match found.verdict {
-        Verdict::Pass => Exit::Pass,
-        Verdict::Inconclusive => Exit::Inconclusive,
-        Verdict::Fail => Exit::Fail,
-    })
+    write_files(args, &scenario, &target.resolve(&scenario)?, files, &mut found)?;
+    Ok(signal_exit.get().copied().unwrap_or(found.verdict.into()))
 }
 
 fn write_files(
     args: &TestArgs,
-    script: &Scenario,
+    scenario: &Scenario,
     cluster: &Cluster,
     mut files: TestFiles,
     found: &mut Search,
@@ -350,7 +382,8 @@ fn write_files(
     if is_finding && files.save.is_none() {
         files.save = Some(files.default_failure_file(&run.scenario)?);
     }
-    let secrets = Secrets::of(script.application.as_ref().expect("the search has run it"));
+    let secrets =
+        Secrets::of(scenario.application.as_ref().expect("the search ran an application"));
     let words = secrets.mask_words(&load::arguments_for_reports(cluster));
     run.reproduce = words.iter().map(|word| quote(word)).collect::<Vec<_>>().join(" ");
     if let Some(save) = &files.save {
@@ -359,14 +392,17 @@ fn write_files(
     if let Some(path) = files.save.as_ref().and_then(Destination::file) {
         run.reproduce = format!("rehearsal run {}", quote(&path.to_string_lossy()));
         if !args.json {
-            terminal::print(&format!("  again    {} --html report.html\n", run.reproduce));
+            terminal::print(&format!("  replay   {} --html report.html\n", run.reproduce));
         }
     }
     if let Some(html) = &files.html {
-        html.write(render::html::page(run).expect("a search records stories"))?;
+        html.write(render::html::page(run).expect("a search records its runs"))?;
     }
     let mut deciding = SweptRun { verdict: found.verdict, ..SweptRun::from(&*run) };
-    deciding.failure.get_or_insert((String::new(), found.headline.clone()));
+    if deciding.failure.is_none() {
+        deciding.failure = Some(("search".to_owned(), found.headline.clone()));
+        "fault search".clone_into(&mut deciding.failure_key);
+    }
     let mut summary = SweepSummary::default();
     summary.add(&deciding);
     for point in &found.points {

@@ -1,4 +1,5 @@
-//! `rehearsal ui`: serves the page on which a cluster is watched and broken by hand.
+//! `rehearsal ui`: serves the web UI for watching a simulated cluster and injecting faults
+//! interactively.
 
 use std::panic::{self, AssertUnwindSafe};
 use std::path::PathBuf;
@@ -18,28 +19,32 @@ use crate::library;
 use crate::load::{LoadedScenario, TargetArgs};
 use crate::terminal::{self, Exit};
 
-/// A browser keeps the language and a learner's answers for each port, so this one is tried first.
-const USUAL_PORT: u16 = 9092 + 2181;
+/// The preferred port. Browsers store the language and lesson progress per origin, so a stable port
+/// preserves them.
+const DEFAULT_PORT: u16 = 9092 + 2181;
 
 const EXAMPLES: &str = "\
 Examples:
+  # Simulate three controllers and three brokers, with a producer and a consumer
   rehearsal ui
-      three controllers and three brokers, with a producer and a consumer
-  rehearsal ui --platform kafka-3.9-zookeeper
-      the same with ZooKeeper
+
+  # Use ZooKeeper mode instead
+  rehearsal ui --kafka-version 3.9-zookeeper
+
+  # Simulate your own cluster
   rehearsal ui docker-compose.yml
-      your own cluster
-  rehearsal ui lose-the-leader-broker --seed 42
-      watch a scenario, and step in at any moment";
+
+  # Watch a scenario, and inject your own faults at any point
+  rehearsal ui lose-the-leader-broker --seed 42";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct UiArgs {
-    /// One scenario, or the files of your cluster [default: three controllers and three brokers]
+    /// Scenario or cluster files [default: three controllers and three brokers]
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     #[arg(add = ArgValueCompleter::new(library::complete_scenario))]
     files: Vec<PathBuf>,
-    /// The seed [default: that of a saved run, or else 1]
+    /// Seed to run [default: the seed of a saved run, otherwise 1]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     #[command(flatten)]
@@ -50,10 +55,10 @@ pub struct UiArgs {
 
 #[derive(Args, Debug)]
 pub struct ServerArgs {
-    /// The port on 127.0.0.1 [default: 11273, or else any free one]
+    /// Port to listen on at 127.0.0.1 [default: 11273, or any free port if that is in use]
     #[arg(long, value_name = "N")]
     port: Option<u16>,
-    /// Only print the address, and do not open a browser
+    /// Print the URL without opening a browser
     #[arg(long)]
     no_open: bool,
 }
@@ -68,18 +73,19 @@ pub fn ui(args: &UiArgs) -> Exit {
 
 fn load(UiArgs { files, target, .. }: &UiArgs) -> Result<Playground, ScenarioError> {
     match files.as_slice() {
-        [file] if file.extension().is_none_or(|ending| ending == "toml") => {
-            let LoadedScenario { script, cluster, .. } =
+        [file] if file.extension().is_none_or(|extension| extension == "toml") => {
+            let LoadedScenario { scenario, cluster, .. } =
                 target.load_scenario(&file.to_string_lossy(), target.import_cluster()?.as_ref())?;
-            Ok(Playground { script, cluster, imported: target.files().to_vec() })
+            Ok(Playground { scenario, cluster, imported: target.files().to_vec() })
         }
         files => {
             let target = target.with_files(files.to_vec());
-            let default = target.files().is_empty().then_some(scenario::platform::Platform::KRAFT);
-            let platform = target.platform()?.or(default);
+            let default =
+                target.files().is_empty().then_some(scenario::kafka_variant::KafkaVariant::KRAFT);
+            let kafka_variant = target.kafka_variant()?.or(default);
             let playground = Playground::of_cluster(target.files(), target.import_cluster()?)?;
-            match platform {
-                Some(platform) => playground.on_platform(platform),
+            match kafka_variant {
+                Some(kafka_variant) => playground.on_kafka(kafka_variant),
                 None => Ok(playground),
             }
         }
@@ -87,7 +93,7 @@ fn load(UiArgs { files, target, .. }: &UiArgs) -> Result<Playground, ScenarioErr
 }
 
 impl ServerArgs {
-    /// Prints the address, opens it, and serves until the process is ended.
+    /// Prints the URL, opens it in a browser, and serves until the process is terminated.
     pub fn serve(
         &self,
         backend: Backend,
@@ -98,23 +104,23 @@ impl ServerArgs {
         let cancellations = AtomicU64::new(0);
         let handler = move |request: &Request| match (&*request.method, &*request.path) {
             ("GET", "") => Response::ok("text/html; charset=utf-8", page.clone()),
-            ("POST", "ask") => answer(&backend, &request.body, &cancellations),
+            ("POST", "ask") => respond(&backend, &request.body, &cancellations),
             ("POST", "cancel") => Response::json(&cancellations.fetch_add(1, Ordering::Relaxed)),
-            _ => Response::error(404, "there is nothing at this address"),
+            _ => Response::error(404, "not found"),
         };
         let failed = |error| {
             let message = format!("cannot listen on 127.0.0.1: {error}");
-            ScenarioError::new("", message, "--port 0 takes any free port")
+            ScenarioError::new("", message, "use --port 0 to pick a free port")
         };
-        let usual = || HttpServer::bind(USUAL_PORT).or_else(|_| HttpServer::bind(0));
-        let server = self.port.map_or_else(usual, HttpServer::bind).map_err(failed)?;
+        let bind_default = || HttpServer::bind(DEFAULT_PORT).or_else(|_| HttpServer::bind(0));
+        let server = self.port.map_or_else(bind_default, HttpServer::bind).map_err(failed)?;
         let url = server.url();
         let serving = server.spawn(handler);
         terminal::print(&format!("{url}\n"));
-        terminal::print_to_stderr("Open this address in a browser. Ctrl-C ends the server.\n");
+        terminal::print_to_stderr("Open this URL in a browser. Press Ctrl-C to stop the server.\n");
         if !self.no_open && terminal::is_stdout_terminal() {
             let opener = if cfg!(target_vendor = "apple") { "open" } else { "xdg-open" };
-            // If there is no browser, the printed address remains.
+            // If no browser is available, the user can still open the printed URL.
             let _ = Command::new(opener).arg(url).stdin(Stdio::null()).output();
         }
         match serving.join() {
@@ -124,8 +130,8 @@ impl ServerArgs {
     }
 }
 
-/// Gives up as soon as the page has cancelled its requests.
-fn answer(backend: &Backend, request: &[u8], cancellations: &AtomicU64) -> Response {
+/// Handles a simulation request. Aborts as soon as the web UI cancels its pending requests.
+fn respond(backend: &Backend, request: &[u8], cancellations: &AtomicU64) -> Response {
     let before = cancellations.load(Ordering::Relaxed);
     let is_cancelled = || cancellations.load(Ordering::Relaxed) != before;
     let progress = |_| {
@@ -134,10 +140,10 @@ fn answer(backend: &Backend, request: &[u8], cancellations: &AtomicU64) -> Respo
             panic::resume_unwind(Box::new(()));
         }
     };
-    let answer = panic::catch_unwind(AssertUnwindSafe(|| backend.handle(request, &progress)));
-    match answer {
+    let response = panic::catch_unwind(AssertUnwindSafe(|| backend.handle(request, &progress)));
+    match response {
         _ if is_cancelled() => Response::error(409, "cancelled"),
-        Ok(answer) => Response::ok("application/json", answer),
+        Ok(response) => Response::ok("application/json", response),
         Err(cause) => panic::resume_unwind(cause),
     }
 }

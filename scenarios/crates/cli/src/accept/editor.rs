@@ -1,4 +1,4 @@
-//! Adds expected outages to the text of a scenario, and keeps its comments and layout.
+//! Adds expected outages to a scenario file, preserving its comments and formatting.
 
 use toml_edit::{Array, DocumentMut, InlineTable, Item, RawString, Value};
 
@@ -19,9 +19,9 @@ pub fn add_expected_outages(source: &str, entries: &[InlineTable]) -> String {
     apply_change(source, &before, &after).unwrap_or(after)
 }
 
-/// Applies the lines that differ between `before` and `after` to `source`, because printing a
-/// document normalises line endings and regroups dotted keys such as `log.retention.ms`. `None` if
-/// the change is itself among regrouped keys.
+/// Applies the diff between `before` and `after` to `source`. This is needed because `toml_edit`
+/// normalises line endings and regroups dotted keys such as `log.retention.ms`. Returns `None` if
+/// the change falls among the regrouped keys.
 fn apply_change(source: &str, before: &str, after: &str) -> Option<String> {
     let [source, old, new] =
         [source, before, after].map(|text| Vec::from_iter(text.split_inclusive('\n')));
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_are_added_wherever_the_scenario_has_its_expectations() {
+    fn entries_are_added_to_any_form_of_the_expect_table() {
         assert_edit("name = 1\n", "name = 1\n\n[expect]\noutage = [\n  E,\n]\n");
         assert_edit("[expect]\nfinally = []", "[expect]\nfinally = []\noutage = [\n  E,\n]\n");
         assert_edit("[ expect ]\n\n[z]\n", "[ expect ]\noutage = [\n  E,\n]\n\n[z]\n");

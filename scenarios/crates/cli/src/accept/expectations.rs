@@ -1,20 +1,22 @@
-//! Turns observed interruptions into expectations, with margins for other seeds.
+//! Converts observed outages into expectations, with margins that allow for other seeds.
 
 use machine::{SortedMap, SortedSet};
 use report::run::{ExecutedStep, Run};
 use report::time::Micros;
 use scenario::Scenario;
+use scenario::action::ActionKind;
 use toml_edit::InlineTable;
 
 /// The maximum age in µs of an operation that was in flight when a step was executed.
 const IN_FLIGHT_MICROS: u64 = 1_000_000;
 const SECOND: u64 = 1_000_000;
 
-/// An operation, the step before the interruption, and the step before its end. Steps are indices;
-/// `None` is the start of the run.
+/// The key by which outages are grouped: the operation, the last step before the outage starts, and
+/// the last step before it ends. Steps are indices; `None` is the start of the run. The outer
+/// `None` of the last field means that the outage never ends.
 type Kind = (String, Option<usize>, Option<Option<usize>>);
 
-/// The times of interruptions of one kind, in µs after their steps.
+/// The start and end times of one kind of outage, in µs after the preceding step.
 #[derive(Default)]
 struct Times {
     begins: Vec<u64>,
@@ -22,16 +24,22 @@ struct Times {
     seeds: SortedSet<u64>,
 }
 
-/// The entries of `outage` for all interruptions that the scenario does not expect yet, as TOML
-/// tables. `runs` are runs of the scenario with different seeds.
-pub fn expectations_for(script: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
+/// Returns `expect.outage` entries for all outages that the scenario does not expect yet. `runs`
+/// are runs of the scenario with different seeds.
+pub fn expectations_for(scenario: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
     let mut kinds: SortedMap<Kind, Times> = SortedMap::new();
     for run in runs {
         let step_before = |at: u64, slack: u64| {
-            let steps = script.steps.iter().enumerate().filter_map(|(index, step)| {
-                let executed =
-                    |one: &&ExecutedStep| one.id == step.id.value && one.at.micros() <= at + slack;
-                Some((run.steps.iter().rfind(executed)?.at.micros(), index))
+            let steps = scenario.steps.iter().enumerate().filter_map(|(index, step)| {
+                let executed = |executed: &&ExecutedStep| {
+                    executed.id == step.id.value && executed.at.micros() <= at + slack
+                };
+                // A run lists every stop and start of a rolling restart, but times are relative to
+                // the first entry.
+                let is_roll = matches!(step.action.kind, ActionKind::Roll(_));
+                let mut executions = run.steps.iter().filter(executed);
+                let anchor = if is_roll { executions.next() } else { executions.next_back() };
+                Some((anchor?.at.micros(), index))
             });
             steps.max()
         };
@@ -56,9 +64,9 @@ pub fn expectations_for(script: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
             times.seeds.insert(run.seed);
         }
     }
-    let name = |step: Option<usize>| step.map(|index| script.steps[index].id.value.as_str());
+    let name = |step: Option<usize>| step.map(|index| scenario.steps[index].id.value.as_str());
     let entry = |((operation, begins, ends), times): (&Kind, &Times)| {
-        // With other seeds, an interruption that did not happen in every run may not happen.
+        // An outage that did not occur in every run may not occur with other seeds either.
         let key = if times.seeds.len() == runs.len() { "begins" } else { "may-begin" };
         let begins = window(name(*begins), &times.begins);
         let ends = match ends {
@@ -70,8 +78,8 @@ pub fn expectations_for(script: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
     kinds.iter().map(entry).collect()
 }
 
-/// A window around the measured times, in whole seconds after a step. It is extended by a quarter,
-/// and by at least one second before and two seconds after.
+/// Formats a time window around the measured times, in whole seconds after `step`. Each bound has a
+/// margin of 25 %, and at least 1 s below and 2 s above.
 fn window(step: Option<&str>, measured: &[u64]) -> String {
     let low = measured.iter().min().copied().unwrap_or_default();
     let high = measured.iter().max().copied().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! `rehearsal accept`: writes observed interruptions into a scenario as expectations.
+//! `rehearsal accept`: adds the observed outages to a scenario's expectations.
 
 mod editor;
 mod expectations;
@@ -6,38 +6,46 @@ mod expectations;
 use std::ops::RangeInclusive;
 
 use clap::{Args, ValueHint};
+use explore::parallel::in_parallel;
 use report::run::Run;
 use report::style::Paint;
 use runner::RunObserver;
-use scenario::{ScenarioError, parse_seeds, plan};
+use scenario::{ScenarioError, plan};
 use toml_edit::InlineTable;
 
+use crate::json::ObjectType;
 use crate::load::{LoadedScenario, TargetArgs};
+use crate::options::{JobsArgs, SeedArgs};
+use crate::progress;
+use crate::signals;
 use crate::terminal::{self, Exit};
 use crate::{diagnostics, output};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Add the observed outages to the scenario's [expect] table
   rehearsal accept mine.toml
-      runs it with ten seeds, and adds what clients noticed to its [expect] table
-  rehearsal accept mine.toml --dry-run
-      only shows what would be added
 
-Comments and layout stay as they are. Nothing is written if a check failed.";
+  # Preview the changes without modifying the file
+  rehearsal accept mine.toml --dry-run
+
+The default seeds are 1..10. Comments and formatting are preserved. The file is
+not modified if a run fails for any reason other than an unexpected outage.";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct AcceptArgs {
-    /// A scenario file
+    /// Scenario file to update
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     file: String,
-    /// The seeds to observe
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = "1..10")]
-    seeds: RangeInclusive<u64>,
-    /// Write nothing
+    #[command(flatten)]
+    seed: SeedArgs,
+    #[command(flatten)]
+    jobs: JobsArgs,
+    /// Show the changes without modifying the file
     #[arg(long)]
     dry_run: bool,
-    /// One JSON object on stdout: the expectations that are added
+    /// Print results and errors as JSON, one object per line
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -45,26 +53,35 @@ pub struct AcceptArgs {
 }
 
 pub fn accept(args: &AcceptArgs) -> Exit {
+    signals::exit_on_stop_request();
     diagnostics::exit_of(accept_file(args))
 }
 
 fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
+    args.jobs.apply();
+    let seeds = args.seed.range().unwrap_or(1..=10);
     let file = args.file.as_str();
     let source = std::fs::read_to_string(file)
         .map_err(|error| ScenarioError::new(file, format!("cannot read `{file}`: {error}"), ""))?;
     let imported = args.target.import_cluster()?;
     let loaded = args.target.load_scenario(file, imported.as_ref())?;
-    if loaded.script.cluster_section.is_moved_to(&loaded.cluster) {
-        let message = "the expectations of a scenario are those of its own platform";
-        return Err(ScenarioError::new(file, message, "change its [cluster] table first"));
+    if loaded.scenario.cluster_section.is_moved_to(&loaded.cluster) {
+        let message = "cannot accept outages observed on a different Kafka version or mode than \
+             the scenario's";
+        return Err(ScenarioError::new(
+            file,
+            message,
+            "update the scenario's [cluster] table first",
+        ));
     }
-    let runs = observe(&loaded, &args.seeds);
-    if refuse(&runs) {
+    loaded.warn_of_settings_not_simulated();
+    let runs = run_seeds(&loaded, &seeds);
+    if report_other_failure(&runs) {
         return Ok(Exit::Fail);
     }
-    let entries = expectations::expectations_for(&loaded.script, &runs);
+    let entries = expectations::expectations_for(&loaded.scenario, &runs);
     if entries.is_empty() {
-        print_result(args, &entries, "nothing to add: every interruption is expected already\n");
+        print_result(args, &entries, "nothing to add: all outages are already expected\n");
         return Ok(if runs.iter().all(|run| run.violations.is_empty()) {
             Exit::Pass
         } else {
@@ -78,18 +95,21 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, ScenarioError> {
     if !args.json {
         show_change(&source, &text);
     }
-    let changed = LoadedScenario { script: scenario::parse(&text, file)?, ..loaded };
-    let runs = observe(&changed, &args.seeds);
+    let changed = LoadedScenario { scenario: scenario::parse(&text, file)?, ..loaded };
+    let runs = run_seeds(&changed, &seeds);
     if let Some(violation) = runs.iter().flat_map(|run| &run.violations).next() {
-        terminal::print_error(&format!("still fails: {}", violation.message), None);
+        diagnostics::print_message(
+            &format!("the updated scenario still fails: {}", violation.message),
+            None,
+        );
         return Ok(Exit::Fail);
     }
     if !args.dry_run {
         output::edit(file.as_ref(), &text)?;
     }
     let verb = if args.dry_run { "would pass" } else { "passes" };
-    let first = args.seeds.start();
-    let last = args.seeds.end();
+    let first = seeds.start();
+    let last = seeds.end();
     print_result(args, &entries, &format!("{file} {verb} with seeds {first} to {last}\n"));
     Ok(Exit::Pass)
 }
@@ -99,6 +119,7 @@ fn print_result(args: &AcceptArgs, added: &[InlineTable], text: &str) {
         let is_written = !args.dry_run && !added.is_empty();
         let added: Vec<_> = added.iter().map(InlineTable::to_string).collect();
         terminal::print_json(
+            ObjectType::Accept,
             &serde_json::json!({ "file": args.file, "added": added, "written": is_written }),
         );
     } else {
@@ -106,27 +127,32 @@ fn print_result(args: &AcceptArgs, added: &[InlineTable], text: &str) {
     }
 }
 
-fn observe(scenario: &LoadedScenario, seeds: &RangeInclusive<u64>) -> Vec<Run> {
-    let run = |seed| {
-        let plan = plan::make_plan(&scenario.script, &scenario.cluster, seed);
+fn run_seeds(scenario: &LoadedScenario, seeds: &RangeInclusive<u64>) -> Vec<Run> {
+    let run = |&seed: &u64| {
+        let plan = plan::make_plan(&scenario.scenario, &scenario.cluster, seed);
         runner::run(&plan, &scenario.cluster, &mut RunObserver::default())
     };
-    seeds.clone().map(run).collect()
+    let progress = progress::start(None, "starting");
+    let on_progress = |done, all| progress.set_message(format!("{done} of {all} runs"));
+    in_parallel(&Vec::from_iter(seeds.clone()), &on_progress, run)
 }
 
-/// Whether something other than an interruption has failed. Says what.
-fn refuse(runs: &[Run]) -> bool {
+/// Prints the first violation that is not an outage. Returns `true` if there is one.
+fn report_other_failure(runs: &[Run]) -> bool {
     let failed = runs.iter().find_map(|run| {
-        let violation = run.violations.iter().find(|violation| violation.check != "outage")?;
-        Some(format!("{} failed with seed {}: {}", violation.check, run.seed, violation.message))
+        let violation = run.violations.iter().find(|violation| violation.invariant != "outage")?;
+        Some(format!(
+            "{} failed with seed {}: {}",
+            violation.invariant, run.seed, violation.message
+        ))
     });
     if let Some(message) = &failed {
-        terminal::print_error(message, Some("only interruptions can be accepted"));
+        diagnostics::print_message(message, Some("only outages can be accepted"));
     }
     failed.is_some()
 }
 
-/// Prints the lines that are new, with their numbers.
+/// Prints the added lines with their line numbers.
 fn show_change(before: &str, after: &str) {
     let mut old = before.lines().peekable();
     let style = terminal::stdout_style();

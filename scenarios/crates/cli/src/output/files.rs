@@ -1,4 +1,4 @@
-//! The file system operations behind outputs: identity, symbolic links and atomic replacement.
+//! File system operations for outputs: file identity, symbolic links and atomic replacement.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
 
-/// As in Linux.
+/// The same limit as in Linux.
 const SYMLINKS_MAX: usize = 40;
 
-/// Who may read a file.
+/// The permissions of an output file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Access {
     /// An existing file keeps its permissions, and a new one gets the default permissions.
@@ -17,7 +17,7 @@ pub enum Access {
     OwnerOnly,
 }
 
-/// Whether both paths lead to one regular file, through any symbolic or hard links.
+/// Whether both paths refer to the same regular file, following symbolic and hard links.
 pub fn is_same_file(first: &Path, second: &Path) -> bool {
     #[cfg(unix)]
     let identity = |path: &Path| {
@@ -45,7 +45,7 @@ pub fn resolve(path: &Path) -> io::Result<PathBuf> {
     Err(io::Error::other("too many levels of symbolic links"))
 }
 
-/// Fails if [`replace`] would lack a permission. `path` is resolved.
+/// Fails if [`replace`] would be denied permission. `path` must already be resolved.
 pub fn check_writable(path: &Path) -> io::Result<()> {
     temporary_file_for(path, Access::OwnerOnly).map(drop)
 }
@@ -63,13 +63,13 @@ pub fn replace(path: &Path, parts: &[&[u8]], access: Access) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes in place, after any existing content.
+/// Appends to a file in place, creating it if necessary.
 pub fn append(path: &Path, content: &[u8]) -> io::Result<()> {
     File::options().create(true).append(true).open(path)?.write_all(content)
 }
 
 fn temporary_file_for(path: &Path, access: Access) -> io::Result<NamedTempFile> {
-    // A rename would ignore that the file is read-only.
+    // A rename would bypass the file's read-only permission.
     if path.exists() {
         File::options().append(true).open(path)?;
     }
@@ -79,6 +79,6 @@ fn temporary_file_for(path: &Path, access: Access) -> io::Result<NamedTempFile> 
         builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
     }
     let directory = path.parent().expect("a resolved path has a directory");
-    // The name of the temporary file in the original error would only confuse.
+    // Drop the original error message, because the temporary file name in it is confusing.
     builder.prefix(".rehearsal-").tempfile_in(directory).map_err(|error| error.kind().into())
 }

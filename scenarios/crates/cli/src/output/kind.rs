@@ -1,18 +1,18 @@
-//! The kinds of output files, and how an earlier output of each kind is recognised.
+//! Output file kinds, and how to recognise a previous output of each kind.
 //!
-//! Most files end with a *stamp*, which has the kind and a checksum of all bytes before it. The
-//! stamp is last so that line numbers, `#!` and XML declarations stay in place.
+//! Most files end with a *stamp*, which contains the kind and a checksum of all preceding bytes.
+//! The stamp comes last so that line numbers, `#!` and XML declarations stay in place.
 
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
+use differential::recording::RealRecording;
 use what_if::matrix::gate::Weakness;
-use witness::recording::Recording;
 
-/// SQLite's `application_id` of a sweep database.
+/// The SQLite `application_id` of a sweep database.
 pub const DATABASE_ID: i32 = i32::from_be_bytes(*b"RHSL");
-/// Where the header of an SQLite file has the `application_id`.
+/// The offset of `application_id` in the SQLite file header.
 const DATABASE_ID_OFFSET: usize = 68;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub enum Kind {
     Script,
     ManualPage,
     ReadyFile,
-    // The following files are meant to be updated, so they are recognised by their format.
+    // Files of the following kinds are meant to be updated, so they are recognised by their format.
     Baseline,
     Recording,
     Database,
@@ -77,10 +77,12 @@ impl Kind {
         }
     }
 
-    /// The bytes of the file for `content`, as its body and its stamp.
+    /// Returns the body and the stamp to write for `content`.
     pub(super) fn stamped(self, content: &[u8]) -> (&[u8], String) {
         let body = match self {
-            Self::Reassignment => content.strip_suffix(b"}\n").expect("it is a JSON object"),
+            Self::Reassignment => {
+                content.strip_suffix(b"}\n").expect("a reassignment is a JSON object")
+            }
             _ => content,
         };
         (body, self.stamp(body))
@@ -96,7 +98,7 @@ impl Kind {
         match self {
             Self::Baseline => serde_json::from_slice::<Vec<Weakness>>(&bytes).is_ok(),
             Self::Recording => {
-                str::from_utf8(&bytes).is_ok_and(|text| Recording::parse_all(text).is_ok())
+                str::from_utf8(&bytes).is_ok_and(|text| RealRecording::parse_all(text).is_ok())
             }
             Self::Database => {
                 bytes.starts_with(b"SQLite format 3\0")

@@ -1,7 +1,8 @@
-//! Writes the output files of all commands. `docs/reference/output-files.md` has the rules.
+//! Writes the output files of all commands, following the rules in
+//! `docs/reference/output-files.md`.
 //!
 //! A command loads its inputs, gets a [`Destination`] for each output from [`Outputs`], does its
-//! work, prints the result, and then writes the destinations.
+//! work, prints the result, and then writes to the destinations.
 
 mod files;
 mod kind;
@@ -18,12 +19,13 @@ pub use files::is_same_file;
 pub use kind::{DATABASE_ID, Kind};
 
 const STDOUT_NAMES: [&str; 4] = ["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"];
-/// These name open descriptors, which a rename would detach from their files.
+/// Paths that refer to open file descriptors, which a rename would detach from their files.
 const DESCRIPTOR_PATHS: [&str; 3] = ["/dev/stderr", "/dev/fd", "/proc/self/fd"];
 
 #[derive(Args, Clone, Copy, Debug)]
 pub struct OutputArgs {
-    /// Replace output files that were edited or that rehearsal did not write; never an input
+    /// Overwrite output files that were edited or written by another program. Input files are never
+    /// overwritten
     #[arg(long, help_heading = "Output")]
     pub force: bool,
 }
@@ -51,7 +53,7 @@ impl Outputs {
         Self { is_stdout_taken: is_json, ..self }
     }
 
-    /// The destination of an option that may be absent.
+    /// Like [`Self::file`], for an optional path.
     pub fn optional(
         &mut self,
         path: Option<&Path>,
@@ -60,21 +62,21 @@ impl Outputs {
         path.map(|path| self.file(path, kind)).transpose()
     }
 
-    /// Validates a destination without changing it. If it is stdout, all further reports of this
-    /// process go to stderr.
+    /// Validates a destination without modifying it. If it is stdout, all other output of this
+    /// process is redirected to stderr.
     pub fn file(&mut self, path: &Path, kind: Kind) -> Result<Destination, ScenarioError> {
         let is_stdout = STDOUT_NAMES.iter().any(|name| path.as_os_str() == *name);
         if !is_stdout && self.inputs.iter().any(|input| is_same_file(input, path)) {
-            return Err(error(path, "it is an input of this command", "choose another file"));
+            return Err(error(path, "it is an input to this command", "choose another file"));
         }
         let is_stream = DESCRIPTOR_PATHS.iter().any(|prefix| path.starts_with(prefix))
             || path.metadata().is_ok_and(|metadata| !metadata.is_file());
         let sink = if (is_stdout || is_stream) && kind == Kind::Database && !path.is_dir() {
-            return Err(error(path, "a database must be a regular file", "give a file name"));
+            return Err(error(path, "a database must be a regular file", "specify a file name"));
         } else if is_stdout {
             self.take_stdout(path)?
         } else if path.is_dir() || path.to_string_lossy().ends_with(std::path::is_separator) {
-            return Err(error(path, "it is a directory", "give a file name"));
+            return Err(error(path, "it is a directory", "specify a file name"));
         } else if is_stream {
             Sink::Stream
         } else {
@@ -85,13 +87,18 @@ impl Outputs {
         Ok(destination)
     }
 
-    /// Creates a directory for outputs, with its parents. Each file in it needs [`Self::file`].
+    /// Creates an output directory and its parents. Each file in it must still be validated with
+    /// [`Self::file`].
     pub fn directory(&self, path: &Path) -> Result<(), ScenarioError> {
         if path == Path::new("-") {
-            return Err(error(path, "a directory cannot go to stdout", "give a directory name"));
+            return Err(error(
+                path,
+                "a directory cannot be written to stdout",
+                "specify a directory name",
+            ));
         }
         if path.exists() && !path.is_dir() {
-            return Err(error(path, "it is not a directory", "give a directory name"));
+            return Err(error(path, "it is not a directory", "specify a directory name"));
         }
         std::fs::create_dir_all(path).map_err(|cause| error(path, cause, ""))
     }
@@ -99,7 +106,7 @@ impl Outputs {
     fn take_stdout(&mut self, path: &Path) -> Result<Sink, ScenarioError> {
         if std::mem::replace(&mut self.is_stdout_taken, true) {
             let reason = "--json or another output already uses stdout";
-            return Err(error(path, reason, "give a file name"));
+            return Err(error(path, reason, "specify a file name"));
         }
         terminal::reserve_stdout();
         Ok(Sink::Stdout)
@@ -113,7 +120,11 @@ impl Outputs {
             _ => error(path, cause, ""),
         })?;
         if self.files.iter().any(|other| *other == resolved || is_same_file(other, &resolved)) {
-            return Err(error(path, "another output goes to the same file", "choose another file"));
+            return Err(error(
+                path,
+                "another output is written to the same file",
+                "choose another file",
+            ));
         }
         files::check_writable(&resolved).map_err(|cause| error(path, cause, ""))?;
         self.files.push(resolved);
@@ -130,7 +141,7 @@ enum Sink {
     File,
 }
 
-/// A validated place for one output.
+/// A validated destination for one output.
 pub struct Destination {
     path: PathBuf,
     kind: Kind,
@@ -149,18 +160,18 @@ impl Destination {
         self.file().is_some_and(|path| self.kind.recognises(path))
     }
 
-    /// Empties an earlier output, so that it cannot be taken for the result of this command.
+    /// Truncates a previous output, so that it cannot be mistaken for the result of this command.
     pub fn clear(&self) -> Result<(), ScenarioError> {
         if self.has_earlier_output() { edit(&self.path, "") } else { Ok(()) }
     }
 
-    /// Removes the file, for an output whose existence is a signal.
+    /// Removes the file. Used for outputs whose existence is a signal, such as the ready file.
     pub fn remove(&self) -> Result<(), ScenarioError> {
         let Some(path) = self.file().filter(|path| path.exists()) else { return Ok(()) };
         files::resolve(path).and_then(std::fs::remove_file).map_err(|cause| error(path, cause, ""))
     }
 
-    /// Replaces the content. A recording is added to earlier recordings instead.
+    /// Replaces the content. Recordings are appended instead.
     pub fn write(&self, content: impl AsRef<[u8]>) -> Result<(), ScenarioError> {
         let content = content.as_ref();
         // The user may have edited the file while the command was running.
@@ -173,7 +184,7 @@ impl Destination {
             }
             Sink::File => {
                 let (body, stamp) = self.kind.stamped(content);
-                // A ready file has the token of the control interface.
+                // The ready file contains the control interface's secret token.
                 let access = if self.kind == Kind::ReadyFile {
                     Access::OwnerOnly
                 } else {
@@ -190,9 +201,11 @@ impl Destination {
         if self.force || !self.file().is_some_and(has_content) || self.has_earlier_output() {
             return Ok(());
         }
-        let reason =
-            format!("it exists, and is not an unedited {} from rehearsal", self.kind.name());
-        Err(error(&self.path, reason, "choose another file, or add --force to replace it"))
+        let reason = format!(
+            "the file exists, and has been edited or is not a rehearsal {}",
+            self.kind.name()
+        );
+        Err(error(&self.path, reason, "choose another file, or add --force to overwrite it"))
     }
 }
 
@@ -206,7 +219,7 @@ pub fn edit(path: &Path, text: &str) -> Result<(), ScenarioError> {
     written.map_err(|cause| error(path, cause, ""))
 }
 
-/// Adds to a file that other programs also write, such as the job summary of GitHub Actions.
+/// Appends to a file that other programs also write, such as the GitHub Actions job summary.
 pub fn append(path: &Path, text: &str) -> Result<(), ScenarioError> {
     files::append(path, text.as_bytes()).map_err(|cause| error(path, cause, ""))
 }

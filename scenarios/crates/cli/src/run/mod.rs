@@ -9,7 +9,6 @@ mod worker;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::thread;
 use std::time::Duration;
 
 use cluster::Cluster;
@@ -22,14 +21,16 @@ pub use args::RunArgs;
 pub use reproduce::{rerun_command, shrink_command};
 pub use worker::thread_cpu_micros;
 
-use crate::diagnostics::DiagnosticFormat;
+use crate::diagnostics;
 use crate::load::{LoadedScenario, check_saveable};
 use crate::output::{Kind, Outputs};
+use crate::signals;
 use crate::terminal::{self, Exit};
 use output::RunOutput;
-use worker::{Jobs, RunFiles, SkippedPlatform, WorkerEvent};
+use worker::{Jobs, RunFiles, SkippedVariant, WorkerEvent};
 
-/// Finished runs buffered per worker while an earlier run is still going. Limits memory use.
+/// The number of finished runs to buffer per worker while an earlier run is still in progress. This
+/// limits memory use.
 const BUFFERED_PER_WORKER: u64 = 8;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -37,13 +38,13 @@ pub fn run(args: &RunArgs) -> Exit {
     let mut args = args.clone();
     args.target.deny = args.deny.clone();
     if args.files.is_empty() {
-        // Random faults on a cluster without a scenario.
+        // `--chaos` without a scenario is represented by an empty file name.
         args.files.push(String::new());
     }
     match prepare(&args) {
         Ok(jobs) => run_jobs(&Arc::new(jobs)),
         Err(errors) => {
-            DiagnosticFormat::new(args.json).print(&errors);
+            diagnostics::print_error(&errors.into());
             Exit::Unusable
         }
     }
@@ -54,34 +55,30 @@ fn errors(error: ScenarioError) -> Vec<Diagnostic> {
 }
 
 struct Loaded {
-    /// The cluster of `--cluster`.
+    /// The cluster imported with `--cluster`.
     imported: Option<Cluster>,
     scenarios: Vec<LoadedScenario>,
-    skipped: Vec<SkippedPlatform>,
+    skipped: Vec<SkippedVariant>,
 }
 
 /// Loads all scenarios. If any of them has an error, nothing is run.
 fn load_all(args: &RunArgs) -> Result<Loaded, Vec<Diagnostic>> {
-    if args.reports.is_given() && !args.target.platforms.is_empty() {
-        let message = "with --platform, unmet expectations fail no run, so this is no gate for CI";
-        let help = "write the platform into the scenario, or into the files of the cluster";
-        return Err(errors(ScenarioError::new("", message, help)));
-    }
+    args.target.check_distinct_versions().map_err(errors)?;
     let imported = args.target.import_cluster().map_err(errors)?;
-    let load = |file: &str, platform| match (args.chaos, args.target.on(platform)) {
+    let load = |file: &str, kafka_variant| match (args.chaos, args.target.on(kafka_variant)) {
         (false, target) => target.load_scenario(file, imported.as_ref()),
         (true, target) => target.load_chaos((!file.is_empty()).then_some(file), imported.as_ref()),
     };
     let mut scenarios = Vec::new();
     let mut skipped = Vec::new();
     let mut failed = Vec::new();
-    let platforms = args.target.each_platform();
+    let kafka_variants = args.target.each_variant();
     for file in &args.files {
-        for platform in &platforms {
-            match (load(file, *platform), *platform) {
+        for kafka_variant in &kafka_variants {
+            match (load(file, *kafka_variant), *kafka_variant) {
                 (Ok(loaded), _) => scenarios.push(loaded),
-                (Err(error), Some(platform)) => match load(file, None) {
-                    Ok(own) => skipped.push((own.script.name.value, platform, error)),
+                (Err(error), Some(kafka_variant)) => match load(file, None) {
+                    Ok(own) => skipped.push((own.scenario.name.value, kafka_variant, error)),
                     Err(error) => failed.push(error),
                 },
                 (Err(error), None) => failed.push(error),
@@ -95,9 +92,9 @@ fn load_all(args: &RunArgs) -> Result<Loaded, Vec<Diagnostic>> {
     if !failed.is_empty() {
         return Err(failed.into_iter().flat_map(errors).collect());
     }
-    let skipped = skipped.into_iter().map(|(scenario, platform, error)| SkippedPlatform {
+    let skipped = skipped.into_iter().map(|(scenario, kafka_variant, error)| SkippedVariant {
         scenario,
-        platform,
+        kafka_variant,
         reason: error.diagnostics()[0].message.clone(),
     });
     Ok(Loaded { imported, scenarios, skipped: skipped.collect() })
@@ -124,26 +121,29 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     let files = open_files(args, loaded.as_ref().map_or(&[], |loaded| &loaded.scenarios));
     let Loaded { imported, scenarios, skipped } = loaded?;
     let files = files.map_err(errors)?;
-    // From here on, a file is there once for each platform on which it runs.
-    let paths = scenarios.iter().map(|one| one.path.clone()).collect();
+    // From here on, `files` has one entry per scenario and Kafka version.
+    let paths = scenarios.iter().map(|loaded| loaded.path.clone()).collect();
     let args = &RunArgs { files: paths, ..args.clone() };
     if let Some(path) = [&args.save, &args.html, &args.trace].into_iter().flatten().next()
         && args.total_runs() > 1
     {
         let name = path.display().to_string();
-        let message = "--save, --html and --trace need a single run";
-        return Err(errors(ScenarioError::new(&name, message, "give one scenario and one --seed")));
+        let message = "--save, --html and --trace require a single run";
+        return Err(errors(ScenarioError::new(&name, message, "pass one scenario and one --seed")));
     }
-    if !args.quiet && !args.chaos && args.target.each_platform().len() == 1 {
-        let warnings = scenarios.iter().flat_map(|one| one.script.lint(&one.cluster));
-        DiagnosticFormat::new(args.json).print(&warnings.collect::<Vec<_>>());
+    if !args.quiet && !args.chaos && args.target.each_variant().len() == 1 {
+        let warnings = scenarios.iter().flat_map(|loaded| loaded.scenario.lint(&loaded.cluster));
+        diagnostics::print_as_text(&warnings.collect::<Vec<_>>());
+    }
+    if !args.json && (args.quiet || args.total_runs() > 1) {
+        scenarios.iter().for_each(LoadedScenario::warn_of_settings_not_simulated);
     }
     if let Some(cluster) = &imported {
         args.target.print_cluster_errors(cluster, "");
     } else {
-        for one in &scenarios {
-            if matches!(one.script.cluster_section.source, ServerSource::Files(_)) {
-                args.target.print_cluster_errors(&one.cluster, &one.path);
+        for loaded in &scenarios {
+            if matches!(loaded.scenario.cluster_section.source, ServerSource::Files(_)) {
+                args.target.print_cluster_errors(&loaded.cluster, &loaded.path);
             }
         }
     }
@@ -151,12 +151,12 @@ fn prepare(args: &RunArgs) -> Result<Jobs, Vec<Diagnostic>> {
     Ok(Jobs { args: args.clone(), scenarios, skipped, files, simulated_ms })
 }
 
-/// Why printing ended.
+/// The reason why printing stopped.
 enum OutputEnd {
     Complete,
-    Interrupted,
+    Interrupted(Exit),
     BrokenPipe,
-    /// The simulator panicked in the first run that was not printed.
+    /// The simulator panicked in the run that was to be printed next.
     Panicked,
 }
 
@@ -165,31 +165,34 @@ fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
     let (queue, numbers) = channel();
     let (sender, events) = channel();
     worker::start(Arc::clone(jobs), numbers, sender.clone());
-    on_interrupt(move || sender.send(WorkerEvent::Interrupted).is_ok());
+    // Sending fails only while the process is exiting.
+    signals::on_stop_request(move |exit| _ = sender.send(WorkerEvent::Interrupted(exit)));
     let mut output = RunOutput::new(jobs);
     let (printed, end) = print_runs(args, &queue, &events, &mut output);
     output.clear();
-    let (place, seed) = args.scenario_and_seed(printed);
+    let (index, seed) = args.scenario_and_seed(printed);
     match end {
         OutputEnd::Complete => output.finish(),
         OutputEnd::BrokenPipe => Exit::BrokenPipe,
-        OutputEnd::Interrupted => {
+        OutputEnd::Interrupted(exit) => {
             output.interrupted();
             output.finish();
             let total = args.total_runs();
-            terminal::print_to_stderr(&format!("interrupted after {printed} of {total} runs\n"));
-            for command in reproduce::remaining_commands(args, place, seed) {
+            let message = format!("interrupted after {printed} of {total} runs");
+            terminal::print_to_stderr(&format!("{message}\n"));
+            diagnostics::print_json_error(&ScenarioError::new("", message, ""));
+            for command in reproduce::remaining_commands(args, index, seed) {
                 terminal::print_to_stderr(&format!("to continue: {command}\n"));
             }
-            Exit::Interrupted
+            exit
         }
         OutputEnd::Panicked => {
-            terminal::print_error("the simulator itself panicked: please report it", None);
+            diagnostics::print_message("the simulator panicked; please report this bug", None);
             output::print_command(&rerun_command(
-                &args.files[place],
+                &args.files[index],
                 seed,
                 args.chaos,
-                &args.target.repeating(&jobs.scenarios[place]),
+                &args.target.for_replay(&jobs.scenarios[index]),
             ));
             Exit::Panicked
         }
@@ -210,7 +213,7 @@ fn print_runs(
     let mut queued = 0;
     while printed < total {
         while queued < total.min(printed + ahead) {
-            queue.send(queued).expect("workers wait for more");
+            queue.send(queued).expect("the workers keep the queue open");
             queued += 1;
         }
         match events.recv_timeout(PROGRESS_INTERVAL) {
@@ -218,7 +221,7 @@ fn print_runs(
                 output.run_finished();
                 waiting.insert(number, run);
             }
-            Ok(WorkerEvent::Interrupted) => return (printed, OutputEnd::Interrupted),
+            Ok(WorkerEvent::Interrupted(exit)) => return (printed, OutputEnd::Interrupted(exit)),
             Err(RecvTimeoutError::Timeout) => output.tick(),
             Err(RecvTimeoutError::Disconnected) => return (printed, OutputEnd::Panicked),
         }
@@ -232,21 +235,4 @@ fn print_runs(
         }
     }
     (printed, OutputEnd::Complete)
-}
-
-/// Calls `first` at the first Ctrl-C, unless it returns `false`. The second ends the process
-/// immediately.
-pub fn on_interrupt(first: impl FnOnce() -> bool + Send + 'static) {
-    // If signals cannot be received, Ctrl-C ends the process by default.
-    let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else {
-        return;
-    };
-    thread::spawn(move || {
-        runtime.block_on(async {
-            if tokio::signal::ctrl_c().await.is_ok() && first() {
-                let _ = tokio::signal::ctrl_c().await;
-                std::process::exit(Exit::Interrupted as i32);
-            }
-        });
-    });
 }

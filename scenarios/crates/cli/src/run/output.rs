@@ -4,30 +4,33 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use render::platforms::PlatformTable;
+use indicatif::ProgressBar;
+use render::kafka_variants::VariantTable;
 use render::summary::Tally;
 use render::sweep::{SweepSummary, SweptRun};
 use render::{html, text};
 use report::run::{Run, Verdict};
+use report::run_data;
 use report::style::{Paint, Style};
 use scenario::ScenarioError;
 
-use super::worker::{FinishedRun, Jobs, RunFiles, SkippedPlatform};
+use super::worker::{FinishedRun, Jobs, RunFiles, SkippedVariant};
 use crate::diagnostics;
+use crate::json::{self, ObjectType};
+use crate::progress;
 use crate::terminal::{self, Exit};
 
 pub struct RunOutput {
     jobs: Arc<Jobs>,
     style: Style,
-    /// All runs.
+    /// The totals for all runs.
     tally: Tally,
-    /// With `--quiet`: the runs of the scenario that was not printed yet.
+    /// With `--quiet`: the totals for the current scenario, which are not printed yet.
     scenario_tally: Tally,
-    /// All runs, for the reports of CI.
+    /// The summary of all runs for the CI reports.
     summary: SweepSummary,
-    /// With several platforms: the table of each scenario, by its name.
-    tables: Vec<(String, PlatformTable)>,
+    /// With several Kafka versions: each scenario's name and comparison table.
+    tables: Vec<(String, VariantTable)>,
     finished: u64,
     failed: u64,
     is_nondeterministic: bool,
@@ -38,17 +41,18 @@ pub struct RunOutput {
 
 impl RunOutput {
     pub fn new(jobs: &Arc<Jobs>) -> Self {
-        let lengths = jobs.scenarios.iter().map(|one| one.script.duration.value.as_millis());
+        let lengths =
+            jobs.scenarios.iter().map(|loaded| loaded.scenario.duration.value.as_millis());
         let total = lengths.fold(0, u64::saturating_add);
         let total = total.saturating_mul(jobs.args.seeds_per_scenario());
         // Do not mix the progress bar with data on the terminal.
         let style = terminal::stdout_style();
-        let is_hidden = jobs.args.quiet || jobs.args.json && terminal::is_stdout_terminal();
-        let target =
-            if is_hidden { ProgressDrawTarget::hidden() } else { ProgressDrawTarget::stderr() };
-        let template = ProgressStyle::with_template("{wide_bar} {msg}, {eta} left");
-        let progress = ProgressBar::with_draw_target(Some(total), target)
-            .with_style(template.expect("the template is a constant"));
+        let is_hidden = (jobs.args.quiet || jobs.args.json) && terminal::is_stdout_terminal();
+        let progress = if is_hidden {
+            ProgressBar::hidden()
+        } else {
+            progress::start(Some(total), "starting")
+        };
         Self {
             jobs: Arc::clone(jobs),
             style,
@@ -75,7 +79,7 @@ impl RunOutput {
         self.progress.set_position(self.jobs.simulated_ms.load(Ordering::Relaxed));
     }
 
-    /// Counts a finished run. It is printed once all earlier runs are.
+    /// Counts a finished run. The run is printed only after all earlier runs.
     pub fn run_finished(&mut self) {
         self.finished += 1;
         self.tick();
@@ -100,41 +104,50 @@ impl RunOutput {
     }
 
     fn print_run(&mut self, finished: &FinishedRun) -> bool {
-        let FinishedRun { run, sometimes_marks, second_fingerprint, saved_fingerprint, .. } =
+        let FinishedRun { run, sometimes_points, second_fingerprint, saved_fingerprint, .. } =
             finished;
-        if let Some(second) = second_fingerprint.as_ref().filter(|one| **one != run.fingerprint) {
+        if let Some(second) =
+            second_fingerprint.as_ref().filter(|second| **second != run.fingerprint)
+        {
             self.is_nondeterministic = true;
             let Run { scenario, seed, fingerprint, reproduce, .. } = run;
             let message = format!(
-                "{scenario} with seed {seed} is not deterministic: two runs have the fingerprints \
-                 {fingerprint} and {second}"
+                "{scenario} with seed {seed} is not deterministic: two runs produced the \
+                 fingerprints {fingerprint} and {second}"
             );
             let help = format!("{reproduce} --twice");
-            self.progress.suspend(|| terminal::print_error(&message, Some(&help)));
+            self.progress.suspend(|| diagnostics::print_message(&message, Some(&help)));
         }
         if let Some(saved) = saved_fingerprint {
             self.compare_with_saved(run, saved);
         }
         self.summary.add(&SweptRun::from(run));
-        self.tally.add(run, sometimes_marks);
+        for setting in run.not_simulated.iter().filter(|feature| feature.is_setting()) {
+            self.summary.add_not_simulated(setting.clone());
+        }
+        self.tally.add(run, sometimes_points);
         self.failed += u64::from(run.verdict == Verdict::Fail);
         let args = &self.jobs.args;
-        if args.compares_platforms() {
+        if args.compares_variants() {
             if self.tables.last().is_none_or(|(name, _)| *name != run.scenario) {
                 self.tables.push((run.scenario.clone(), empty_table(&self.jobs, &run.scenario)));
             }
-            self.tables.last_mut().expect("it was just added").1.add(run);
+            self.tables.last_mut().expect("the table was just added").1.add(run);
             true
         } else if args.json {
-            self.progress.suspend(|| print_line(run, &run.to_json()))
+            // The recording is only used by the HTML report, and is not part of the JSON output.
+            let mut printed = run.clone();
+            *run_data::recording_mut(&mut printed) = None;
+            self.progress
+                .suspend(|| print_line(run, json::line(ObjectType::Run, &printed).trim_end()))
         } else if args.quiet && args.seeds_per_scenario() == 1 {
             print_line(run, &text::one_line(run, &self.style))
         } else if args.quiet {
-            self.scenario_tally.add(run, sometimes_marks);
+            self.scenario_tally.add(run, sometimes_points);
             run.seed != *args.seeds().end() || self.print_scenario()
         } else if args.total_runs() == 1 {
             self.clear();
-            let render = if args.verbose { text::everything } else { text::answer };
+            let render = if args.verbose { text::everything } else { text::short };
             terminal::print(&render(run, &self.style))
         } else {
             true
@@ -144,22 +157,29 @@ impl RunOutput {
     fn compare_with_saved(&mut self, run: &Run, saved: &str) {
         let Run { scenario, fingerprint, .. } = run;
         let text = if fingerprint == saved {
-            format!("{scenario} is the run that was saved: it has the fingerprint {saved}\n")
+            format!("{scenario} matches the saved run (fingerprint {saved})\n")
         } else {
             self.is_nondeterministic |= self.jobs.args.twice;
             let warning = terminal::stderr_style().paint(Paint::Warning, "warning:");
             format!(
-                "{warning} {scenario} is not the run that was saved: its fingerprint is \
-                 {fingerprint}, not {saved}\nhelp: the file, its cluster or this program have \
-                 changed since. If that is meant, delete `fingerprint` from the file\n"
+                "{warning} {scenario} does not match the saved run: its fingerprint is \
+                 {fingerprint}, expected {saved}\nhelp: the scenario, its cluster or rehearsal \
+                 changed after the run was saved. If this is intended, remove `fingerprint` from \
+                 the file\n"
             )
         };
         self.progress.suspend(|| terminal::print_to_stderr(&text));
     }
 
-    /// Not all runs will be made.
+    /// Marks the results as incomplete because the command was interrupted.
     pub fn interrupted(&mut self) {
-        self.tally.interrupted(self.jobs.args.total_runs());
+        let total = self.jobs.args.total_runs();
+        self.tally.interrupted(total);
+        if self.jobs.args.compares_variants() {
+            let verdict = self.style.paint(Paint::Warning, "INTERRUPTED");
+            let runs = self.summary.runs();
+            terminal::print(&format!("{verdict}  these results cover {runs} of {total} runs\n\n"));
+        }
         self.summary.set_incomplete("the command was interrupted".to_owned());
     }
 
@@ -171,16 +191,17 @@ impl RunOutput {
     /// Prints the summary of all runs and returns the exit code.
     pub fn finish(&mut self) -> Exit {
         let args = &self.jobs.args;
-        for SkippedPlatform { scenario, platform, reason } in &self.jobs.skipped {
+        for SkippedVariant { scenario, kafka_variant, reason } in &self.jobs.skipped {
+            self.summary.add_skipped(format!("{scenario} on {kafka_variant}"), reason.clone());
             if args.json {
-                let platform = platform.to_string();
-                let line = serde_json::json!({ "scenario": scenario, "platform": platform, "skipped": reason });
-                terminal::print(&format!("{line}\n"));
+                let kafka_variant = kafka_variant.to_string();
+                let line = serde_json::json!({ "scenario": scenario, "kafka_version": kafka_variant, "skipped": reason });
+                terminal::print_json(ObjectType::SkippedRun, &line);
             } else if self.tables.iter().all(|(name, _)| name != scenario) {
-                terminal::print(&format!("SKIPPED  {scenario} on {platform}  {reason}\n"));
+                terminal::print(&format!("SKIPPED  {scenario} on {kafka_variant}  {reason}\n"));
             }
         }
-        if args.compares_platforms() {
+        if args.compares_variants() {
             let seeds = match args.seeds().into_inner() {
                 (first, last) if first == last => format!("seed {first}"),
                 (first, last) => format!("seeds {first}..{last}"),
@@ -192,8 +213,10 @@ impl RunOutput {
             terminal::print(&tables.collect::<Vec<_>>().join("\n"));
             self.tally.reproduce_commands().iter().for_each(|command| print_command(command));
         } else if args.json {
-            let unreached = self.tally.unreached_marks();
-            unreached.iter().for_each(|mark| terminal::print_to_stderr(&format!("{mark}\n")));
+            let unreached = self.tally.unreached_points();
+            unreached.iter().for_each(|coverage_point| {
+                terminal::print_to_stderr(&format!("{coverage_point}\n"))
+            });
         } else if args.quiet {
             self.print_scenario();
         } else if args.total_runs() > 1 {
@@ -205,20 +228,15 @@ impl RunOutput {
                 terminal::print_to_stderr(&format!("{} runs in {cost}\n", self.finished));
             }
         }
-        for mark in self.tally.unreached_marks() {
-            self.summary.add_unreached_mark(mark);
+        for coverage_point in self.tally.unreached_points() {
+            self.summary.add_unreached_point(coverage_point);
         }
         self.write_errors.extend(self.jobs.files.reports.write(&self.summary).err());
         if !self.write_errors.is_empty() {
             self.write_errors.iter().for_each(diagnostics::print_error);
             return Exit::Unusable;
         }
-        match self.tally.verdict() {
-            _ if self.is_nondeterministic => Exit::NotDeterministic,
-            Verdict::Pass => Exit::Pass,
-            Verdict::Inconclusive => Exit::Inconclusive,
-            Verdict::Fail => Exit::Fail,
-        }
+        if self.is_nondeterministic { Exit::NotDeterministic } else { self.tally.verdict().into() }
     }
 
     /// Prints the runs of one scenario as one line, if there are any. Returns `false` if the output
@@ -242,24 +260,28 @@ fn print_line(run: &Run, line: &str) -> bool {
 }
 
 pub fn print_command(command: &str) {
-    terminal::print_to_stderr(&format!("run it again: {command}\n"));
+    terminal::print_to_stderr(&format!("Replay: {command}\n"));
 }
 
-/// The columns of a scenario, with notes on what does not apply to each platform.
-fn empty_table(jobs: &Jobs, name: &str) -> PlatformTable {
-    let mut table = PlatformTable::default();
-    for platform in jobs.args.target.each_platform().into_iter().flatten() {
-        let skipped =
-            jobs.skipped.iter().find(|one| one.scenario == name && one.platform == platform);
-        let mut loaded = jobs.scenarios.iter().filter(|one| one.platform == Some(platform));
-        let ignored = loaded.find(|one| *one.script.name == name).and_then(|one| {
-            let keys = one.script.cluster_section.ignored_keys(&one.cluster);
+/// Creates a scenario's table with one column per Kafka version, noting skipped versions and
+/// ignored settings.
+fn empty_table(jobs: &Jobs, name: &str) -> VariantTable {
+    let mut table = VariantTable::default();
+    for kafka_variant in jobs.args.target.each_variant().into_iter().flatten() {
+        let skipped = jobs
+            .skipped
+            .iter()
+            .find(|skipped| skipped.scenario == name && skipped.kafka_variant == kafka_variant);
+        let mut loaded =
+            jobs.scenarios.iter().filter(|loaded| loaded.kafka_variant == Some(kafka_variant));
+        let ignored = loaded.find(|loaded| *loaded.scenario.name == name).and_then(|loaded| {
+            let keys = loaded.scenario.cluster_section.ignored_keys(&loaded.cluster);
             let keys = keys.iter().filter(|key| **key != "kafka-version");
             let keys: Vec<_> = keys.map(|key| format!("`{key}`")).collect();
             (!keys.is_empty()).then(|| format!("without {}", keys.join(", ")))
         });
-        let skipped = skipped.map(|one| format!("not run: {}", one.reason));
-        table.add_platform(platform.to_string(), skipped.or(ignored));
+        let skipped = skipped.map(|skipped| format!("not run: {}", skipped.reason));
+        table.add_variant(kafka_variant.to_string(), skipped.or(ignored));
     }
     table
 }

@@ -1,29 +1,28 @@
-//! Shell commands that reproduce a run, or continue an interrupted series of runs. They work in the
-//! directory where this command was started.
+//! Builds shell commands that replay a run or resume an interrupted series of runs. Paths are
+//! relative to the current working directory.
 
 use cluster::Cluster;
+use differential::reproducible;
 use launcher::KafkaVersion;
+use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::Plan;
-use scenario::platform::Platform;
-use witness::playable;
 
 use super::args::RunArgs;
-use crate::load::{DenyArgs, TargetArgs, quote};
+use crate::load::{TargetArgs, quote};
 
 pub fn rerun_command(file: &str, seed: u64, is_chaos: bool, target: &TargetArgs) -> String {
     command("run", &[file.to_owned()], options_of_run(seed, is_chaos), target)
 }
 
-/// The command that reduces the same run to a file.
+/// The command that shrinks this run and saves the result.
 pub fn shrink_command(file: &str, seed: u64, is_chaos: bool, target: &TargetArgs) -> String {
     let mut options = options_of_run(seed, is_chaos);
     options.push("--save finding.toml".to_owned());
-    let mut target = target.clone();
-    target.deny = DenyArgs::default();
-    command("shrink", &[file.to_owned()], options, &target)
+    command("shrink", &[file.to_owned()], options, target)
 }
 
-/// The command that plays the same plan on real Kafka, if that can play all its faults.
+/// The command that runs this plan on real Kafka, or `None` if some of its faults are unsupported
+/// there.
 pub fn confirm_command(
     file: &str,
     plan: &Plan,
@@ -31,19 +30,18 @@ pub fn confirm_command(
     is_chaos: bool,
     target: &TargetArgs,
 ) -> Option<String> {
-    let version = KafkaVersion(Platform::of(cluster)?.version.real_version);
-    let mut playable = plan.clone();
-    let left_out = playable::remove_unplayable(&mut playable, &mut cluster.clone(), version);
+    let version = KafkaVersion(KafkaVariant::of(cluster)?.version.real_version);
+    let mut reproducible = plan.clone();
+    let left_out =
+        reproducible::remove_unreproducible(&mut reproducible, &mut cluster.clone(), version);
     let has_all_steps =
-        playable.steps.len() == plan.steps.len() && playable.left_out == plan.left_out;
-    if !has_all_steps || !playable::obstacles(plan, cluster).is_empty() {
+        reproducible.steps.len() == plan.steps.len() && reproducible.left_out == plan.left_out;
+    if !has_all_steps || !reproducible::blockers(plan, cluster).is_empty() {
         return None;
     }
     let mut options = options_of_run(plan.seed, is_chaos);
-    options.extend((!left_out.is_empty()).then(|| "--leave-out".to_owned()));
-    let mut target = target.clone();
-    target.deny = DenyArgs::default();
-    Some(command("confirm", &[file.to_owned()], options, &target))
+    options.extend((!left_out.is_empty()).then(|| "--skip-unsupported".to_owned()));
+    Some(command("confirm", &[file.to_owned()], options, target))
 }
 
 fn options_of_run(seed: u64, is_chaos: bool) -> Vec<String> {
@@ -52,16 +50,17 @@ fn options_of_run(seed: u64, is_chaos: bool) -> Vec<String> {
     options
 }
 
-/// The commands that run everything from this seed of the scenario at `place` onwards.
-pub fn remaining_commands(args: &RunArgs, place: usize, seed: u64) -> Vec<String> {
-    let files = &args.files[place..];
+/// The commands that execute the remaining runs, starting at `seed` of the scenario at `index`.
+pub fn remaining_commands(args: &RunArgs, index: usize, seed: u64) -> Vec<String> {
+    let files = &args.files[index..];
     let seeds = args.seeds();
     let rest = |files: &[String], from: u64| {
-        let mut options = vec![match &args.seeds {
-            Some(_) => format!("--seeds {from}..{}", seeds.end()),
-            None => format!("--seed {from}"),
+        let mut options = vec![if seeds.start() == seeds.end() {
+            format!("--seed {from}")
+        } else {
+            format!("--seeds {from}..{}", seeds.end())
         }];
-        options.extend(args.jobs.map(|jobs| format!("--jobs {jobs}")));
+        options.extend(args.jobs.requested().map(|jobs| format!("--jobs {jobs}")));
         let flags = [
             (args.chaos, "--chaos"),
             (args.twice, "--twice"),
@@ -74,7 +73,7 @@ pub fn remaining_commands(args: &RunArgs, place: usize, seed: u64) -> Vec<String
         command("run", &files, options, &args.target)
     };
     match files.split_first() {
-        Some((_, others)) if args.target.platforms.len() > 1 && !others.is_empty() => {
+        Some((_, others)) if args.target.kafka_versions.len() > 1 && !others.is_empty() => {
             vec![rest(files, *seeds.start())]
         }
         Some((_, others)) if seed > *seeds.start() && !others.is_empty() => {
@@ -84,14 +83,15 @@ pub fn remaining_commands(args: &RunArgs, place: usize, seed: u64) -> Vec<String
     }
 }
 
-/// Whether this program is in the directory of Cargo's release profile. Suggesting another profile
-/// would cost the user a second build.
+/// Whether this binary is in Cargo's `release` directory. Suggesting a different profile would
+/// trigger a second build.
 fn is_release_build() -> bool {
     let program = std::env::current_exe().unwrap_or_default();
     program.parent().is_some_and(|directory| directory.ends_with("release"))
 }
 
-/// Names the program as this process was started: by cargo, by path, or by name.
+/// Builds a command line that invokes the binary the same way as this process was invoked: through
+/// Cargo, by path or by name.
 fn command(name: &str, files: &[String], options: Vec<String>, target: &TargetArgs) -> String {
     let path = std::env::args().next().filter(|path| path.contains('/'));
     let program = match std::env::var_os("CARGO") {

@@ -1,4 +1,4 @@
-//! Threads that run scenarios. Their number has no effect on the result of a run.
+//! Worker threads that run scenarios. The number of threads does not affect the result of a run.
 
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -18,13 +18,14 @@ use super::reproduce;
 use crate::ci_reports::CiReports;
 use crate::load::LoadedScenario;
 use crate::output::Destination;
+use crate::terminal::Exit;
 
 /// State shared by all workers.
 pub struct Jobs {
     pub args: RunArgs,
-    /// In command-line order.
+    /// The scenarios, in command-line order.
     pub scenarios: Vec<LoadedScenario>,
-    pub skipped: Vec<SkippedPlatform>,
+    pub skipped: Vec<SkippedVariant>,
     pub files: RunFiles,
     /// The simulated time of all runs, including those in progress.
     pub simulated_ms: AtomicU64,
@@ -38,37 +39,37 @@ pub struct RunFiles {
     pub trace: Option<Destination>,
 }
 
-/// A platform on which a scenario makes no sense.
-pub struct SkippedPlatform {
+/// A Kafka version that a scenario cannot run on.
+pub struct SkippedVariant {
     pub scenario: String,
-    pub platform: scenario::platform::Platform,
+    pub kafka_variant: scenario::kafka_variant::KafkaVariant,
     pub reason: String,
 }
 
 /// A finished run, with the data needed to print it.
 pub struct FinishedRun {
     pub run: Run,
-    /// Coverage marks that at least one run of the scenario must reach.
-    pub sometimes_marks: Vec<String>,
-    /// Set with `--twice`.
+    /// Coverage points that at least one run of the scenario must reach.
+    pub sometimes_points: Vec<String>,
+    /// With `--twice`: the fingerprint of the second run.
     pub second_fingerprint: Option<String>,
-    /// Set if the scenario is a saved run, and no option has changed it.
+    /// The recorded fingerprint, if the scenario is a saved run and no option alters it.
     pub saved_fingerprint: Option<String>,
-    /// The file that repeats the run, with `--save`.
+    /// With `--save`: the scenario file that replays the run.
     pub record: Option<String>,
-    /// Set with `--trace`.
+    /// With `--trace`: the event trace.
     pub trace: Option<Vec<u8>>,
 }
 
 pub enum WorkerEvent {
-    /// The run with this number has finished. `None` if the simulator panicked.
+    /// The run with this number has finished. The result is `None` if the simulator panicked.
     RunFinished(u64, Option<Box<FinishedRun>>),
-    /// Ctrl-C
-    Interrupted,
+    /// A signal was received, and the command should stop with this exit code.
+    Interrupted(Exit),
 }
 
-/// Starts the workers, which take run numbers from the queue until it is closed. Nothing waits for
-/// them, so that Ctrl-C does not wait for the runs in progress.
+/// Starts the workers, which take run numbers from the queue until it is closed. They are never
+/// joined, so Ctrl-C does not wait for runs in progress.
 pub fn start(jobs: Arc<Jobs>, queue: Receiver<u64>, events: Sender<WorkerEvent>) {
     thread::spawn(move || {
         parallel::for_each(jobs.args.worker_count(), queue.into_iter(), |number| {
@@ -81,20 +82,20 @@ pub fn start(jobs: Arc<Jobs>, queue: Receiver<u64>, events: Sender<WorkerEvent>)
 
 fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
     let args = &jobs.args;
-    let (place, seed) = args.scenario_and_seed(number);
-    let loaded = &jobs.scenarios[place];
-    let is_given = args.seed.is_some() || args.seeds.is_some();
-    let seed = if is_given || args.chaos { seed } else { loaded.script.seed.unwrap_or(seed) };
-    let is_as_saved = loaded.script.seed == Some(seed)
+    let (index, seed) = args.scenario_and_seed(number);
+    let loaded = &jobs.scenarios[index];
+    let is_given = args.seed.range().is_some();
+    let seed = if is_given || args.chaos { seed } else { loaded.scenario.seed.unwrap_or(seed) };
+    let is_as_saved = loaded.scenario.seed == Some(seed)
         && !args.chaos
         && loaded.deny.is_empty()
-        && loaded.platform.is_none()
+        && loaded.kafka_variant.is_none()
         && args.target.files().is_empty();
-    let saved_fingerprint = if is_as_saved { loaded.script.fingerprint.clone() } else { None };
-    let (script, cluster) = loaded.at_seed(seed);
-    let script = script.as_ref();
+    let saved_fingerprint = if is_as_saved { loaded.scenario.fingerprint.clone() } else { None };
+    let (scenario, cluster) = loaded.at_seed(seed);
+    let scenario = scenario.as_ref();
     let cluster = cluster.as_ref();
-    let plan = plan::make_plan(script, cluster, seed);
+    let plan = plan::make_plan(scenario, cluster, seed);
     let mut trace = args.trace.is_some().then(Vec::new);
     let mut done_ms = 0;
     let mut advance = |ms: u64| {
@@ -102,7 +103,7 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
         done_ms = ms;
     };
     let mut on_progress = |at: Instant| advance(at.as_micros() / 1_000);
-    let target = args.target.repeating(loaded);
+    let target = args.target.for_replay(loaded);
     let cpu_before = thread_cpu_micros();
     let (mut run, deployment) = runner::run_with_deployment(
         &plan,
@@ -112,44 +113,45 @@ fn execute(jobs: &Jobs, number: u64) -> FinishedRun {
             on_progress: Some(&mut on_progress),
             on_event: None,
             reproduce_command: reproduce::rerun_command(&loaded.path, seed, args.chaos, &target),
-            records_story: args.html.is_some() || args.compares_platforms(),
+            builds_recording: args.html.is_some() || args.compares_variants(),
             traffic: None,
         },
     );
     add_cost(&mut run.statistics, thread_cpu_micros().saturating_sub(cpu_before));
-    advance(script.duration.value.as_millis());
+    advance(scenario.duration.value.as_millis());
     if args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
         diagnosis::diagnose(&mut run, &plan, cluster, deployment);
     }
     if args.html.is_some() {
         runner::add_traffic(&mut run, &plan, cluster);
     }
-    let repeat = || runner::run(&plan, cluster, &mut RunObserver::default()).fingerprint;
-    let second_fingerprint = args.twice.then(repeat);
+    let replay = || runner::run(&plan, cluster, &mut RunObserver::default()).fingerprint;
+    let second_fingerprint = args.twice.then(replay);
     add_cluster_errors(&mut run, cluster);
-    run.platform = loaded.platform.map(|platform| platform.to_string());
+    run.kafka_variant = loaded.kafka_variant.map(|kafka_variant| kafka_variant.to_string());
     run.shrink = Some(reproduce::shrink_command(&loaded.path, seed, args.chaos, &target));
     if run.verdict == report::run::Verdict::Fail {
         run.confirm = reproduce::confirm_command(&loaded.path, &plan, cluster, args.chaos, &target);
     }
-    let sometimes_marks = plan.expectations.sometimes;
+    let sometimes_points = plan.expectations.sometimes;
     if args.total_runs() == 1 {
-        // `sometimes` is about a set of runs, so one run cannot violate it.
-        for mark in &sometimes_marks {
-            let text = format!("sometimes {mark}");
-            if run.marks.contains(mark) {
+        // `sometimes` applies to a set of runs, so a single run cannot violate it.
+        for coverage_point in &sometimes_points {
+            let text = format!("sometimes {coverage_point}");
+            if run.coverage_points.contains(coverage_point) {
                 let kind = ExpectationKind::Condition;
                 let held = ExpectationStatus::Held;
                 run.expectations.push(Expectation::new(kind, text, held, "reached".to_owned()));
             } else {
-                run.remarks.push(format!("`{text}` was not reached; it needs several seeds"));
+                run.remarks
+                    .push(format!("`{text}` was not reached in this run; try several seeds"));
             }
         }
     }
     let record =
-        args.save.is_some().then(|| record::record(script, cluster, &run, args.target.files()));
+        args.save.is_some().then(|| record::record(scenario, cluster, &run, args.target.files()));
     let record = record.as_ref().map(record::saved_text);
-    FinishedRun { run, sometimes_marks, second_fingerprint, saved_fingerprint, record, trace }
+    FinishedRun { run, sometimes_points, second_fingerprint, saved_fingerprint, record, trace }
 }
 
 fn add_cost(statistics: &mut Statistics, cpu_micros: u64) {

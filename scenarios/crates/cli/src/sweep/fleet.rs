@@ -1,13 +1,13 @@
-//! `sweep --fleet`: machines that share a sweep through NATS JetStream.
+//! `sweep --fleet`: distributes a sweep across machines through NATS JetStream.
 //!
 //! ```text
-//! jobs     work queue of seed ranges: each goes to one worker, and to another one if it is not
-//!          acknowledged, because its worker was killed
-//! results  one message for each run; NATS drops what arrives twice
+//! jobs     work queue of seed ranges; each is delivered to one worker, and redelivered if that
+//!          worker dies before acknowledging it
+//! results  one message per run; NATS discards duplicates
 //! ```
 //!
-//! All workers are started with the same command. Whoever comes first fills the queue, and each
-//! prints the whole result. The names of both streams contain a digest of the sweep, so that
+//! All workers are started with the same command. The first one to connect fills the queue, and
+//! every worker prints the full result. Both stream names contain a digest of the sweep, so
 //! different sweeps can share a server.
 
 use std::sync::Arc;
@@ -27,20 +27,20 @@ use tokio::task::JoinSet;
 
 use super::jobs::Sweep;
 
-/// How many seeds a worker takes at a time.
+/// The number of seeds that a worker takes at a time.
 const SEEDS_PER_JOB: usize = 20;
-/// After this time without a sign of life, another worker gets the seeds.
+/// A job is redelivered to another worker after this time without progress.
 const ACK_WAIT: Duration = Duration::from_secs(30);
-/// How long NATS remembers what was published, so that nothing counts twice.
+/// The JetStream deduplication window, which keeps a result from being counted twice.
 const DUPLICATE_WINDOW: Duration = Duration::from_secs(7 * 24 * 3600);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A run, and how its repetition differed if it was not deterministic.
+/// A run and, if it was not deterministic, how its replay differed.
 type RunResult = (SweptRun, Option<String>);
 
 type Result<T> = std::result::Result<T, async_nats::Error>;
 
-/// Works on the sweep until all of its runs are made, by whomever. Returns all of them.
+/// Processes jobs until the fleet has completed all runs, and returns the results from all workers.
 pub fn run(
     server: &str,
     sweep: Arc<Sweep>,
@@ -48,10 +48,14 @@ pub fn run(
 ) -> std::result::Result<Vec<RunResult>, ScenarioError> {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_all().thread_stack_size(STACK_SIZE).build();
-    let runtime = runtime.expect("the system has room for one more event loop");
+    let runtime = runtime.expect("the OS has resources for a Tokio runtime");
     runtime.block_on(work(server, sweep, progress)).map_err(|error| {
-        let message = mask_text(&format!("the fleet at {server} cannot be used: {error}"));
-        ScenarioError::new("", message, "is `nats-server --jetstream` running there?")
+        let message = mask_text(&format!("cannot use the NATS server at {server}: {error}"));
+        ScenarioError::new(
+            "",
+            message,
+            "check that `nats-server --jetstream` is running at that address",
+        )
     })
 }
 
@@ -64,8 +68,8 @@ async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result
     let mut log = open_stream(&context, &results, RetentionPolicy::Limits).await?;
     let all: Vec<(usize, u64)> = sweep.jobs().collect();
     for job in all.chunks(SEEDS_PER_JOB) {
-        let (place, first) = job[0];
-        publish(&context, &jobs, format!("{place}-{first}"), serde_json::to_vec(job)?).await?;
+        let (index, first) = job[0];
+        publish(&context, &jobs, format!("{index}-{first}"), serde_json::to_vec(job)?).await?;
     }
     let consumer: PullConsumer = queue
         .get_or_create_consumer(
@@ -88,12 +92,13 @@ async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result
     loop {
         let done = log.info().await?.state.messages;
         progress.set_position(done);
+        progress.set_message(format!("{done} of {} runs", all.len()));
         if done >= all.len() as u64 {
             break;
         }
         tokio::select! {
             () = tokio::time::sleep(POLL_INTERVAL) => {}
-            // Workers only end with an error.
+            // Workers exit only on error.
             Some(ended) = workers.join_next() => ended??,
         }
     }
@@ -115,7 +120,7 @@ async fn publish(context: &Context, subject: &str, id: String, payload: Vec<u8>)
     Ok(())
 }
 
-/// Takes seeds, and acknowledges them once their results are stored.
+/// Runs jobs from the queue, and acknowledges each one after its results are stored.
 async fn take_jobs(
     context: Context,
     consumer: PullConsumer,
@@ -127,10 +132,10 @@ async fn take_jobs(
         while let Some(message) = batch.next().await {
             let message = message?;
             let job: Vec<(usize, u64)> = serde_json::from_slice(&message.payload)?;
-            for (place, seed) in job {
+            for (index, seed) in job {
                 let sweep = Arc::clone(&sweep);
-                let run = tokio::task::spawn_blocking(move || sweep.run(place, seed)).await?;
-                publish(&context, &results, format!("{place}-{seed}"), serde_json::to_vec(&run)?)
+                let run = tokio::task::spawn_blocking(move || sweep.run(index, seed)).await?;
+                publish(&context, &results, format!("{index}-{seed}"), serde_json::to_vec(&run)?)
                     .await?;
                 message.ack_with(AckKind::Progress).await?;
             }

@@ -1,16 +1,16 @@
-//! What a sweep consists of: scenarios and seeds.
+//! The work of a sweep: its scenarios and seeds.
 
 use std::collections::BTreeSet;
-use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use explore::parallel::cores;
-use render::compare;
+use explore::diagnosis;
 use render::sweep::SweptRun;
+use render::{compare, html};
 use report::run::Run;
-use scenario::ScenarioError;
+use runner::RunObserver;
+use scenario::{ScenarioError, plan};
 
 use super::SweepArgs;
 use crate::load::{LoadedScenario, TargetArgs};
@@ -18,9 +18,10 @@ use crate::run::{rerun_command, shrink_command, thread_cpu_micros};
 use crate::single_run::run_once;
 use crate::terminal;
 
-/// One of so many seeds is run twice, to see that the simulator is deterministic.
-const REPEATED_SEEDS: u64 = 20;
-/// The number of runs without `--seeds` and `--time-limit`.
+/// Seeds that are multiples of this number run twice, to verify that the simulator is
+/// deterministic.
+const DETERMINISM_CHECK_INTERVAL: u64 = 20;
+/// The number of runs if neither `--seeds` nor `--time-limit` is given.
 const RUNS_DEFAULT: u64 = 1_000;
 
 pub struct Sweep {
@@ -29,7 +30,7 @@ pub struct Sweep {
     pub ends_at: Option<Instant>,
     target: TargetArgs,
     seeds: RangeInclusive<u64>,
-    /// This part of so many.
+    /// The shard number, starting at 1, and the total number of shards.
     shard: (u64, u64),
 }
 
@@ -40,56 +41,91 @@ impl Sweep {
         let last = if limit.is_some() { u64::MAX } else { RUNS_DEFAULT };
         Ok(Self {
             scenarios,
-            worker_count: args.jobs.map_or_else(cores, NonZeroUsize::get).min(256),
+            worker_count: args.jobs.count(),
             ends_at: limit.map(|limit| Instant::now() + limit),
             target,
-            seeds: args.seeds.clone().unwrap_or(1..=last),
+            seeds: args.seed.range().unwrap_or(1..=last),
             shard: args.shard.unwrap_or((1, 1)),
         })
     }
 
-    /// All runs, by the place of their scenario and their seed.
+    /// All runs in this shard, as pairs of scenario index and seed.
     pub fn jobs(&self) -> impl Iterator<Item = (usize, u64)> + Clone {
         let (part, parts) = self.shard;
         let count = self.scenarios.len();
         let seeds = self.seeds.clone().filter(move |seed| seed % parts == part % parts);
-        seeds.flat_map(move |seed| (0..count).map(move |place| (place, seed)))
+        seeds.flat_map(move |seed| (0..count).map(move |index| (index, seed)))
     }
 
-    /// All runs, except those that are done, by the name of their scenario and their seed.
+    /// Like [`Self::jobs`], but skips the runs in `done`, which holds pairs of scenario title and
+    /// seed.
     pub fn jobs_without<'a>(
         &'a self,
         done: &'a BTreeSet<(String, u64)>,
     ) -> impl Iterator<Item = (usize, u64)> + 'a {
-        self.jobs().filter(|(place, seed)| {
-            done.is_empty() || !done.contains(&(self.scenarios[*place].title(), *seed))
+        self.jobs().filter(|(index, seed)| {
+            done.is_empty() || !done.contains(&(self.scenarios[*index].title(), *seed))
         })
     }
 
-    /// The seeds and the scenarios, which all shards have in common.
+    /// Counts [`Self::jobs_without`] without enumerating the jobs, because there may be billions.
+    pub fn count_without(&self, done: &BTreeSet<(String, u64)>) -> u64 {
+        let (part, parts) = self.shard;
+        let is_in_shard = |seed: &u64| seed % parts == part % parts;
+        let first = self.seeds.clone().find(is_in_shard);
+        let seeds = first.map_or(0, |first| ((self.seeds.end() - first) / parts).saturating_add(1));
+        let titles: Vec<_> = self.scenarios.iter().map(LoadedScenario::title).collect();
+        let done = done.iter().filter(|(title, seed)| {
+            titles.contains(title) && self.seeds.contains(seed) && is_in_shard(seed)
+        });
+        seeds.saturating_mul(titles.len() as u64) - done.count() as u64
+    }
+
+    /// Replays `run`, or the sweep's first run if it is `None`, and returns the HTML report.
+    pub fn html_report(&self, run: Option<&SweptRun>) -> String {
+        let mut scenarios = self.scenarios.iter();
+        let loaded = run.and_then(|run| scenarios.find(|loaded| loaded.title() == run.scenario));
+        let loaded = loaded.unwrap_or(&self.scenarios[0]);
+        let first_seed = || self.jobs().next().map_or(*self.seeds.start(), |(_, seed)| seed);
+        let seed = run.map_or_else(first_seed, |run| run.seed);
+        let LoadedScenario { scenario, cluster, .. } = loaded.fixed_at(seed);
+        let plan = plan::make_plan(&scenario, &cluster, seed);
+        let target = self.target.for_replay(loaded);
+        let mut observer = RunObserver {
+            builds_recording: true,
+            reproduce_command: rerun_command(&loaded.path, seed, true, &target),
+            ..RunObserver::default()
+        };
+        let mut run = diagnosis::run(&plan, &cluster, &mut observer);
+        runner::add_traffic(&mut run, &plan, &cluster);
+        html::page(&run).expect("the run was recorded")
+    }
+
+    /// Identifies the sweep by its seeds and scenarios, which are the same for all shards.
     pub fn name(&self) -> String {
         let titles: Vec<_> = self.scenarios.iter().map(LoadedScenario::title).collect();
         format!("{:?} {}", self.seeds, titles.join(", "))
     }
 
-    /// Makes one run. The second value describes how a repetition differed, if it did.
-    pub fn run(&self, place: usize, seed: u64) -> (SweptRun, Option<String>) {
-        let loaded = &self.scenarios[place];
+    /// Executes one run. If the run was replayed and differed, the second value describes the
+    /// difference.
+    pub fn run(&self, index: usize, seed: u64) -> (SweptRun, Option<String>) {
+        let loaded = &self.scenarios[index];
         let scenario = loaded.fixed_at(seed);
         let cpu_before = thread_cpu_micros();
         let mut run = run_once(&scenario, seed);
         let cpu = thread_cpu_micros().saturating_sub(cpu_before);
         run.statistics.cpu_seconds = cpu as f64 / 1e6;
-        let target = self.target.repeating(loaded);
+        let target = self.target.for_replay(loaded);
         run.reproduce = rerun_command(&loaded.path, seed, true, &target);
         run.shrink = Some(shrink_command(&loaded.path, seed, true, &target));
-        run.platform = loaded.platform.map(|platform| platform.to_string());
-        let repeat = || describe_difference(&run, &run_once(&scenario, seed));
-        let difference = seed.is_multiple_of(REPEATED_SEEDS).then(repeat).flatten();
+        run.kafka_variant = loaded.kafka_variant.map(|kafka_variant| kafka_variant.to_string());
+        let replay = || describe_difference(&run, &run_once(&scenario, seed));
+        let difference = seed.is_multiple_of(DETERMINISM_CHECK_INTERVAL).then(replay).flatten();
         (SweptRun::from(&run), difference)
     }
 
-    /// Changes with everything that decides the runs, so that a fleet never mixes two sweeps.
+    /// A hash of all inputs that determine the runs, so that a fleet never mixes two sweeps.
     #[cfg(feature = "fleet")]
     pub fn digest(&self) -> String {
         let scenarios: String = self.scenarios.iter().map(digest).collect();
@@ -98,35 +134,36 @@ impl Sweep {
     }
 }
 
-/// Changes with everything that decides the runs of a scenario, apart from this program.
+/// A hash of all inputs that determine a scenario's runs, except the simulator version.
 pub fn digest(loaded: &LoadedScenario) -> String {
-    hash(&format!("{}\n{:?} {:?}", loaded.script.to_toml(), loaded.cluster, loaded.deny.words()))
+    hash(&format!("{}\n{:?} {:?}", loaded.scenario.to_toml(), loaded.cluster, loaded.deny.words()))
 }
 
 fn hash(text: &str) -> String {
     format!("{:016x}", twox_hash::XxHash3_64::oneshot(text.as_bytes()))
 }
 
-fn describe_difference(run: &Run, again: &Run) -> Option<String> {
-    let difference = compare::first_difference(run, again, &terminal::stderr_style())?;
-    Some(format!("two runs with seed {} are not the same. {difference}", run.seed))
+fn describe_difference(run: &Run, replay: &Run) -> Option<String> {
+    let difference = compare::first_difference(run, replay, &terminal::stderr_style())?;
+    Some(format!("two runs with seed {} differ. {difference}", run.seed))
 }
 
-/// Scenarios one by one; all other files together are one cluster.
+/// Loads each scenario separately. All other files together define one cluster.
 fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>), ScenarioError> {
     let is_cluster_file = |file: &&String| {
-        let ending = Path::new(file).extension().and_then(|ending| ending.to_str());
-        matches!(ending, Some("yml" | "yaml" | "cfg" | "properties"))
+        let extension = Path::new(file).extension().and_then(|extension| extension.to_str());
+        matches!(extension, Some("yml" | "yaml" | "cfg" | "properties"))
     };
     let (files, scenarios): (Vec<_>, Vec<_>) = args.files.iter().partition(is_cluster_file);
     let files = files.into_iter().map(PathBuf::from).collect();
     let mut target = TargetArgs::new(files, args.import.clone());
-    target.platforms.clone_from(&args.platforms);
+    target.kafka_versions.clone_from(&args.kafka_versions);
     target.deny = args.deny.clone();
+    target.check_distinct_versions()?;
     let imported = target.import_cluster()?;
     let imported = imported.as_ref();
     let mut loaded = Vec::new();
-    for target in target.each_platform().into_iter().map(|platform| target.on(platform)) {
+    for target in target.each_variant().into_iter().map(|kafka_variant| target.on(kafka_variant)) {
         if scenarios.is_empty() {
             loaded.push(target.load_chaos(None, imported)?);
         }
@@ -134,10 +171,10 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
             loaded.push(target.load_chaos(Some(name), imported)?);
         }
     }
-    for (place, one) in loaded.iter().enumerate() {
-        if loaded[..place].iter().any(|other| other.title() == one.title()) {
-            let message = format!("two scenarios are called `{}`", one.script.name.value);
-            return Err(ScenarioError::new(&one.path, message, "rename one of them"));
+    for (index, candidate) in loaded.iter().enumerate() {
+        if loaded[..index].iter().any(|other| other.title() == candidate.title()) {
+            let message = format!("two scenarios are named `{}`", candidate.scenario.name.value);
+            return Err(ScenarioError::new(&candidate.path, message, "rename one of them"));
         }
     }
     Ok((target, loaded))

@@ -7,87 +7,113 @@ mod store;
 mod workers;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroUsize;
-use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
-use indicatif::{ProgressBar, ProgressStyle};
 use render::sweep::SweepSummary;
-use report::run::Verdict;
-use scenario::known_behaviour::KnownBehaviour;
-use scenario::{ScenarioError, parse_seeds};
+use scenario::ScenarioError;
+use scenario::known_issue::KnownIssue;
 
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
-use crate::load::{DenyArgs, ImportArgs, LoadedScenario, quote};
+use crate::json::ObjectType;
+use crate::load::{ImportArgs, LoadedScenario, quote};
+use crate::options::{DenyArgs, JobsArgs, RequestedKafka, SeedArgs, parse_kafka_version};
 use crate::output::{self, Destination, Kind, OutputArgs, Outputs};
+use crate::progress;
 use crate::terminal::{self, Exit};
 use jobs::Sweep;
 use store::{Shard, SweepStore};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Run 1,000 seeds with generated KRaft clusters, clients and faults
   rehearsal sweep
-      a thousand runs with random clusters, clients and faults, on KRaft
-  rehearsal sweep --platform kafka-3.9-zookeeper
-      the same with ZooKeeper
+
+  # Use ZooKeeper mode instead
+  rehearsal sweep --kafka-version 3.9-zookeeper
+
+  # Inject random faults into a simulation of your cluster for ten minutes
   rehearsal sweep docker-compose.yml --time-limit 10m
-      ten minutes of random faults on your own cluster
-  rehearsal sweep docker-compose.yml --deny known
-      also fail for behaviours of Kafka that are known (`rehearsal explain` lists them)
+
+  # Also fail on known Kafka issues (`rehearsal explain` lists them)
+  rehearsal sweep docker-compose.yml --deny known-issues
+
+  # Also fail on any loss of acknowledged records, even if Kafka permits it
   rehearsal sweep docker-compose.yml --deny data-loss
-      also fail if acknowledged records are lost, even where Kafka's design allows that
+
+  # Use a scenario's cluster and clients, and store the results for --resume
   rehearsal sweep mine.toml --seeds 1..20000 --database sweep.sqlite
-      the cluster and the clients of a scenario; add --resume to continue later
+
+  # Run the third of eight shards, to split a sweep across machines
   rehearsal sweep --seeds 1..20000 --shard 3/8 --database shard-3.sqlite
-      the third of eight equal parts, for machines side by side
+
+  # Combine the results of all shards
   rehearsal sweep --combine shard-*.sqlite
-      the result of all parts";
+
+The default seeds are 1..1000, or as many as fit into --time-limit.";
+
+/// The options that select or change runs, and therefore have no effect on stored results.
+const RUN_OPTIONS: [&str; 11] = [
+    "files",
+    "database",
+    "deny",
+    "kafka_versions",
+    "seed",
+    "seeds",
+    "time_limit",
+    "shard",
+    "env",
+    "only",
+    "brokers",
+];
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct SweepArgs {
-    /// Scenarios, or the files of a cluster [default: clusters of three to five brokers]
+    /// Scenarios or cluster files [default: generated clusters of three to five brokers]
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     files: Vec<String>,
     #[command(flatten)]
     import: ImportArgs,
-    /// Move the cluster to these platforms: kafka-3.9-zookeeper,kafka-4.1-kraft [default: its own,
-    /// or else the newest with KRaft]
-    #[arg(long = "platform", value_name = "NAME", value_delimiter = ',')]
-    platforms: Vec<scenario::platform::Platform>,
-    /// The seeds [default: 1..1000, or as many as fit into the time limit]
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
-    seeds: Option<RangeInclusive<u64>>,
-    /// Stop after this time. If that leaves some of `--seeds` out, the sweep is inconclusive
+    /// Comma-separated Kafka versions to run, such as 4.1,3.9-zookeeper [default: the cluster's own
+    /// version, otherwise the latest]
+    #[arg(long = "kafka-version", value_name = "VERSION", value_delimiter = ',')]
+    #[arg(value_parser = parse_kafka_version)]
+    kafka_versions: Vec<RequestedKafka>,
+    #[command(flatten)]
+    seed: SeedArgs,
+    /// Stop after this time. The sweep is inconclusive if any of the `--seeds` were not run
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     time_limit: Option<machine::Duration>,
     #[command(flatten)]
     deny: DenyArgs,
-    /// Keep one row for each run in this SQLite file
+    /// Store the result of each run in this SQLite database
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     database: Option<PathBuf>,
-    /// Continue the sweep in the database
+    /// Resume the sweep stored in the database
     #[arg(long, requires = "database")]
     resume: bool,
-    /// Only the I-th of N equal parts of the seeds
+    /// Split the seeds into N equal shards, and run only shard I
     #[arg(long, value_name = "I/N", value_parser = parse_shard)]
     shard: Option<(u64, u64)>,
-    /// Share the sweep with other machines: all run the same command, with the address of a NATS
-    /// server with JetStream
+    /// Distribute the sweep through this NATS JetStream server. Run the same command on every
+    /// machine
     #[cfg(feature = "fleet")]
-    #[arg(long, value_name = "URL", conflicts_with_all = ["database", "time_limit", "shard"])]
+    #[arg(long, value_name = "URL", conflicts_with_all = ["database", "time_limit", "shard", "html"])]
     fleet: Option<String>,
-    /// Show the result of these databases together, and run nothing
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["files", "database", "deny"])]
+    /// Report the combined results of these databases without running anything
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = RUN_OPTIONS)]
     combine: Vec<PathBuf>,
-    /// Runs in parallel [default: one per core]
-    #[arg(long, short, value_name = "N")]
-    jobs: Option<NonZeroUsize>,
-    /// One JSON object on stdout, and nothing else there
+    #[command(flatten)]
+    jobs: JobsArgs,
+    /// Print results and errors as JSON, one object per line
     #[arg(long, help_heading = "Output")]
     json: bool,
+    /// Write an HTML report of the simplest failing run, or of the first run if none fails
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Output")]
+    #[arg(conflicts_with = "combine")]
+    html: Option<PathBuf>,
     #[command(flatten)]
     reports: CiReportArgs,
     #[command(flatten)]
@@ -99,7 +125,7 @@ fn parse_shard(text: &str) -> Result<(u64, u64), String> {
         .split_once('/')
         .and_then(|(part, all)| Some((part.trim().parse().ok()?, all.trim().parse().ok()?)));
     parts.filter(|(part, all)| (1..=*all).contains(part)).ok_or_else(|| {
-        format!("`{text}` is not a part; write `1/8` for the first of eight, up to `8/8`")
+        format!("invalid shard `{text}`: expected I/N with I from 1 to N, such as `1/8`")
     })
 }
 
@@ -116,12 +142,16 @@ fn combine(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     for path in &args.combine {
         if !path.is_file() {
             let name = path.display().to_string();
-            return Err(ScenarioError::new(&name, format!("there is no file `{name}`"), ""));
+            return Err(ScenarioError::new(&name, format!("file `{name}` not found"), ""));
         }
         if !Kind::Database.recognises(path) {
             let name = path.display().to_string();
             let message = format!("`{name}` is not a sweep database");
-            return Err(ScenarioError::new(&name, message, "`sweep --database FILE` writes one"));
+            return Err(ScenarioError::new(
+                &name,
+                message,
+                "create one with `rehearsal sweep --database FILE`",
+            ));
         }
         let failed = |error| database_error(Some(path), &error);
         let store = SweepStore::open(Some(path)).map_err(failed)?;
@@ -153,17 +183,18 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     let mut outputs = Outputs::new(args.output, inputs).with_json(args.json);
     let reports = args.reports.open(&mut outputs)?;
     let sweep = sweep?;
+    let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
     #[cfg(feature = "fleet")]
     if let Some(server) = &args.fleet {
-        let progress = progress_bar(Some(0));
-        let mut summary = SweepSummary::default();
+        let progress = progress::start(Some(0), "connecting to the fleet");
+        let mut summary = empty_summary(args, &sweep);
         let results = fleet::run(server, std::sync::Arc::new(sweep), &progress)?;
         progress.finish_and_clear();
         let mut end = None;
         for (run, difference) in results {
             summary.add(&run);
             if let Some(text) = difference {
-                terminal::print_error(&text, None);
+                crate::diagnostics::print_message(&text, None);
                 summary.set_incomplete("a run was not deterministic".to_owned());
                 end = Some(Exit::NotDeterministic);
             }
@@ -177,53 +208,76 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, ScenarioError> {
     }
     let failed = |error| database_error(path, &error);
     let mut store = SweepStore::open(path).map_err(failed)?;
-    for one in &sweep.scenarios {
-        if !store.register(&one.title(), &jobs::digest(one)).map_err(failed)? {
-            let message = format!("`{}` has changed since the sweep began", one.script.name.value);
-            return Err(ScenarioError::new(&one.path, message, "begin another sweep"));
+    for loaded in &sweep.scenarios {
+        if !store.register(&loaded.title(), &jobs::digest(loaded)).map_err(failed)? {
+            let message = format!(
+                "`{}` or its options have changed since the sweep started",
+                loaded.scenario.name.value
+            );
+            return Err(ScenarioError::new(&loaded.path, message, "start a new sweep"));
         }
     }
     let (part, parts) = args.shard.unwrap_or((1, 1));
     let shard = Shard { sweep: sweep.name(), part, parts, is_complete: false };
     store.set_shard(&shard).map_err(failed)?;
-    let mut summary = SweepSummary::default();
+    let mut summary = empty_summary(args, &sweep);
     let mut done = BTreeSet::new();
     for run in store.runs().map_err(failed)? {
         summary.add(&run);
         done.insert((run.scenario, run.seed));
     }
-    let is_finite = args.seeds.is_some() || args.time_limit.is_none();
-    let left = is_finite.then(|| sweep.jobs_without(&done).count() as u64);
-    let progress = progress_bar(left);
-    let planned = left.map(|left| summary.runs() + left);
+    let is_finite = args.seed.range().is_some() || args.time_limit.is_none();
+    let left = is_finite.then(|| sweep.count_without(&done));
+    let progress = progress::start(left, "starting");
+    let planned = left.map(|left| summary.runs().saturating_add(left));
     let end = workers::run(&sweep, &done, &progress, |runs| {
         runs.iter().for_each(|run| summary.add(run));
         progress.inc(runs.len() as u64);
         let failed_runs = summary.failed_runs();
         let failures = (failed_runs > 0).then(|| format!(", {failed_runs} failed"));
-        progress.set_message(failures.unwrap_or_default());
+        let planned = planned.map(|planned| format!(" of {planned}")).unwrap_or_default();
+        progress.set_message(format!(
+            "{}{planned} runs{}",
+            summary.runs(),
+            failures.unwrap_or_default()
+        ));
         store.add(runs).map_err(failed)
     })?;
     progress.finish_and_clear();
-    if end == Some(Exit::Interrupted) {
+    let is_interrupted = matches!(end, Some(Exit::Interrupted | Exit::Terminated));
+    if is_interrupted {
         summary.set_incomplete("the sweep was interrupted".to_owned());
     } else if end == Some(Exit::NotDeterministic) {
         summary.set_incomplete("a run was not deterministic".to_owned());
     } else if let Some(planned) = planned.filter(|planned| *planned > summary.runs()) {
         let missing = planned - summary.runs();
-        summary.set_incomplete(format!("the time limit left {missing} of the seeds out"));
+        summary.set_incomplete(format!(
+            "the time limit expired with {missing} of {planned} runs remaining"
+        ));
     } else {
         store.set_shard(&Shard { is_complete: true, ..shard }).map_err(failed)?;
     }
     let exit = finish(args, &reports, &mut summary)?;
-    if let (Some(Exit::Interrupted), Some(path)) = (end, path) {
+    if let Some(html) = html {
+        html.write(sweep.html_report(summary.simplest_failure()))?;
+    }
+    if is_interrupted && let Some(path) = path {
         let name = quote(&path.to_string_lossy());
         terminal::print_to_stderr(&format!("to continue: add --resume --database {name}\n"));
     }
     Ok(end.unwrap_or(exit))
 }
 
-/// Leaves the database empty, unless its sweep is to be resumed.
+/// An empty summary, which only lists the settings that are not simulated.
+fn empty_summary(args: &SweepArgs, sweep: &Sweep) -> SweepSummary {
+    let mut summary = SweepSummary::default();
+    let versions = args.kafka_versions.iter().filter_map(RequestedKafka::approximation);
+    let settings = sweep.scenarios.iter().flat_map(LoadedScenario::settings_not_simulated);
+    versions.chain(settings).for_each(|setting| summary.add_not_simulated(setting));
+    summary
+}
+
+/// Empties the database, unless its sweep is to be resumed.
 fn prepare_database(
     args: &SweepArgs,
     path: &Path,
@@ -236,11 +290,11 @@ fn prepare_database(
     // A sweep can be hours of work, so forgetting --resume must not discard it.
     if has_sweep && !args.output.force {
         let name = path.display().to_string();
-        let message = format!("`{name}` already holds a sweep");
+        let message = format!("`{name}` already contains a sweep");
         let help = "add --resume to continue it, or --force to replace it";
         return Err(ScenarioError::new(&name, message, help));
     }
-    // SQLite discards any journal that it finds beside an empty database.
+    // SQLite discards any stale journal next to an empty database file.
     database.write("")
 }
 
@@ -250,14 +304,14 @@ fn finish(
     reports: &CiReports,
     summary: &mut SweepSummary,
 ) -> Result<Exit, ScenarioError> {
-    // Rates are only recorded for generated clusters.
+    // Expected rates of known issues are recorded only for generated clusters.
     if args.files.is_empty() && args.combine.is_empty() {
         summary.limit_known_issues(|name, runs| {
-            KnownBehaviour::named(name).map_or(runs, |issue| explore::chaos::runs_max(issue, runs))
+            KnownIssue::named(name).map_or(runs, |issue| explore::chaos::runs_max(issue, runs))
         });
     }
     if args.json {
-        terminal::print(&format!("{}\n", summary.to_json()));
+        terminal::print_json(ObjectType::Sweep, &summary.to_json());
     } else {
         terminal::print(&summary.render(&terminal::stdout_style()));
     }
@@ -273,24 +327,10 @@ fn finish(
             output::append(&path, &summary.markdown())?;
         }
     }
-    Ok(match summary.verdict() {
-        Verdict::Pass => Exit::Pass,
-        Verdict::Inconclusive => Exit::Inconclusive,
-        Verdict::Fail => Exit::Fail,
-    })
+    Ok(summary.verdict().into())
 }
 
 fn database_error(path: Option<&Path>, error: &rusqlite::Error) -> ScenarioError {
     let name = path.map(|path| path.display().to_string()).unwrap_or_default();
-    ScenarioError::new(&name, format!("the database of the sweep cannot be used: {error}"), "")
-}
-
-fn progress_bar(total: Option<u64>) -> ProgressBar {
-    let template = match total {
-        Some(_) => "{wide_bar} {pos} of {len} runs{msg}, {per_sec}, {eta} left",
-        None => "{spinner} {pos} runs{msg}, {per_sec}, {elapsed}",
-    };
-    let style = ProgressStyle::with_template(template).expect("the template is a constant");
-    let progress = total.map_or_else(ProgressBar::new_spinner, ProgressBar::new);
-    progress.with_style(style)
+    ScenarioError::new(&name, format!("cannot use the sweep database: {error}"), "")
 }

@@ -1,4 +1,4 @@
-//! The database of a sweep: one row for each run. An interrupted sweep continues from it.
+//! The sweep database, with one row per run. An interrupted sweep resumes from it.
 
 use std::path::Path;
 
@@ -17,10 +17,10 @@ const SCHEMA: &str = "
         seed INTEGER NOT NULL,
         verdict TEXT NOT NULL,
         fingerprint TEXT NOT NULL,
-        failed_check TEXT,
+        violated_invariant TEXT,
         message TEXT,
-        story TEXT NOT NULL,
-        marks TEXT NOT NULL,
+        failure_key TEXT NOT NULL,
+        coverage_points TEXT NOT NULL,
         events INTEGER NOT NULL,
         simulated_seconds REAL NOT NULL,
         cpu_seconds REAL NOT NULL,
@@ -43,11 +43,11 @@ const SCHEMA: &str = "
         is_complete INTEGER NOT NULL
     );";
 
-/// Which runs a database is meant to have.
+/// The shard of a sweep that a database holds.
 pub struct Shard {
     /// The name of the whole sweep.
     pub sweep: String,
-    /// Counted from 1.
+    /// The shard number, starting at 1.
     pub part: u64,
     pub parts: u64,
     pub is_complete: bool,
@@ -57,28 +57,29 @@ const VERDICTS: [(&str, Verdict); 3] =
     [("pass", Verdict::Pass), ("inconclusive", Verdict::Inconclusive), ("fail", Verdict::Fail)];
 
 impl SweepStore {
-    /// Opens the database at `path`, or one in memory.
+    /// Opens the database at `path`, or an in-memory database if `path` is `None`.
     pub fn open(path: Option<&Path>) -> Result<Self> {
         let connection = match path {
-            // SQLite would not take `:memory:` or `file:x` for the name of a file.
+            // The `./` prefix stops SQLite from treating `:memory:` or `file:x` as special names.
             Some(path) => Connection::open(Path::new(".").join(path))?,
             None => Connection::open_in_memory()?,
         };
-        // This comes before the switch to WAL, so that it is in the header of the main file.
+        // Set the id before switching to WAL mode, so that it is written to the main file's header.
         if connection.pragma_query_value(None, "application_id", |row| row.get(0))
             != Ok(DATABASE_ID)
         {
             connection.pragma_update(None, "application_id", DATABASE_ID)?;
         }
-        // A killed process loses the runs since the last commit, which are made again.
+        // If the process is killed, the runs since the last commit are lost and run again on
+        // resume.
         connection.pragma_update(None, "journal_mode", "WAL")?;
         connection.pragma_update(None, "synchronous", "NORMAL")?;
         connection.execute_batch(SCHEMA)?;
         Ok(Self(connection))
     }
 
-    /// Notes from what the runs of a scenario are made. Returns `false` if earlier runs were made
-    /// from something else.
+    /// Records the digest of a scenario's inputs. Returns `false` if earlier runs used a different
+    /// digest.
     pub fn register(&self, scenario: &str, digest: &str) -> Result<bool> {
         let insert = "INSERT INTO scenarios VALUES (?1, ?2) ON CONFLICT DO NOTHING";
         self.0.execute(insert, params![scenario, digest])?;
@@ -92,7 +93,7 @@ impl SweepStore {
         self.0.execute("INSERT OR REPLACE INTO shard VALUES (1, ?, ?, ?, ?)", values).map(drop)
     }
 
-    /// `None` if the sweep has not begun.
+    /// Returns the stored shard, or `None` if the sweep has not started.
     pub fn shard(&self) -> Result<Option<Shard>> {
         let read = |row: &Row<'_>| {
             Ok(Shard {
@@ -113,24 +114,24 @@ impl SweepStore {
             let mut insert = transaction.prepare(insert)?;
             for run in runs {
                 let verdict = VERDICTS.iter().find(|(_, verdict)| *verdict == run.verdict);
-                let (check, message) = run.failure.clone().unzip();
+                let (invariant, message) = run.failure.clone().unzip();
                 insert.execute(params![
                     run.scenario,
                     run.seed.cast_signed(),
                     verdict.map_or("", |(name, _)| name),
                     run.fingerprint,
-                    check,
+                    invariant,
                     message,
-                    run.story,
-                    run.marks.join(" "),
+                    run.failure_key,
+                    run.coverage_points.join(" "),
                     run.events.cast_signed(),
                     run.simulated_seconds,
                     run.cpu_seconds,
                     run.reproduce,
                     run.known_failure,
                     run.report_command,
-                    serde_json::to_string(&run.known).expect("text is always JSON"),
-                    serde_json::to_string(&run.impact).expect("numbers are always JSON"),
+                    serde_json::to_string(&run.known).expect("strings serialise to JSON"),
+                    serde_json::to_string(&run.impact).expect("numbers serialise to JSON"),
                     run.not_evaluated.join(" "),
                     run.partly_evaluated.join(" "),
                     run.exemptions.join(" "),
@@ -150,8 +151,8 @@ impl SweepStore {
 fn read(row: &Row<'_>) -> Result<SweptRun> {
     let verdict: String = row.get("verdict")?;
     let verdict = VERDICTS.iter().find(|(name, _)| *name == verdict);
-    let (check, message): (Option<String>, Option<String>) =
-        (row.get("failed_check")?, row.get("message")?);
+    let (invariant, message): (Option<String>, Option<String>) =
+        (row.get("violated_invariant")?, row.get("message")?);
     let words = |column| {
         let text: String = row.get(column)?;
         Result::<_>::Ok(text.split_whitespace().map(str::to_owned).collect())
@@ -165,12 +166,12 @@ fn read(row: &Row<'_>) -> Result<SweptRun> {
         seed: row.get::<_, i64>("seed")?.cast_unsigned(),
         verdict: verdict.map_or(Verdict::Fail, |(_, verdict)| *verdict),
         fingerprint: row.get("fingerprint")?,
-        failure: check.zip(message),
+        failure: invariant.zip(message),
         known_failure: row.get("known_failure")?,
         report_command: row.get("report_command")?,
         known,
-        story: row.get("story")?,
-        marks: words("marks")?,
+        failure_key: row.get("failure_key")?,
+        coverage_points: words("coverage_points")?,
         not_evaluated: words("not_evaluated")?,
         partly_evaluated: words("partly_evaluated")?,
         exemptions: words("exemptions")?,

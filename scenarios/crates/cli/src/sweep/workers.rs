@@ -12,22 +12,23 @@ use render::sweep::SweptRun;
 use scenario::ScenarioError;
 
 use super::jobs::Sweep;
-use crate::run::on_interrupt;
-use crate::terminal::{self, Exit};
+use crate::diagnostics;
+use crate::signals;
+use crate::terminal::Exit;
 
-/// How long runs may wait in memory before they are stored.
+/// How long results may be buffered in memory before they are stored.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(200);
 
 enum WorkerEvent {
     Finished(Box<SweptRun>),
-    /// Two runs of the same seed differ, and how.
+    /// Two runs with the same seed differed. The text describes the difference.
     NotDeterministic(String),
     WorkersDone,
-    Interrupted,
+    Interrupted(Exit),
 }
 
-/// Makes all runs that are not done, and passes them to `store` a few at a time. Returns the exit
-/// code if the sweep was interrupted or is not deterministic.
+/// Executes all runs that are not in `done`, and passes the results to `store` in batches. Returns
+/// an exit code if the sweep was interrupted or a run was not deterministic.
 pub fn run(
     sweep: &Sweep,
     done: &BTreeSet<(String, u64)>,
@@ -41,7 +42,8 @@ pub fn run(
     });
     let (sender, events) = channel();
     let interrupts = sender.clone();
-    on_interrupt(move || interrupts.send(WorkerEvent::Interrupted).is_ok());
+    // Sending fails only after the sweep has ended.
+    signals::on_stop_request(move |exit| _ = interrupts.send(WorkerEvent::Interrupted(exit)));
     let mut end = None;
     thread::scope(|scope| {
         scope.spawn(|| work(sweep, jobs, &sender));
@@ -53,12 +55,12 @@ pub fn run(
                 Ok(WorkerEvent::Finished(run)) => runs.push(*run),
                 Ok(WorkerEvent::WorkersDone) => is_done = true,
                 Ok(WorkerEvent::NotDeterministic(text)) => {
-                    progress.suspend(|| terminal::print_error(&text, None));
+                    progress.suspend(|| diagnostics::print_message(&text, None));
                     end = Some(Exit::NotDeterministic);
                 }
-                Ok(WorkerEvent::Interrupted) => {
+                Ok(WorkerEvent::Interrupted(exit)) => {
                     stop.store(true, Ordering::Relaxed);
-                    end = Some(Exit::Interrupted);
+                    end = Some(exit);
                 }
                 Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {}
             }
@@ -72,7 +74,7 @@ pub fn run(
     })
 }
 
-/// Tells the main thread that the workers have ended, even if one panicked.
+/// Notifies the main thread when the workers have exited, even after a panic.
 struct WorkerGuard<'a>(&'a Sender<WorkerEvent>);
 
 impl Drop for WorkerGuard<'_> {
@@ -87,8 +89,8 @@ fn work(
     events: &Sender<WorkerEvent>,
 ) {
     let _guard = WorkerGuard(events);
-    parallel::for_each(sweep.worker_count, jobs, |(place, seed)| {
-        let (run, difference) = sweep.run(place, seed);
+    parallel::for_each(sweep.worker_count, jobs, |(index, seed)| {
+        let (run, difference) = sweep.run(index, seed);
         let difference = difference.map(WorkerEvent::NotDeterministic);
         for event in difference.into_iter().chain([WorkerEvent::Finished(Box::new(run))]) {
             events.send(event).expect("the receiver outlives the workers");

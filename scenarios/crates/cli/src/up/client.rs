@@ -1,4 +1,5 @@
-//! Blocking requests to the servers and brokers, which treat them like those of their peers.
+//! A blocking client for the local cluster. The nodes treat its requests as coming from a cluster
+//! member.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -14,14 +15,14 @@ use zookeeper::id::{SessionId, Zxid};
 use zookeeper::server::session_tracker::generate_password;
 use zookeeper::wire::client::{self as zk, ConnectRequest, ConnectResponse, ReplyHeader, Stat};
 
-/// How long a server or broker may take to answer.
-pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longer answers are not expected.
-const ANSWER_BYTES_MAX: u32 = 100 << 20;
+/// The timeout for connecting to a node and for reading its response.
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The maximum size of a response.
+const RESPONSE_BYTES_MAX: u32 = 100 << 20;
 
 fn connect_and_send(to: SocketAddr, bytes: &[u8]) -> io::Result<(TcpStream, InternalOrigin)> {
-    let (mut stream, origin) = live::connect_internally(to, ANSWER_TIMEOUT)?;
-    stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
+    let (mut stream, origin) = live::connect_internally(to, RESPONSE_TIMEOUT)?;
+    stream.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
     stream.write_all(bytes)?;
     Ok((stream, origin))
 }
@@ -30,7 +31,7 @@ fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;
     let length = u32::from_be_bytes(length);
-    if length > ANSWER_BYTES_MAX {
+    if length > RESPONSE_BYTES_MAX {
         return Err(ErrorKind::InvalidData.into());
     }
     let mut frame = vec![0; length as usize];
@@ -38,7 +39,11 @@ fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
     Ok(frame.into())
 }
 
-pub fn ask(broker: SocketAddr, request: impl Into<Request>, version: i16) -> io::Result<Response> {
+pub fn send_request(
+    broker: SocketAddr,
+    request: impl Into<Request>,
+    version: i16,
+) -> io::Result<Response> {
     let request = request.into();
     let (mut stream, _origin) =
         connect_and_send(broker, &encode_request(&request, version, 1, "rehearsal"))?;
@@ -46,21 +51,24 @@ pub fn ask(broker: SocketAddr, request: impl Into<Request>, version: i16) -> io:
     decode_response(read_frame(&mut stream)?, request.api(), version).map_err(invalid)
 }
 
-/// What a broker knows about all brokers and topics.
+/// Fetches a broker's metadata for all brokers and topics.
 pub fn metadata(broker: SocketAddr) -> Option<m::MetadataResponse> {
-    match ask(broker, m::MetadataRequest::default().with_topics(None), 1) {
+    match send_request(broker, m::MetadataRequest::default().with_topics(None), 1) {
         Ok(Response::Metadata(metadata)) => Some(metadata),
         _ => None,
     }
 }
 
-/// The voters that have all committed metadata, if this controller is the leader.
+/// Returns the voters that have replicated up to the high watermark, or `None` if this controller
+/// is not the quorum leader.
 pub fn caught_up_voters(controller: SocketAddr) -> Option<Vec<i32>> {
     let topic = TopicData::default()
         .with_topic_name(m::TopicName("__cluster_metadata".into()))
         .with_partitions(vec![PartitionData::default()]);
     let request = m::DescribeQuorumRequest::default().with_topics(vec![topic]);
-    let Ok(Response::DescribeQuorum(response)) = ask(controller, request, 2) else { return None };
+    let Ok(Response::DescribeQuorum(response)) = send_request(controller, request, 2) else {
+        return None;
+    };
     let quorum = response.topics.first()?.partitions.first()?;
     let voters = quorum.current_voters.iter();
     let voters = voters.filter(|voter| voter.log_end_offset >= quorum.high_watermark);
@@ -68,26 +76,30 @@ pub fn caught_up_voters(controller: SocketAddr) -> Option<Vec<i32>> {
     leads.then(|| voters.map(|voter| voter.replica_id.0).collect())
 }
 
-/// Sends the active controller a heartbeat in which a broker asks to be fenced. Our controllers
-/// accept it without the broker's epoch (`KafkaConfig::replaces_registration`).
+/// Fences a broker by sending the active controller a `WantFence` heartbeat on its behalf. The
+/// controllers of `up` accept it without the broker epoch (`KafkaConfig::replaces_registration`).
 pub fn fence_broker(controller: SocketAddr, id: i32) -> bool {
     let request = m::BrokerHeartbeatRequest::default()
         .with_broker_id(m::BrokerId(id))
         .with_broker_epoch(-1)
         .with_want_fence(true);
-    let response = ask(controller, request, 1);
-    matches!(response, Ok(Response::BrokerHeartbeat(it)) if it.error_code == error::NONE)
+    let response = send_request(controller, request, 1);
+    matches!(
+        response,
+        Ok(Response::BrokerHeartbeat(heartbeat)) if heartbeat.error_code == error::NONE
+    )
 }
 
-/// `leader`, `follower`, `standalone` or `read-only`; `None` if the server serves no clients.
+/// Returns a ZooKeeper server's mode (`leader`, `follower`, `standalone` or `read-only`), or `None`
+/// if it is not serving clients.
 pub fn server_mode(server: SocketAddr) -> Option<String> {
     let (stream, _origin) = connect_and_send(server, b"srvr").ok()?;
     let text = io::read_to_string(stream).ok()?;
     text.lines().find_map(|line| line.strip_prefix("Mode: ")).map(str::to_owned)
 }
 
-/// Takes over a session, or opens one for `NONE`, sends the requests and closes the session.
-/// Returns their replies; `None` if the session is not open.
+/// Takes over `session`, or opens a new one if it is `NONE`, then sends the requests and closes the
+/// session. Returns the replies, or `None` if the session is no longer open.
 pub fn use_and_close_session(
     server: SocketAddr,
     session: SessionId,
@@ -101,7 +113,7 @@ pub fn use_and_close_session(
         password: generate_password(session).to_vec().into(),
         read_only: None,
     };
-    // All at once, so that the owner of the session has no time to take it back.
+    // Send everything in one write, so that the session's owner has no time to reconnect.
     let all = requests.iter().chain([&zk::Request::CloseSession]);
     let frames: Vec<_> = all.zip(1..).map(|(request, xid)| request.frame(xid)).collect();
     let (mut stream, _origin) =
@@ -114,8 +126,8 @@ pub fn use_and_close_session(
     frames.iter().map(reply).collect::<io::Result<_>>().map(Some)
 }
 
-/// The JSON in a znode and its stat; `None` if it cannot be read. The data is current, because
-/// opening a session is a write.
+/// Returns a znode's JSON data and stat, or `None` if it cannot be read. The read is never stale,
+/// because opening the session is itself a write.
 pub fn read_znode(server: SocketAddr, path: &str) -> io::Result<Option<(serde_json::Value, Stat)>> {
     let request = zk::Request::GetData { path: path.into(), watch: false };
     let opcode = request.opcode();

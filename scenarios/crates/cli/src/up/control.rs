@@ -1,5 +1,5 @@
-//! The HTTP interface that injects faults into a running cluster: `GET status`, and
-//! `POST VERB/NODE` with the words of `rehearsal ctl`. See `docs/how-to/local-cluster.md`.
+//! The HTTP interface for injecting faults into a running cluster: `GET status`, and `POST
+//! COMMAND/NODE` for the other `rehearsal ctl` commands. See `docs/how-to/local-cluster.md`.
 
 use std::io;
 use std::net::SocketAddr;
@@ -15,10 +15,10 @@ use super::client;
 use super::ready::Expected;
 use crate::http::{Request, Response};
 
-/// How long `wait` waits.
+/// The timeout of the `wait` command.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// One node in the answer to `GET status`.
+/// One node in the response to `GET status`.
 #[derive(Deserialize, Serialize)]
 pub struct LiveNodeStatus {
     pub node: String,
@@ -26,8 +26,9 @@ pub struct LiveNodeStatus {
     pub running: bool,
     pub paused: bool,
     pub isolated: bool,
-    pub disk_delay_ms: u64,
-    /// `controller`, or the mode of a ZooKeeper server that answers.
+    /// The injected disk latency, in seconds.
+    pub disk_delay: f64,
+    /// `controller` for the active controller, or the mode of a reachable ZooKeeper server.
     pub role: Option<String>,
 }
 
@@ -39,12 +40,12 @@ impl LiveNodeStatus {
 
 pub struct ControlInterface {
     pub live: LiveHandle,
-    /// The servers, then the brokers.
+    /// Node names: the KRaft controllers or ZooKeeper servers first, then the brokers.
     pub names: Vec<String>,
     pub expected: Expected,
 }
 
-/// The request does not fit the present state of the cluster.
+/// The response to a request that conflicts with the current cluster state.
 fn conflict(message: &str) -> Response {
     Response::error(409, message)
 }
@@ -61,7 +62,7 @@ impl ControlInterface {
         result.map_or_else(|error| error, |json| Response::json(&json))
     }
 
-    /// Returns the names of the nodes that the command has affected.
+    /// Executes a command and returns the names of the affected nodes.
     fn execute(&self, words: &[&str]) -> Result<Vec<String>, Response> {
         let heal = |faults: &mut NodeFaults| {
             faults.is_isolated = false;
@@ -91,8 +92,9 @@ impl ControlInterface {
             }
             ["slow-disk", node] => return self.execute(&["slow-disk", node, "1s"]),
             ["slow-disk", node, delay] => {
-                let wrong = || Response::error(400, &format!("`{delay}` is not a time like 500ms"));
-                let delay = scenario::time::parse_duration(delay).ok_or_else(wrong)?;
+                let invalid =
+                    || Response::error(400, &format!("`{delay}` is not a duration such as 500ms"));
+                let delay = scenario::time::parse_duration(delay).ok_or_else(invalid)?;
                 let delay = Duration::from_micros(delay.as_micros());
                 self.change_faults(node, move |faults| faults.disk_delay = delay)
             }
@@ -100,8 +102,8 @@ impl ControlInterface {
             ["expire-session", owner] => self.expire_session(owner),
             ["wait"] => return self.wait().map(|()| Vec::new()),
             _ => {
-                let help = "`rehearsal ctl --help` lists the commands";
-                Err(Response::error(404, &format!("`{}` is unknown: {help}", words.join("/"))))
+                let help = "see `rehearsal ctl --help`";
+                Err(Response::error(404, &format!("unknown command `{}`; {help}", words.join("/"))))
             }
         }?;
         tracing::warn!(node, "ctl {}", words.join(" "));
@@ -135,7 +137,7 @@ impl ControlInterface {
         })
     }
 
-    /// All nodes, without their roles.
+    /// Returns the status of all nodes, with `role` unset.
     fn nodes(&self) -> Result<Vec<LiveNodeStatus>, Response> {
         let addresses = self.expected.servers.iter().chain(self.expected.brokers.values());
         let addresses: Vec<_> = addresses.copied().collect();
@@ -150,7 +152,7 @@ impl ControlInterface {
                     running,
                     paused: running && faults.is_paused,
                     isolated: faults.is_isolated,
-                    disk_delay_ms: faults.disk_delay.as_millis() as u64,
+                    disk_delay: faults.disk_delay.as_millis() as f64 / 1e3,
                     role: None,
                 }
             };
@@ -176,9 +178,9 @@ impl ControlInterface {
 
     fn wait(&self) -> Result<(), Response> {
         if let Some(LiveNodeStatus { node, .. }) =
-            self.nodes()?.iter().find(|one| !one.is_reachable())
+            self.nodes()?.iter().find(|status| !status.is_reachable())
         {
-            return Err(conflict(&format!("{node} is dead, paused or isolated")));
+            return Err(conflict(&format!("{node} is down, paused or isolated")));
         }
         self.expected.wait_until_in_sync(WAIT_TIMEOUT).map_err(|why| Response::error(503, &why))
     }
@@ -189,14 +191,14 @@ impl ControlInterface {
             let mode = server.is_reachable().then(|| client::server_mode(server.address));
             matches!(mode.flatten().as_deref(), Some("leader" | "standalone"))
         });
-        leader.ok_or_else(|| conflict("ZooKeeper has no leader that can be reached"))
+        leader.ok_or_else(|| conflict("no ZooKeeper leader is reachable"))
     }
 
     fn active_controller(&self) -> Result<LiveNodeStatus, Response> {
         let mut controllers = self.nodes()?.into_iter().take(self.expected.servers.len());
         let leader = controllers
-            .find(|one| one.is_reachable() && client::caught_up_voters(one.address).is_some());
-        leader.ok_or_else(|| conflict("there is no active controller that can be reached"))
+            .find(|node| node.is_reachable() && client::caught_up_voters(node.address).is_some());
+        leader.ok_or_else(|| conflict("no active controller is reachable"))
     }
 
     /// The leader of a partition, according to the first broker that knows one.
@@ -204,34 +206,40 @@ impl ControlInterface {
         let brokers = self.nodes()?.into_iter().skip(self.expected.servers.len());
         let leader = brokers.filter(LiveNodeStatus::is_reachable).find_map(|broker| {
             let topics = client::metadata(broker.address)?.topics;
-            let is_it = |name: &TopicName| name.as_str() == topic;
-            let topic = topics.iter().find(|one| one.name.as_ref().is_some_and(is_it))?;
-            let found =
-                topic.partitions.iter().find(|one| partition.parse() == Ok(one.partition_index))?;
+            let is_topic = |name: &TopicName| name.as_str() == topic;
+            let topic = topics.iter().find(|entry| entry.name.as_ref().is_some_and(is_topic))?;
+            let found = topic
+                .partitions
+                .iter()
+                .find(|entry| partition.parse() == Ok(entry.partition_index))?;
             Some(format!("kafka-{}", found.leader_id.0)).filter(|name| self.names.contains(name))
         });
-        leader.ok_or_else(|| conflict(&format!("there is no leader({topic}-{partition})")))
+        leader.ok_or_else(|| conflict(&format!("no leader found for {topic}-{partition}")))
     }
 
-    /// A broker that is alive is unfenced by its next heartbeat.
+    /// Fences a broker. If the broker is still running, its next heartbeat unfences it.
     fn fence(&self, broker: &str) -> Result<String, Response> {
         let name = self.resolve(broker)?;
         let id = name.strip_prefix("kafka-").and_then(|id| id.parse().ok());
-        let id =
-            id.ok_or_else(|| Response::error(400, "name a broker: controllers have no sessions"))?;
+        let id = id.ok_or_else(|| {
+            Response::error(400, "expected a broker; controllers have no sessions")
+        })?;
         if client::fence_broker(self.active_controller()?.address, id) {
             Ok(name)
         } else {
-            Err(conflict(&format!("the active controller has not fenced {name}")))
+            Err(conflict(&format!("the active controller did not fence {name}")))
         }
     }
 
-    fn ask_zookeeper<R>(&self, ask: impl Fn(SocketAddr) -> io::Result<R>) -> Result<R, Response> {
+    fn query_zookeeper<R>(
+        &self,
+        query: impl Fn(SocketAddr) -> io::Result<R>,
+    ) -> Result<R, Response> {
         let LiveNodeStatus { node, address, .. } = self.zk_leader()?;
-        ask(address).map_err(|error| conflict(&format!("{node} does not answer: {error}")))
+        query(address).map_err(|error| conflict(&format!("{node} is not responding: {error}")))
     }
 
-    /// The name of a node. With ZooKeeper, the roles of brokers are those that it records.
+    /// Resolves a selector to a node name. In ZooKeeper mode, broker roles are read from ZooKeeper.
     fn resolve(&self, selector: &str) -> Result<String, Response> {
         let partition = selector.strip_prefix("leader(").and_then(|rest| rest.strip_suffix(')'));
         let is_kraft = self.expected.is_kraft;
@@ -252,31 +260,36 @@ impl ControlInterface {
                 let known = self.names.join(", ")
                     + if is_kraft { "" } else { ", zk.leader" }
                     + ", controller or leader(TOPIC-0)";
-                return Err(Response::error(404, &format!("`{selector}` is no node: use {known}")));
+                return Err(Response::error(
+                    404,
+                    &format!("unknown node `{selector}`; expected {known}"),
+                ));
             }
         };
-        let znode = self.ask_zookeeper(|server| client::read_znode(server, &path))?;
+        let znode = self.query_zookeeper(|server| client::read_znode(server, &path))?;
         let name = znode.map(|(json, _)| format!("kafka-{}", json[key]));
         let name = name.filter(|name| self.names.contains(name));
-        name.ok_or_else(|| conflict(&format!("there is no {selector}")))
+        name.ok_or_else(|| conflict(&format!("no node currently matches `{selector}`")))
     }
 
-    /// Closes the session from another connection, which its owner cannot tell from an expiry.
+    /// Closes the session from another connection. Its owner cannot distinguish this from session
+    /// expiry.
     fn expire_session(&self, owner: &str) -> Result<String, Response> {
         let (name, session) = match owner.strip_prefix("0x").map(|id| u64::from_str_radix(id, 16)) {
             Some(Ok(id)) => (owner.to_owned(), SessionId(id.cast_signed())),
             _ => {
                 let name = self.resolve(owner)?;
-                let wrong =
-                    || Response::error(400, "name a broker, or a session as in 0x10a2b0000");
+                let invalid = || {
+                    Response::error(400, "expected a broker, or a session id such as 0x10a2b0000")
+                };
                 let path =
-                    format!("/brokers/ids/{}", name.strip_prefix("kafka-").ok_or_else(wrong)?);
-                let znode = self.ask_zookeeper(|server| client::read_znode(server, &path))?;
+                    format!("/brokers/ids/{}", name.strip_prefix("kafka-").ok_or_else(invalid)?);
+                let znode = self.query_zookeeper(|server| client::read_znode(server, &path))?;
                 (name, znode.map_or(SessionId::NONE, |(_, stat)| stat.ephemeral_owner))
             }
         };
         let close = |server| client::use_and_close_session(server, session, &[]);
-        if session == SessionId::NONE || self.ask_zookeeper(close)?.is_none() {
+        if session == SessionId::NONE || self.query_zookeeper(close)?.is_none() {
             return Err(conflict(&format!("{name} has no open session")));
         }
         Ok(name)

@@ -8,65 +8,73 @@ use serde_json::Value;
 
 use super::control::LiveNodeStatus;
 use super::registry;
+use crate::diagnostics;
+use crate::json::ObjectType;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Kill the active controller, like kill -9, and print its name
   rehearsal ctl kill controller
-      like kill -9; prints the name of the node
-  rehearsal ctl expire-session kafka-2
-      the others notice at once that it is gone, not after the session timeout
-  rehearsal ctl restart kafka-2
-      and `rehearsal ctl wait` until it has caught up
-  rehearsal ctl slow-disk \"leader(orders-0)\" 200ms
-      until `rehearsal ctl heal`
 
-Tests can send the same over HTTP: POST to the `control` address followed by `kill/controller`.";
+  # Expire a broker's session without waiting for the session timeout
+  rehearsal ctl expire-session kafka-2
+
+  # Restart a broker, and wait until it has caught up
+  rehearsal ctl restart kafka-2 && rehearsal ctl wait
+
+  # Slow down a partition leader's disk (undo with `rehearsal ctl heal`)
+  rehearsal ctl slow-disk \"leader(orders-0)\" 200ms
+
+Tests can send the same commands over HTTP. For example, POST to the `control`
+URL that `rehearsal up` prints, with `kill/controller` appended.";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct CtlArgs {
-    /// What to do
+    /// Action to perform
+    #[arg(value_name = "ACTION")]
     verb: CtlVerb,
-    /// A name like kafka-2 or zk-1, or a role: controller, zk.leader, leader(TOPIC-PARTITION)
+    /// Node name, such as kafka-2 or zk-1, or a role: controller, zk.leader,
+    /// leader(TOPIC-PARTITION)
     node: Option<String>,
-    /// For slow-disk: how much longer each write takes [default: 1s]
+    /// Latency that slow-disk adds to each write [default: 1s]
     delay: Option<String>,
-    /// The `control` address that `rehearsal up` has printed; needed if you run several
+    /// The `control` URL printed by `rehearsal up`. Required if several clusters are running
     #[arg(long, value_name = "URL")]
     url: Option<String>,
-    /// One JSON object, as the HTTP interface answers
+    /// Print results and errors as JSON, one object per line
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum CtlVerb {
-    /// Lists the nodes with their roles and faults
+    /// List the nodes with their roles and active faults
     Status,
-    /// Ends a node like kill -9; it stays down
+    /// Kill a node, like kill -9. It stays down until restarted
     Kill,
-    /// Starts a node again, and kills it first if it runs
+    /// Start a node, killing it first if it is running
     Restart,
-    /// Stops a node like SIGSTOP or a long garbage collection
+    /// Pause a node, like SIGSTOP or a long GC pause
     Pause,
-    /// Lets it continue
+    /// Resume a paused node
     Resume,
-    /// Disconnects a node from all others and from clients
+    /// Disconnect a node from all other nodes and from clients
     Isolate,
-    /// Delays the writes and syncs of a node
+    /// Delay a node's disk writes and fsyncs
     SlowDisk,
-    /// Ends isolate and slow-disk, for one node or for all
+    /// Undo isolate and slow-disk for one node or all nodes
     Heal,
-    /// Ends the session of a broker, or the ZooKeeper session with an id like 0x10a2b0000
+    /// Expire a broker's session, or a ZooKeeper session by id, such as 0x10a2b0000
     ExpireSession,
-    /// Waits up to a minute until all nodes serve and all replicas are in sync
+    /// Wait up to a minute until all nodes are serving and all replicas are in sync
     Wait,
 }
 
 pub fn ctl(args: &CtlArgs) -> Exit {
     execute(args).unwrap_or_else(|message| {
-        terminal::print_error(&message, None);
+        diagnostics::print_message(&message, None);
         Exit::Unusable
     })
 }
@@ -76,24 +84,24 @@ fn execute(args: &CtlArgs) -> Result<Exit, String> {
     let url = args.url.clone().map_or_else(only_cluster, Ok)?;
     let method = if args.verb == CtlVerb::Status { "GET" } else { "POST" };
     let (status, mut json) = send(method, &url, &path)
-        .map_err(|error| format!("no cluster answers at `{url}`: {error}"))?;
+        .map_err(|error| format!("cannot reach a cluster at `{url}`: {error}"))?;
     if let Some(message) = json["error"].as_str() {
-        terminal::print_error(message, None);
+        diagnostics::print_message(message, None);
         return Ok(if matches!(status, 409 | 503) { Exit::Fail } else { Exit::Unusable });
     }
     if args.json {
-        terminal::print_json(&json);
+        terminal::print_json(ObjectType::Nodes, &json);
         return Ok(Exit::Pass);
     }
     let nodes = json.get_mut("nodes").map(Value::take).unwrap_or_default();
     let lines: serde_json::Result<Vec<String>> = match args.verb {
         CtlVerb::Status => serde_json::from_value(nodes).map(|nodes: Vec<LiveNodeStatus>| {
-            let width = nodes.iter().map(|one| one.node.len()).fold(8, usize::max);
-            nodes.iter().map(|one| describe(one, width)).collect()
+            let width = nodes.iter().map(|status| status.node.len()).fold(8, usize::max);
+            nodes.iter().map(|status| describe(status, width)).collect()
         }),
         _ => serde_json::from_value(nodes),
     };
-    for line in lines.map_err(|error| format!("`{url}` has sent another answer: {error}"))? {
+    for line in lines.map_err(|error| format!("unexpected response from `{url}`: {error}"))? {
         terminal::print(&format!("{line}\n"));
     }
     Ok(Exit::Pass)
@@ -112,20 +120,24 @@ fn request_path(args: &CtlArgs) -> Result<String, String> {
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "._-()".contains(letter);
     let is_word = |word: &&str| !word.is_empty() && word.chars().all(is_allowed);
     if !counts.contains(&words.len()) || !words.iter().all(is_word) {
-        return Err(format!("write `rehearsal ctl {verb}{usage}`"));
+        return Err(format!("invalid arguments; usage: `rehearsal ctl {verb}{usage}`"));
     }
     Ok(format!("{verb}/{}", words.join("/")))
 }
 
 fn only_cluster() -> Result<String, String> {
     match &registry::running_clusters()[..] {
-        [] => Err("no cluster was found: start `rehearsal up`, or give its --url".to_owned()),
+        [] => {
+            Err("no running cluster found; start one with `rehearsal up`, or pass --url".to_owned())
+        }
         [url] => Ok(url.clone()),
-        urls => Err(format!("several clusters run: choose --url {}", urls.join(" or --url "))),
+        urls => {
+            Err(format!("several clusters are running; pass --url {}", urls.join(" or --url ")))
+        }
     }
 }
 
-/// In HTTP/1.0, the body of the response ends with the connection.
+/// Sends a request over HTTP/1.0, so that the response body ends when the connection closes.
 fn send(method: &str, url: &str, path: &str) -> io::Result<(u16, Value)> {
     let parts =
         url.trim_end_matches('/').strip_prefix("http://").and_then(|rest| rest.split_once('/'));
@@ -140,13 +152,13 @@ fn send(method: &str, url: &str, path: &str) -> io::Result<(u16, Value)> {
 }
 
 fn describe(status: &LiveNodeStatus, width: usize) -> String {
-    let slow = format!("slow disk ({} ms)", status.disk_delay_ms);
+    let slow = format!("slow disk ({:.0} ms)", status.disk_delay * 1e3);
     let facts = [
         Some(if status.running { "up" } else { "down" }),
         status.role.as_deref(),
         status.paused.then_some("paused"),
         status.isolated.then_some("isolated"),
-        (status.disk_delay_ms > 0).then_some(&slow),
+        (status.disk_delay > 0.0).then_some(&slow),
     ];
     let facts: Vec<_> = facts.into_iter().flatten().collect();
     format!("{:<width$}  {}  {}", status.node, status.address, facts.join(", "))

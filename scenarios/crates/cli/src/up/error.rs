@@ -1,10 +1,10 @@
-//! Why `up` does not start.
+//! The error type for `up` startup failures.
 
 use scenario::ScenarioError;
 
 pub struct UpError {
     pub message: String,
-    /// What to try.
+    /// A hint on how to fix the error.
     pub help: Option<String>,
 }
 
@@ -13,8 +13,8 @@ impl UpError {
         Self { message: message.into(), help: Some(help.into()) }
     }
 
-    /// An error of the output layer, which has a single diagnostic.
-    pub fn of_output(error: ScenarioError) -> Self {
+    /// Converts an error from the `output` module, which has exactly one diagnostic.
+    pub fn from_output_error(error: ScenarioError) -> Self {
         let diagnostic = &error.diagnostics()[0];
         Self { message: diagnostic.message.clone(), help: diagnostic.help.clone() }
     }

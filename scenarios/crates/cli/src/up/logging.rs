@@ -1,4 +1,4 @@
-//! The log of `rehearsal up` on stderr, filtered by `RUST_LOG`.
+//! Logging for `rehearsal up`: written to stderr and filtered by `RUST_LOG`.
 
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;
@@ -9,8 +9,8 @@ use crate::terminal;
 const VARIABLE: &str = "RUST_LOG";
 
 /// The syntax of `RUST_LOG`.
-pub const HELP: &str = "write a level (`off`, `error`, `warn`, `info`, `debug` or `trace`), \
-    `MODULE=LEVEL`, or several of them with commas between, as in `info,sim=debug`";
+pub const HELP: &str = "expected a level (`off`, `error`, `warn`, `info`, `debug` or `trace`), \
+     `MODULE=LEVEL`, or a comma-separated list of them, such as `info,sim=debug`";
 
 /// Starts logging, at level `info` unless `RUST_LOG` is set.
 pub fn start() -> Result<(), String> {
@@ -27,7 +27,7 @@ pub fn start() -> Result<(), String> {
 /// The filter for directives such as `debug` or `info,sim=debug`.
 fn filter(directives: &str) -> Result<Targets, String> {
     let mut directives =
-        directives.split(',').map(str::trim).filter(|one| !one.is_empty()).peekable();
+        directives.split(',').map(str::trim).filter(|directive| !directive.is_empty()).peekable();
     if directives.peek().is_none() {
         return Ok(Targets::new().with_default(LevelFilter::INFO));
     }
@@ -43,7 +43,7 @@ fn filter(directives: &str) -> Result<Targets, String> {
         match (module, level.parse::<LevelFilter>()) {
             (None, Ok(level)) => Ok(filter.with_default(level)),
             (Some(module), Ok(level)) if is_path(module) => Ok(filter.with_target(module, level)),
-            _ => Err(format!("{VARIABLE} has a directive that cannot be used: `{directive}`")),
+            _ => Err(format!("{VARIABLE} contains an invalid directive: `{directive}`")),
         }
     })
 }
@@ -55,13 +55,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn levels_for_everything_and_for_modules() {
+    fn levels_apply_globally_or_per_module() {
         let shows = |directives: &str, module: &str, level: Level| {
-            filter(directives).expect("the directives are right").would_enable(module, &level)
+            filter(directives).expect("the directives are valid").would_enable(module, &level)
         };
-        for nothing in ["", " ", ","] {
-            assert!(shows(nothing, "live", Level::INFO));
-            assert!(!shows(nothing, "live", Level::DEBUG));
+        for empty in ["", " ", ","] {
+            assert!(shows(empty, "live", Level::INFO));
+            assert!(!shows(empty, "live", Level::DEBUG));
         }
         assert!(shows("DEBUG", "live", Level::DEBUG));
         assert!(!shows("off", "live", Level::ERROR));
@@ -71,9 +71,9 @@ mod tests {
     }
 
     #[test]
-    fn wrong_directives_are_errors() {
-        for wrong in ["inof", "info,sim", "sim=loud", "=debug", "sim[span]=debug", "a=b=info"] {
-            assert!(filter(wrong).is_err(), "{wrong}");
+    fn invalid_directives_are_rejected() {
+        for invalid in ["inof", "info,sim", "sim=loud", "=debug", "sim[span]=debug", "a=b=info"] {
+            assert!(filter(invalid).is_err(), "{invalid}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The nodes of `up`: each gets its ports and its config, and then all are started.
+//! Assigns ports and configs to the nodes of `up`, and starts them.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -17,25 +17,25 @@ use super::settings::{ClusterSettings, Properties, properties};
 
 #[derive(Args, Debug)]
 pub struct AddressArgs {
-    /// The port of the first server; the other servers follow, then the brokers [default: free
-    /// ports]
+    /// Port of the first controller or ZooKeeper server. The others, and then the brokers, use
+    /// consecutive ports [default: any free ports]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
-    /// The port of the first broker; the other brokers follow
+    /// Port of the first broker. The other brokers use consecutive ports
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     kafka_port: Option<u16>,
-    /// The address on which brokers listen, or ZooKeeper if it is alone: 0.0.0.0 for clients on
-    /// other machines and in containers
+    /// Address that the brokers bind to, or ZooKeeper if there are no brokers. Use 0.0.0.0 for
+    /// clients on other machines or in containers
     #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST)]
     host: Ipv4Addr,
-    /// The name or address of this machine for clients; each further one gets further ports
-    /// [default: the one of --host, or 127.0.0.1 for 0.0.0.0]
+    /// Host name or address to advertise to clients. Repeat to add listeners, each with its own
+    /// ports [default: the value of --host, or 127.0.0.1 for 0.0.0.0]
     #[arg(long, value_name = "NAME")]
     advertised_host: Vec<String>,
 }
 
 impl AddressArgs {
-    /// One for each listener of a broker.
+    /// The advertised host of each broker listener.
     pub fn advertised_hosts(&self) -> Vec<String> {
         if self.advertised_host.is_empty() {
             vec![local(SocketAddr::from((self.host, 0))).ip().to_string()]
@@ -45,16 +45,16 @@ impl AddressArgs {
     }
 }
 
-/// The quorum and election ports of ZooKeeper servers, as configured.
+/// The quorum and election ports in the ZooKeeper server configuration.
 const PEER_PORTS: [u16; 2] = [2888, 3888];
-/// The `node.id` of controller-1, unless that gives a controller the id of a broker.
+/// The `node.id` of controller-1, unless a controller id would then collide with a broker id.
 const FIRST_CONTROLLER_ID: i32 = 101;
-/// Every KRaft cluster has this id, so that it accepts the files of an earlier process.
+/// The cluster id is fixed, so that a restarted cluster accepts its existing data directory.
 const CLUSTER_ID: &str = "cmVoZWFyc2FsLWtyYWZ0IQ";
 
 pub struct Node {
     pub name: String,
-    /// Where it listens for clients; for a broker, the first of its listeners.
+    /// The client address. For a broker, this is its first listener.
     pub address: SocketAddr,
     pub config: NodeConfig,
 }
@@ -88,11 +88,11 @@ pub struct Nodes {
     /// KRaft controllers or ZooKeeper servers.
     pub servers: Vec<Node>,
     pub brokers: Vec<Node>,
-    /// The addresses of the servers for clients.
+    /// The comma-separated client addresses of the KRaft controllers or ZooKeeper servers.
     pub connect: String,
-    /// The addresses of the brokers for clients, by listener.
+    /// The `bootstrap.servers` value for each listener.
     pub bootstrap: Vec<String>,
-    /// The given keys that have no effect.
+    /// User-supplied config keys that have no effect.
     pub ignored_keys: SortedSet<String>,
 }
 
@@ -111,9 +111,10 @@ impl Nodes {
             ignored_keys: SortedSet::new(),
         };
         let hosts = args.advertised_hosts();
-        // Whoever reaches the quorum of a Kafka cluster can take the cluster apart.
-        let is_quorum_public = settings.brokers.is_empty() && !settings.platform.is_kraft;
-        let servers = if settings.platform.is_kraft {
+        // Anyone who can reach the metadata quorum can destroy the Kafka cluster, so only a
+        // ZooKeeper ensemble without brokers is exposed.
+        let is_quorum_public = settings.brokers.is_empty() && !settings.kafka_variant.is_kraft;
+        let servers = if settings.kafka_variant.is_kraft {
             builder.controllers()?
         } else {
             builder.zookeepers(if is_quorum_public { args.host } else { Ipv4Addr::LOCALHOST })?
@@ -124,7 +125,7 @@ impl Nodes {
             builder.ports = Some(first..=u16::MAX);
         }
         if hosts.len() > LISTENERS_MAX {
-            return Err(format!("--advertised-host can be given {LISTENERS_MAX} times"));
+            return Err(format!("--advertised-host can be given at most {LISTENERS_MAX} times"));
         }
         let listeners = hosts.iter().map(|host| builder.listener(args.host, host));
         let listeners = listeners.collect::<Result<Vec<_>, _>>()?;
@@ -141,26 +142,26 @@ fn address_list(host: &str, addresses: impl Iterator<Item = SocketAddr>) -> Stri
     addresses.map(|address| format!("{host}:{}", address.port())).collect::<Vec<_>>().join(",")
 }
 
-/// The address for clients on this machine.
+/// Returns the address for local clients, replacing 0.0.0.0 with the loopback address.
 pub fn local(address: SocketAddr) -> SocketAddr {
     let ip = if address.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { address.ip() };
     SocketAddr::new(ip, address.port())
 }
 
-/// One listener of all brokers.
+/// A listener that every broker has.
 struct Listener {
-    /// The name that they advertise.
+    /// The advertised host name.
     host: String,
-    /// In the order of the brokers.
+    /// The bind address of each broker, in broker order.
     addresses: Vec<SocketAddr>,
 }
 
 struct NodeBuilder<'a> {
     settings: &'a ClusterSettings,
     live: &'a mut LiveCluster,
-    /// The ports that are left; `None` to use any free ones.
+    /// The remaining ports, or `None` to use any free port.
     ports: Option<RangeInclusive<u16>>,
-    /// The settings with which brokers find the quorum.
+    /// The configs that brokers need to connect to the metadata quorum.
     quorum: Properties,
     ignored_keys: SortedSet<String>,
 }
@@ -174,7 +175,7 @@ impl NodeBuilder<'_> {
         let Some(ports) = &mut self.ports else {
             return Ok((host, self.live.reserve_free_port().map_err(no_free_port)?.port()).into());
         };
-        let address = SocketAddr::from((host, ports.next().ok_or("there are not enough ports")?));
+        let address = SocketAddr::from((host, ports.next().ok_or("the port range exceeds 65535")?));
         // Try the port now to report a clear error if it is in use. The node itself binds it later.
         drop(TcpListener::bind(address).map_err(|error| format!("cannot use {address}: {error}"))?);
         Ok(address)
@@ -190,7 +191,7 @@ impl NodeBuilder<'_> {
         let connect = address_list("127.0.0.1", addresses.iter().copied());
         self.quorum = properties(&[
             ("zookeeper.connect", &connect),
-            // Otherwise, ids above 1000 would be refused.
+            // Otherwise, broker ids above 1000 would be rejected.
             ("broker.id.generation.enable", "false"),
         ]);
         let mut nodes = Vec::new();
@@ -212,7 +213,8 @@ impl NodeBuilder<'_> {
         let is_free = |first: &i32| {
             (*first..first + i32::from(count)).all(|id| !self.settings.brokers.contains_key(&id))
         };
-        let first_id = (FIRST_CONTROLLER_ID..).step_by(100).find(is_free).expect("ids are few");
+        let first_id =
+            (FIRST_CONTROLLER_ID..).step_by(100).find(is_free).expect("some id range is unused");
         let voters = || (first_id..).zip(&addresses);
         let list: Vec<_> = voters().map(|(id, address)| format!("{id}@{address}")).collect();
         self.quorum = properties(&[
@@ -251,7 +253,7 @@ impl NodeBuilder<'_> {
         security: &Security,
     ) -> Result<Vec<Node>, String> {
         let protocol = security.protocol();
-        let sasl = security.sasl_provider(self.settings.platform.version);
+        let sasl = security.sasl_provider(self.settings.kafka_variant.version);
         let mut names = vec![protocol.to_owned()];
         names.extend((2..=listeners.len()).map(|number| format!("{protocol}_{number}")));
         let mut protocols: Vec<_> = names.iter().map(|name| format!("{name}:{protocol}")).collect();
@@ -280,7 +282,7 @@ impl NodeBuilder<'_> {
     }
 
     fn kafka_config(&mut self, given: &Properties, own: Properties) -> Result<KafkaConfig, String> {
-        let release = self.settings.platform.version;
+        let release = self.settings.kafka_variant.version;
         let mut all = given.clone();
         all.extend(self.quorum.clone());
         all.extend(own);
@@ -295,12 +297,12 @@ impl NodeBuilder<'_> {
                 ConfigWarning::NotModelled(key) | ConfigWarning::UnknownKey(key) => {
                     self.ignored_keys.insert(key);
                 }
-                // These are about listeners and folders, which are not the user's.
+                // These warnings concern listeners and directories, which `up` configures itself.
                 ConfigWarning::Other(_) => {}
             }
         }
         config.applies_record_configs = true;
-        // All brokers of an earlier process ended with it.
+        // Any registration from a previous process is stale, because its brokers exited with it.
         config.replaces_registration = true;
         CLUSTER_ID.clone_into(&mut config.format.cluster_id);
         Ok(config)
@@ -337,7 +339,7 @@ fn zookeeper_config(
     QuorumPeerConfig::from_properties(&settings, myid.as_deref(), release, release.mechanisms())
         .map(|(config, _)| QuorumPeerConfig {
             read_only_mode_enabled: true,
-            // Tests should not wait for a minute.
+            // The default of one minute is too slow for tests.
             container_check_interval: machine::Duration::from_secs(1),
             ..config
         })

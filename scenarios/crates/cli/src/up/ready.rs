@@ -1,5 +1,5 @@
-//! Finds out when the cluster can be used, and creates the topics of the command line. It asks the
-//! servers and brokers like any other client.
+//! Waits until the cluster is ready, and creates the topics given on the command line. Readiness is
+//! determined through ordinary client requests.
 
 use std::net::SocketAddr;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
@@ -13,11 +13,13 @@ use kafka_wire::{Response, error};
 use machine::SortedMap;
 use zookeeper::id::SessionId;
 
-use super::client::{ANSWER_TIMEOUT, ask, caught_up_voters, metadata, use_and_close_session};
+use super::client::{
+    RESPONSE_TIMEOUT, caught_up_voters, metadata, send_request, use_and_close_session,
+};
 
-/// The pause between two rounds of questions.
+/// The delay between readiness checks.
 const RETRY_INTERVAL: Duration = Duration::from_millis(25);
-/// After this time, the user learns what is missing.
+/// If the cluster is not ready after this time, the reason is printed.
 const REPORT_DELAY: Duration = Duration::from_secs(30);
 
 const CREATE_TOPICS_VERSION: i16 = 2;
@@ -26,7 +28,7 @@ const CREATE_TOPICS_VERSION: i16 = 2;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewTopic {
     pub name: String,
-    /// `None` for the default of the brokers, as with the replicas.
+    /// The partition count. Here and in `replicas`, `None` means the broker default.
     pub partitions: Option<i32>,
     pub replicas: Option<u16>,
     pub config: SortedMap<String, String>,
@@ -47,12 +49,14 @@ impl NewTopic {
         let name = parts.next().unwrap_or_default().to_owned();
         let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
         if name.is_empty() || name.len() > 249 || !name.chars().all(is_allowed) {
-            return Err("a topic has up to 249 letters, digits, `.`, `_` and `-`".to_owned());
+            return Err(
+                "a topic name must consist of 1 to 249 letters, digits, `.`, `_` or `-`".to_owned()
+            );
         }
         let mut number = |what: &str| match parts.next().map(str::parse::<u16>) {
             None => Ok(None),
             Some(Ok(number @ 1..)) => Ok(Some(number)),
-            Some(_) => Err(format!("the number of {what} is at least 1")),
+            Some(_) => Err(format!("the number of {what} must be at least 1")),
         };
         let partitions = number("partitions")?;
         let replicas = number("replicas")?;
@@ -63,30 +67,30 @@ impl NewTopic {
                 replicas,
                 config: SortedMap::new(),
             }),
-            Some(_) => Err("write NAME:PARTITIONS:REPLICAS".to_owned()),
+            Some(_) => Err("expected NAME:PARTITIONS:REPLICAS".to_owned()),
         }
     }
 }
 
-/// What has to be there before the cluster is ready.
+/// The nodes and topics that must be available before the cluster is ready.
 #[derive(Clone)]
 pub struct Expected {
     pub is_kraft: bool,
     /// ZooKeeper servers or KRaft controllers.
     pub servers: Vec<SocketAddr>,
-    /// By id.
+    /// Broker addresses, keyed by broker id.
     pub brokers: SortedMap<i32, SocketAddr>,
     pub topics: Vec<NewTopic>,
-    /// For topics that do not say how many.
+    /// The default partition count. `replicas` is the default replication factor.
     pub partitions: i32,
     pub replicas: i16,
 }
 
 impl Expected {
-    /// Returns when all servers accept sessions, all brokers know each other and have producer ids,
-    /// and all partitions have leaders. `report` gets what is missing if that takes long, and
-    /// topics that cannot be created. Returns false if the cluster has stopped: then the sender of
-    /// `stopped` is gone.
+    /// Blocks until the metadata quorum is available, all brokers know each other and have producer
+    /// ids, and all partitions have leaders. Calls `report` if this takes too long or a topic
+    /// cannot be created. Returns `false` if the cluster stops first, which is signalled by
+    /// dropping the sender of `stopped`.
     pub fn wait(mut self, stopped: &Receiver<()>, report: impl Fn(&str)) -> bool {
         let mut report_at = Some(Instant::now() + REPORT_DELAY);
         while let Err(missing) = self.check(&report) {
@@ -101,7 +105,8 @@ impl Expected {
         true
     }
 
-    /// Waits until all replicas are in sync as well. Returns what is missing after `timeout`.
+    /// Waits until all nodes are ready and all replicas are in sync. On timeout, returns the unmet
+    /// condition.
     pub fn wait_until_in_sync(&self, timeout: Duration) -> Result<(), String> {
         let until = Instant::now() + timeout;
         while let Err(missing) = self.check_nodes(true) {
@@ -113,7 +118,7 @@ impl Expected {
         Ok(())
     }
 
-    /// Returns the address of the controller, or what is missing.
+    /// Returns the controller's address, or the first unmet readiness condition.
     fn check_nodes(&self, needs_full_isr: bool) -> Result<Option<SocketAddr>, String> {
         if self.is_kraft {
             let voters = self.servers.iter().find_map(|controller| caught_up_voters(*controller));
@@ -124,26 +129,31 @@ impl Expected {
         if !self.is_kraft {
             for server in &self.servers {
                 use_and_close_session(*server, SessionId::NONE, &[])
-                    .map_err(|_| format!("{server} accepts no sessions"))?;
+                    .map_err(|_| format!("{server} is not accepting sessions"))?;
             }
         }
         let mut controller = None;
         let mut first_leaders = None;
         for (id, broker) in &self.brokers {
-            let metadata = metadata(*broker).ok_or_else(|| format!("{broker} does not answer"))?;
-            // The registrations of an earlier process may have other ports.
+            let metadata =
+                metadata(*broker).ok_or_else(|| format!("{broker} is not responding"))?;
+            // Stale registrations from a previous process may have different ports.
             let is_known = |address: &&SocketAddr| {
                 metadata.brokers.iter().any(|known| known.port == i32::from(address.port()))
             };
             let known = self.brokers.values().filter(is_known).count();
             if known != self.brokers.len() || known != metadata.brokers.len() {
-                return Err(format!("{broker} knows {known} brokers"));
+                return Err(format!(
+                    "the metadata on {broker} does not list exactly the expected brokers \
+                     (matching: {known})"
+                ));
             }
             for topic in &metadata.topics {
                 let name = topic.name.as_ref().map_or("a topic", |name| name.as_str());
                 let mut partitions = topic.partitions.iter();
                 if needs_full_isr
-                    && partitions.any(|one| one.isr_nodes.len() < one.replica_nodes.len())
+                    && partitions
+                        .any(|partition| partition.isr_nodes.len() < partition.replica_nodes.len())
                 {
                     return Err(format!("{name} has replicas that are not in sync"));
                 }
@@ -152,27 +162,27 @@ impl Expected {
                 }
             }
             if !serves_its_partitions(*id, *broker, &metadata) {
-                return Err(format!("{broker} does not lead its partitions yet"));
+                return Err(format!("{broker} is not serving the partitions it leads yet"));
             }
-            // Each broker learns of changes at its own time.
+            // Metadata updates reach the brokers at different times.
             let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
             let leaders: Vec<_> = partitions.map(|partition| partition.leader_id).collect();
             if *first_leaders.get_or_insert_with(|| leaders.clone()) != leaders {
-                return Err("the brokers do not agree on the leaders".to_owned());
+                return Err("the brokers disagree about partition leaders".to_owned());
             }
             controller = self.brokers.get(&metadata.controller_id.0).copied();
         }
         Ok(controller)
     }
 
-    /// Returns what is missing.
+    /// Runs one readiness check and creates any missing topics. Returns the first unmet condition.
     fn check(&mut self, report: &impl Fn(&str)) -> Result<(), String> {
         let known = self.brokers.values().next().and_then(|broker| metadata(*broker));
         let known = known.unwrap_or_default();
         for name in known.topics.iter().filter_map(|topic| topic.name.as_ref()) {
             self.topics.retain(|topic| topic.name != name.as_str());
         }
-        // All are asked at once, so that they get their ids while the topics are created.
+        // Query all brokers up front, so that they fetch producer ids while the topics are created.
         let without_ids =
             self.brokers.values().filter(|broker| !has_producer_ids(**broker)).count();
         let controller = self.check_nodes(false)?;
@@ -184,7 +194,7 @@ impl Expected {
             };
         }
         self.create_topics(controller.ok_or("there is no controller")?, report)?;
-        // Another round finds their leaders.
+        // The next readiness check waits for the leaders of the new topics.
         Err("the topics have no leaders yet".to_owned())
     }
 
@@ -206,13 +216,13 @@ impl Expected {
                 .with_num_partitions(topic.partitions.unwrap_or(self.partitions))
                 .with_replication_factor(replicas.unwrap_or(self.replicas))
         });
-        let timeout_ms = ANSWER_TIMEOUT.as_millis() as i32 / 2;
+        let timeout_ms = RESPONSE_TIMEOUT.as_millis() as i32 / 2;
         let request = m::CreateTopicsRequest::default()
             .with_topics(topics.collect())
             .with_timeout_ms(timeout_ms);
-        let answer = ask(controller, request, CREATE_TOPICS_VERSION);
-        let Ok(Response::CreateTopics(created)) = answer else {
-            return Err(format!("{controller} does not answer"));
+        let response = send_request(controller, request, CREATE_TOPICS_VERSION);
+        let Ok(Response::CreateTopics(created)) = response else {
+            return Err(format!("{controller} is not responding"));
         };
         for topic in &created.topics {
             match topic.error_code {
@@ -230,23 +240,26 @@ impl Expected {
     }
 }
 
-/// A broker asks the controller for producer ids only when the first one is wanted, and refuses
-/// that request. A client would hold back its first records for `retry.backoff.ms`.
+/// A broker fetches a producer id block from the controller only when it receives its first
+/// `InitProducerId` request, and rejects that request. Sending one early saves the first client a
+/// delay of `retry.backoff.ms`.
 fn has_producer_ids(broker: SocketAddr) -> bool {
     let request = m::InitProducerIdRequest::default().with_transactional_id(None);
-    let answer = ask(broker, request, 1);
-    matches!(answer, Ok(Response::InitProducerId(it)) if it.error_code == error::NONE)
+    let response = send_request(broker, request, 1);
+    matches!(response, Ok(Response::InitProducerId(body)) if body.error_code == error::NONE)
 }
 
-/// A broker names itself as a leader a moment before it acts as one.
+/// A broker's metadata can list it as a leader shortly before it starts serving the partition.
 fn serves_its_partitions(id: i32, broker: SocketAddr, metadata: &m::MetadataResponse) -> bool {
     const EARLIEST: i64 = -2;
     let topics = metadata.topics.iter().map(|topic| {
-        let own = topic.partitions.iter().filter(|one| one.leader_id.0 == id).map(|one| {
-            ListOffsetsPartition::default()
-                .with_partition_index(one.partition_index)
-                .with_timestamp(EARLIEST)
-        });
+        let own = topic.partitions.iter().filter(|partition| partition.leader_id.0 == id).map(
+            |partition| {
+                ListOffsetsPartition::default()
+                    .with_partition_index(partition.partition_index)
+                    .with_timestamp(EARLIEST)
+            },
+        );
         ListOffsetsTopic::default()
             .with_name(topic.name.clone().unwrap_or_default())
             .with_partitions(own.collect())
@@ -254,10 +267,12 @@ fn serves_its_partitions(id: i32, broker: SocketAddr, metadata: &m::MetadataResp
     let request = m::ListOffsetsRequest::default()
         .with_replica_id(m::BrokerId(-1))
         .with_topics(topics.collect());
-    let Ok(Response::ListOffsets(answer)) = ask(broker, request, 1) else { return false };
-    answer
+    let Ok(Response::ListOffsets(response)) = send_request(broker, request, 1) else {
+        return false;
+    };
+    response
         .topics
         .iter()
         .flat_map(|topic| &topic.partitions)
-        .all(|one| one.error_code == error::NONE)
+        .all(|partition| partition.error_code == error::NONE)
 }

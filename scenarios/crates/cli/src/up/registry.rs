@@ -1,11 +1,12 @@
-//! How `rehearsal ctl` finds the clusters that a user has started: each keeps a locked file with
-//! the URL of its control interface. The lock ends with the process, however that ends.
+//! Lets `rehearsal ctl` discover the user's running clusters. Each `up` process holds a lock on a
+//! file that contains its control URL. The lock is released when the process exits, even after a
+//! crash.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// The file of this process.
+/// The registry file of this process.
 pub struct RegistryEntry {
     path: PathBuf,
     _lock: File,
@@ -13,29 +14,30 @@ pub struct RegistryEntry {
 
 impl Drop for RegistryEntry {
     fn drop(&mut self) {
-        // Otherwise the next process removes it.
+        // If this fails, the next process removes the stale file.
         let _ = fs::remove_file(&self.path);
     }
 }
 
-fn folder() -> Option<PathBuf> {
+fn directory() -> Option<PathBuf> {
     let cache = std::env::var_os("XDG_CACHE_HOME").filter(|path| !path.is_empty());
     let cache = cache.map(PathBuf::from).or_else(|| Some(std::env::home_dir()?.join(".cache")))?;
     Some(cache.join("rehearsal").join("up"))
 }
 
-/// `None` without a home folder to write to.
+/// Registers this cluster's control URL. Returns `None` if there is no writable cache directory.
 pub fn register(url: &str) -> Option<RegistryEntry> {
-    // Removes what killed processes have left.
+    // Listing the clusters also removes stale files left by killed processes.
     running_clusters();
-    fs::create_dir_all(folder()?).ok()?;
-    let path = folder()?.join(format!("{}.url", std::process::id()));
+    fs::create_dir_all(directory()?).ok()?;
+    let path = directory()?.join(format!("{}.url", std::process::id()));
     Some(RegistryEntry { _lock: write_private_file(&path, url).ok()?, path })
 }
 
 /// The URLs of the clusters that are running.
 pub fn running_clusters() -> Vec<String> {
-    let entries = folder().and_then(|folder| fs::read_dir(folder).ok()).into_iter().flatten();
+    let entries =
+        directory().and_then(|directory| fs::read_dir(directory).ok()).into_iter().flatten();
     let paths = entries.flatten().map(|entry| entry.path());
     let url = |path: PathBuf| {
         let file = File::open(&path).ok()?;
@@ -47,8 +49,7 @@ pub fn running_clusters() -> Vec<String> {
     paths.filter(|path| path.extension() == Some("url".as_ref())).filter_map(url).collect()
 }
 
-/// Writes a file that only its owner can read, and returns it with a shared lock. Readers see
-/// either no file or all of it.
+/// Atomically writes a file that only its owner can read, and returns it with a shared lock held.
 pub fn write_private_file(path: &Path, text: &str) -> io::Result<File> {
     let unfinished = path.with_extension("unfinished");
     let mut options = OpenOptions::new();

@@ -1,7 +1,7 @@
-//! The users of `up`, and the server's side of their logins: PLAIN (RFC 4616) and SCRAM (RFC 5802).
+//! Server-side SASL authentication for `up`: PLAIN (RFC 4616) and SCRAM (RFC 5802).
 //!
-//! It follows Kafka's `PlainSaslServer` and `ScramSaslServer` where libraries follow the RFCs:
-//! passwords are not normalised, and some releases tolerate a wrong nonce.
+//! Where Kafka's `PlainSaslServer` and `ScramSaslServer` deviate from the RFCs, this module follows
+//! Kafka: passwords are not normalised, and some releases tolerate an incorrect nonce.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -15,8 +15,8 @@ use ring::{digest, hmac, pbkdf2};
 
 pub const MECHANISMS: [&str; 3] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];
 
-/// The default of `kafka-configs`.
-const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).expect("it is not zero");
+/// The default SCRAM iteration count of `kafka-configs`.
+const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).expect("4096 is not zero");
 
 const OTHER_AUTHORIZATION_ID: &str =
     "Authentication failed: Client requested an authorization id that is different from username";
@@ -31,12 +31,13 @@ pub struct Users {
 #[derive(Debug)]
 struct User {
     password: String,
-    /// By [`ScramMechanism`]. They take a while to derive, so the first login does that.
+    /// Indexed by [`ScramMechanism`]. Key derivation is slow, so it is deferred until the first
+    /// authentication.
     scram_credentials: [OnceLock<ScramCredential>; 2],
 }
 
 impl Users {
-    /// From their names and passwords.
+    /// Creates the user store from pairs of name and password.
     pub fn new(
         users: &[(String, String)],
         mechanisms: &[&'static str],
@@ -74,14 +75,15 @@ impl SaslProvider for Users {
     }
 }
 
-/// Compares digests, so that the time that it takes tells nothing about the secret.
-fn is_same_secret(one: &[u8], other: &[u8]) -> bool {
-    digest::digest(&digest::SHA256, one).as_ref() == digest::digest(&digest::SHA256, other).as_ref()
+/// Compares digests, so that the timing reveals nothing about the secret.
+fn is_same_secret(first: &[u8], second: &[u8]) -> bool {
+    digest::digest(&digest::SHA256, first).as_ref()
+        == digest::digest(&digest::SHA256, second).as_ref()
 }
 
 fn random_bytes() -> [u8; 18] {
     let mut bytes = [0; 18];
-    getrandom::fill(&mut bytes).expect("the operating system has random numbers");
+    getrandom::fill(&mut bytes).expect("the OS random number generator is available");
     bytes
 }
 
@@ -165,7 +167,7 @@ struct ScramCredential {
 struct ScramServer {
     users: Users,
     mechanism: ScramMechanism,
-    /// Between the two messages of the client.
+    /// Set between the client-first and client-final messages.
     challenge: Option<ScramChallenge>,
     is_complete: bool,
 }
@@ -174,19 +176,19 @@ struct ScramServer {
 struct ScramChallenge {
     credential: ScramCredential,
     nonce: String,
-    /// The first messages of both sides, with which the signed text begins.
+    /// The client-first and server-first messages, which form the start of `AuthMessage`.
     messages: String,
 }
 
 const INVALID_MESSAGE: SaslError = SaslError::Private("an invalid message");
 
-/// The value of an attribute such as `r=` in a message of SCRAM.
+/// Returns the value of a SCRAM message attribute such as `r=`.
 fn attribute<'a>(message: &'a str, name: &str) -> Result<&'a str, SaslError> {
     message.split(',').find_map(|part| part.strip_prefix(name)).ok_or(INVALID_MESSAGE)
 }
 
 impl ScramServer {
-    /// Answers `n,[a=ID],n=USER,r=NONCE`.
+    /// Handles the client-first message: `n,[a=ID],n=USER,r=NONCE`.
     fn handle_first_message(&mut self, message: &str) -> Result<String, SaslError> {
         let rest = message.strip_prefix("n,").ok_or(INVALID_MESSAGE)?;
         let (authorization_id, bare) = rest.split_once(',').ok_or(INVALID_MESSAGE)?;
@@ -200,13 +202,13 @@ impl ScramServer {
         let credential = user.scram_credentials[self.mechanism as usize].get_or_init(derive);
         let nonce = attribute(bare, "r=")?.to_owned() + &BASE64_STANDARD.encode(random_bytes());
         let salt = BASE64_STANDARD.encode(&credential.salt);
-        let answer = format!("r={nonce},s={salt},i={ITERATIONS}");
-        let messages = format!("{bare},{answer}");
+        let reply = format!("r={nonce},s={salt},i={ITERATIONS}");
+        let messages = format!("{bare},{reply}");
         self.challenge = Some(ScramChallenge { credential: credential.clone(), nonce, messages });
-        Ok(answer)
+        Ok(reply)
     }
 
-    /// Answers `c=BINDING,r=NONCE,p=PROOF`.
+    /// Handles the client-final message: `c=BINDING,r=NONCE,p=PROOF`.
     fn handle_final_message(
         &mut self,
         message: &str,
@@ -216,7 +218,7 @@ impl ScramServer {
         match attribute(without_proof, "r=")?.strip_suffix(&challenge.nonce) {
             None => return Err(SaslError::Private("a wrong nonce")),
             Some(prefix) if !prefix.is_empty() && self.users.requires_exact_nonce => {
-                let detail = "the nonce of librdkafka before 2.6.1, which Kafka 4 refuses";
+                let detail = "the nonce of librdkafka before 2.6.1, which Kafka 4 rejects";
                 return Err(SaslError::Private(detail));
             }
             Some(_) => {}
@@ -237,11 +239,11 @@ impl ScramServer {
 impl SaslServer for ScramServer {
     fn evaluate_response(&mut self, response: &[u8]) -> Result<Vec<u8>, SaslError> {
         let message = str::from_utf8(response).map_err(|_| INVALID_MESSAGE)?;
-        let answer = match self.challenge.take() {
+        let reply = match self.challenge.take() {
             Some(challenge) => self.handle_final_message(message, &challenge),
             None => self.handle_first_message(message),
         };
-        answer.map(String::into_bytes)
+        reply.map(String::into_bytes)
     }
 
     fn is_complete(&self) -> bool {

@@ -1,5 +1,4 @@
-//! TLS and logins for the clients of `up`: its certificates, and the files with which clients
-//! connect.
+//! TLS and SASL for `up`: generates the certificates and the client config files.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -27,11 +26,11 @@ use super::security_settings::{SecuritySettings, SslClientAuth};
 
 #[derive(Args, Debug)]
 pub struct SecurityArgs {
-    /// Clients of the brokers must use TLS; the certificate to trust is written to the data folder
+    /// Require TLS on the broker listeners. The CA certificate is written to the data directory
     #[arg(long)]
     tls: bool,
-    /// Clients of the brokers must log in, with PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512; can be
-    /// repeated
+    /// Add a user, and require SASL authentication with PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512. Can
+    /// be repeated
     #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = parse_user)]
     users: Vec<(String, String)>,
 }
@@ -39,23 +38,26 @@ pub struct SecurityArgs {
 fn parse_user(text: &str) -> Result<(String, String), String> {
     let (name, password) = text.split_once(':').unwrap_or_default();
     if name.is_empty() || password.is_empty() || text.contains(char::is_control) {
-        return Err("write it as in alice:secret".to_owned());
+        return Err("expected NAME:PASSWORD, such as alice:secret".to_owned());
     }
     Ok((name.to_owned(), password.to_owned()))
 }
 
 const CA_FILE: &str = "ca.pem";
 const CA_KEY_FILE: &str = "ca.key";
-/// All that this module writes to the data directory.
+/// All files that this module writes to the data directory.
 pub const FILES: [&str; 4] = [CA_FILE, CA_KEY_FILE, "java.properties", "librdkafka.properties"];
 
 impl SecurityArgs {
-    /// Joins the options and Kafka's own settings among the lines of `--set`.
+    /// Combines the command-line options with the Kafka security configs passed with `--set`.
     pub fn resolve(&self, lines: &[(String, String)]) -> Result<Security, UpError> {
         let settings = SecuritySettings::parse(lines, !self.users.is_empty())?;
         let key_store = read_store("keystore", &settings)?;
         if key_store.is_none() && !settings.ssl.is_empty() && !self.tls {
-            return Err(UpError::new("TLS has no key", "give --tls or `ssl.keystore.location`"));
+            return Err(UpError::new(
+                "TLS is configured without a key",
+                "pass --tls, or set `ssl.keystore.location`",
+            ));
         }
         let builder = config_builder(&settings)?;
         let tls = match key_store {
@@ -63,7 +65,7 @@ impl SecurityArgs {
                 let key = key.ok_or("the keystore has no private key")?;
                 let config = builder.with_single_cert(certificates, key);
                 let config = config.map_err(|error| format!("cannot use the keystore: {error}"))?;
-                Some(Tls::OfKeyStore(Arc::new(config)))
+                Some(Tls::FromKeyStore(Arc::new(config)))
             }
             None => self.tls.then_some(Tls::Generated(builder)),
         };
@@ -77,15 +79,15 @@ impl SecurityArgs {
 
 pub struct Security {
     tls: Option<Tls>,
-    /// Names and passwords.
+    /// Pairs of user name and password.
     users: Vec<(String, String)>,
-    /// There is at least one.
+    /// The enabled SASL mechanisms. Never empty.
     mechanisms: Vec<&'static str>,
 }
 
-/// Where the certificate of the brokers comes from.
+/// The source of the broker certificate.
 enum Tls {
-    OfKeyStore(Arc<ServerConfig>),
+    FromKeyStore(Arc<ServerConfig>),
     Generated(TlsBuilder),
 }
 
@@ -96,7 +98,7 @@ impl Security {
         self.tls.is_some() || !self.users.is_empty()
     }
 
-    /// `security.protocol`
+    /// The value of `security.protocol`.
     pub fn protocol(&self) -> &'static str {
         match (self.users.is_empty(), self.tls.is_some()) {
             (true, false) => "PLAINTEXT",
@@ -113,26 +115,28 @@ impl Security {
         Some(Arc::new(Users::new(&self.users, &self.mechanisms, release)))
     }
 
-    /// The TLS of brokers that are reached under these names, or on loopback.
+    /// Returns the broker TLS config. A generated certificate is valid for `hosts` and for
+    /// loopback.
     pub fn tls_config(
         &self,
         hosts: Vec<String>,
-        folder: &Path,
+        directory: &Path,
     ) -> Result<Option<Arc<ServerConfig>>, String> {
         let builder = match &self.tls {
             None => return Ok(None),
-            Some(Tls::OfKeyStore(config)) => return Ok(Some(config.clone())),
+            Some(Tls::FromKeyStore(config)) => return Ok(Some(config.clone())),
             Some(Tls::Generated(builder)) => builder.clone(),
         };
         let config =
-            certificate_authority(folder).and_then(|ca| server_config(builder, hosts, &ca));
-        let config = config.map_err(|error| format!("cannot make the certificates: {error}"))?;
+            certificate_authority(directory).and_then(|ca| server_config(builder, hosts, &ca));
+        let config =
+            config.map_err(|error| format!("cannot generate the certificates: {error}"))?;
         Ok(Some(Arc::new(config)))
     }
 
-    /// Writes the settings of clients, who log in as the first user. Returns what each file is for,
-    /// and its path.
-    pub fn write_client_files(&self, folder: &Path) -> io::Result<Vec<(&'static str, PathBuf)>> {
+    /// Writes client config files that authenticate as the first user. Returns the label and path
+    /// of each file.
+    pub fn write_client_files(&self, directory: &Path) -> io::Result<Vec<(&'static str, PathBuf)>> {
         let mut files = Vec::new();
         if !self.is_enabled() {
             return Ok(files);
@@ -140,7 +144,7 @@ impl Security {
         let mut java = format!("security.protocol={}\n", self.protocol());
         let mut librdkafka = java.clone();
         if let Some(Tls::Generated(_)) = self.tls {
-            let ca = folder.join(CA_FILE);
+            let ca = directory.join(CA_FILE);
             let location = java_property(&ca.to_string_lossy());
             java += &format!("ssl.truststore.type=PEM\nssl.truststore.location={location}\n");
             librdkafka += &format!("ssl.ca.location={}\n", ca.display());
@@ -164,7 +168,7 @@ impl Security {
             );
         }
         for (kind, text) in [("java", java), ("librdkafka", librdkafka)] {
-            let path = folder.join(format!("{kind}.properties"));
+            let path = directory.join(format!("{kind}.properties"));
             write_private_file(&path, &text)?;
             files.push((kind, path));
         }
@@ -176,7 +180,7 @@ fn jaas_value(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', r"\\").replace('"', r#"\""#))
 }
 
-/// Escapes a value for a file of `java.util.Properties`, which is read as Latin-1.
+/// Escapes a value for a `java.util.Properties` file, which is read as Latin-1.
 fn java_property(text: &str) -> String {
     let escape = |unit: u16| match u8::try_from(unit) {
         Ok(b'\\') => r"\\".to_owned(),
@@ -186,7 +190,7 @@ fn java_property(text: &str) -> String {
     text.encode_utf16().map(escape).collect()
 }
 
-/// RFC 7468
+/// Encodes DER data as PEM (RFC 7468).
 fn pem(label: &str, der: &[u8]) -> String {
     let lines: String = der.chunks(48).map(|line| BASE64_STANDARD.encode(line) + "\n").collect();
     format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
@@ -194,20 +198,21 @@ fn pem(label: &str, der: &[u8]) -> String {
 
 type AnyError = Box<dyn std::error::Error>;
 
-/// Its key stays in the folder, so that clients also trust the next process with the same `--data`.
-fn certificate_authority(folder: &Path) -> Result<CertifiedIssuer<'static, KeyPair>, AnyError> {
-    let key = match std::fs::read_to_string(folder.join(CA_KEY_FILE)) {
+/// Creates the CA. Its key is kept in the data directory, so clients still trust the cluster after
+/// a restart with the same `--data`.
+fn certificate_authority(directory: &Path) -> Result<CertifiedIssuer<'static, KeyPair>, AnyError> {
+    let key = match std::fs::read_to_string(directory.join(CA_KEY_FILE)) {
         Ok(text) => KeyPair::try_from(&PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes())?)?,
         Err(error) if error.kind() == io::ErrorKind::NotFound => KeyPair::generate()?,
         Err(error) => return Err(error.into()),
     };
-    write_private_file(&folder.join(CA_KEY_FILE), &pem("PRIVATE KEY", key.serialized_der()))?;
+    write_private_file(&directory.join(CA_KEY_FILE), &pem("PRIVATE KEY", key.serialized_der()))?;
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, "rehearsal up CA");
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
     let authority = CertifiedIssuer::self_signed(params, key)?;
-    std::fs::write(folder.join(CA_FILE), pem("CERTIFICATE", authority.der()))?;
+    std::fs::write(directory.join(CA_FILE), pem("CERTIFICATE", authority.der()))?;
     Ok(authority)
 }
 
@@ -234,7 +239,7 @@ fn read_store(kind: &str, settings: &SecuritySettings) -> Result<Option<KeyStore
     })
 }
 
-/// All but the certificate of the brokers.
+/// Builds the TLS config, except for the broker certificate.
 fn config_builder(settings: &SecuritySettings) -> Result<TlsBuilder, UpError> {
     #[allow(
         deprecated,
@@ -242,12 +247,17 @@ fn config_builder(settings: &SecuritySettings) -> Result<TlsBuilder, UpError> {
     )]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ServerConfig::builder_with_provider(provider.clone());
-    let builder = builder.with_safe_default_protocol_versions().expect("ring has these versions");
+    let builder = builder
+        .with_safe_default_protocol_versions()
+        .expect("ring supports the default TLS versions");
     if settings.client_auth == SslClientAuth::None {
         return Ok(builder.with_no_client_auth());
     }
     let Some(trust_store) = read_store("truststore", settings)? else {
-        return Err(UpError::new("no client is trusted", "give `ssl.truststore.location`"));
+        return Err(UpError::new(
+            "TLS client authentication requires a truststore",
+            "set `ssl.truststore.location`",
+        ));
     };
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trust_store.certificates);

@@ -1,6 +1,6 @@
-//! Kafka's own settings for TLS and SASL, as far as `up` has them. They hold for all listeners of
-//! clients, also if they begin with `listener.name.NAME.`. No broker gets them, so that none can
-//! tell a secret.
+//! The Kafka TLS and SASL configs that `up` supports. They apply to all client listeners, even with
+//! a `listener.name.NAME.` prefix. They are not passed to the brokers, so no broker can expose a
+//! secret.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ const SSL_KEYS: [&str; 11] = [
     "ssl.truststore.type",
 ];
 
-/// `SslClientAuth`
+/// The value of `ssl.client.auth` (Kafka's `SslClientAuth`).
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub enum SslClientAuth {
     #[default]
@@ -36,19 +36,20 @@ pub enum SslClientAuth {
 
 #[derive(Default)]
 pub struct SecuritySettings {
-    /// By their keys without a listener.
+    /// TLS configs, keyed by name without the listener prefix.
     pub ssl: BTreeMap<String, String>,
     pub client_auth: SslClientAuth,
-    /// Names and passwords.
+    /// Pairs of user name and password.
     pub users: Vec<(String, String)>,
-    /// `None` for all.
+    /// The enabled SASL mechanisms, or `None` to enable all.
     pub mechanisms: Option<Vec<&'static str>>,
 }
 
-/// The key without the prefixes of a listener and of a mechanism, if it is about TLS or SASL.
+/// Strips the listener and mechanism prefixes from a TLS or SASL key. Returns `None` for other
+/// keys.
 fn security_key(key: &str) -> Option<&str> {
-    let of_listener = key.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.'));
-    let key = of_listener.map_or(key, |(_, key)| key);
+    let listener_and_key = key.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.'));
+    let key = listener_and_key.map_or(key, |(_, key)| key);
     if key.ends_with(JAAS_CONFIG) {
         return Some(JAAS_CONFIG);
     }
@@ -60,7 +61,8 @@ pub fn is_security_key(key: &str) -> bool {
 }
 
 impl SecuritySettings {
-    /// From those lines of `--set` that are about TLS or SASL. `has_users` tells of `--user`.
+    /// Parses the TLS and SASL configs among the `--set` values. `has_users` says whether `--user`
+    /// was given.
     pub fn parse(lines: &[(String, String)], has_users: bool) -> Result<Self, UpError> {
         let mut settings = Self::default();
         for (key, value) in lines {
@@ -71,30 +73,33 @@ impl SecuritySettings {
                 Some(key) if SSL_KEYS.contains(&key) => settings.add_ssl_setting(key, value)?,
                 Some(_) => {
                     let keys = SSL_KEYS.join(", ");
-                    let help = format!("it has {ENABLED_MECHANISMS}, {JAAS_CONFIG}, {keys}");
-                    return Err(UpError::new(format!("`up` does not have `{key}`"), help));
+                    let help = format!(
+                        "supported security configs: {ENABLED_MECHANISMS}, {JAAS_CONFIG}, {keys}"
+                    );
+                    return Err(UpError::new(format!("`up` does not support `{key}`"), help));
                 }
             }
         }
         let has_users = has_users || !settings.users.is_empty();
         let is_sasl = |key: &str| security_key(key).is_some_and(|key| key.starts_with("sasl."));
         if !has_users && lines.iter().any(|(key, _)| is_sasl(key)) {
-            let help = format!("give --user, or `user_NAME=\"PASSWORD\"` in `{JAAS_CONFIG}`");
-            return Err(UpError::new("SASL has no users", help));
+            let help = format!("pass --user, or add `user_NAME=\"PASSWORD\"` to `{JAAS_CONFIG}`");
+            return Err(UpError::new("SASL is configured without users", help));
         }
-        // KIP-684
-        let is_of_listener = |key: &str| key != CLIENT_AUTH && key.ends_with(CLIENT_AUTH);
+        // SASL listeners honour `ssl.client.auth` only with a listener prefix (KIP-684).
+        let is_per_listener = |key: &str| key != CLIENT_AUTH && key.ends_with(CLIENT_AUTH);
         if has_users
             && settings.client_auth != SslClientAuth::None
-            && !lines.iter().any(|(key, _)| is_of_listener(key))
+            && !lines.iter().any(|(key, _)| is_per_listener(key))
         {
-            let help = format!("write `listener.name.sasl_ssl.{CLIENT_AUTH}`");
+            let help = format!("use `listener.name.sasl_ssl.{CLIENT_AUTH}`");
             return Err(UpError::new(format!("with SASL, Kafka ignores `{CLIENT_AUTH}`"), help));
         }
         Ok(settings)
     }
 
-    /// `PlainServerCallbackHandler`. The other options of a module are for the broker's own login.
+    /// Adds the `user_NAME` options of a JAAS config, as `PlainServerCallbackHandler` does. The
+    /// other options configure the broker's own credentials, and are ignored.
     fn add_users(&mut self, jaas_config: &str) -> Result<(), UpError> {
         for (option, password) in snapshot::jaas_options(jaas_config) {
             let Some(name) = option.strip_prefix("user_") else { continue };
@@ -109,15 +114,17 @@ impl SecuritySettings {
     fn add_ssl_setting(&mut self, key: &str, value: &str) -> Result<(), UpError> {
         let earlier = self.ssl.insert(key.to_owned(), value.to_owned());
         if earlier.is_some_and(|earlier| earlier != value) {
-            let help = "all listeners of `up` have the same TLS";
-            return Err(UpError::new(format!("`{key}` has two values"), help));
+            let help = "all listeners share one TLS configuration";
+            return Err(UpError::new(format!("`{key}` has conflicting values"), help));
         }
         if key == CLIENT_AUTH {
             self.client_auth = match value {
                 "none" => SslClientAuth::None,
                 "requested" => SslClientAuth::Requested,
                 "required" => SslClientAuth::Required,
-                _ => return Err(format!("`{key}` is required, requested or none").into()),
+                _ => {
+                    return Err(format!("`{key}` must be `required`, `requested` or `none`").into());
+                }
             };
         }
         Ok(())
@@ -127,8 +134,8 @@ impl SecuritySettings {
 fn parse_mechanisms(list: &str) -> Result<Vec<&'static str>, UpError> {
     let parse = |name: &str| {
         MECHANISMS.into_iter().find(|known| *known == name).ok_or_else(|| {
-            let help = format!("it has {}", MECHANISMS.join(", "));
-            UpError::new(format!("`up` does not have the mechanism `{name}`"), help)
+            let help = format!("supported mechanisms: {}", MECHANISMS.join(", "));
+            UpError::new(format!("`up` does not support the SASL mechanism `{name}`"), help)
         })
     };
     list.split(',').map(str::trim).map(parse).collect()

@@ -1,5 +1,5 @@
-//! Which nodes and topics `up` starts, and with which settings: those of the command line, over
-//! those of a cluster's files. Addresses and folders are always its own.
+//! Determines the nodes, topics and configs for `up`. Command-line options override cluster files.
+//! `up` always chooses the addresses and directories itself.
 
 use std::path::PathBuf;
 
@@ -9,53 +9,53 @@ use cluster::{Broker, Cluster};
 use import::ImportOptions;
 use kafka_wire::release::KafkaRelease;
 use machine::{SortedMap, SortedSet};
-use scenario::platform::Platform;
+use scenario::kafka_variant::KafkaVariant;
 
 use super::error::UpError;
 use super::ready::NewTopic;
 use super::security_settings::is_security_key;
+use crate::options::KafkaVersionArgs;
 use crate::{diagnostics, load};
 
 #[derive(Args, Debug)]
 pub struct SettingsArgs {
-    /// The release and its quorum: kafka-3.9-zookeeper, kafka-4.1-kraft, … [default: the newest
-    /// with KRaft; kafka-3.9-zookeeper with --zookeepers]
-    #[arg(long, value_name = "NAME")]
-    platform: Option<Platform>,
+    #[command(flatten)]
+    kafka_version: KafkaVersionArgs,
     /// Number of KRaft controllers [default: 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=99))]
     #[arg(conflicts_with = "zookeepers")]
     controllers: Option<u16>,
-    /// Number of ZooKeeper servers instead; a single one is standalone [default: 3 on their
-    /// platforms]
+    /// Number of ZooKeeper servers, instead of KRaft controllers. A single server runs standalone
+    /// [default: 3 in ZooKeeper mode]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=99))]
     zookeepers: Option<u16>,
-    /// Number of Kafka brokers; 0 for the quorum alone [default: 3]
+    /// Number of brokers. Use 0 to start only the controllers or ZooKeeper [default: 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(0..=99))]
     brokers: Option<u16>,
-    /// The id of the first broker; the other brokers follow
+    /// Id of the first broker. The other brokers use consecutive ids
     #[arg(long, value_name = "ID", default_value_t = 1, conflicts_with = "cluster")]
     first_broker_id: u16,
-    /// The racks of the brokers, which take them in turns
+    /// Comma-separated racks, assigned to the brokers round-robin
     #[arg(long, value_name = "RACK,…", value_delimiter = ',')]
     racks: Vec<String>,
-    /// A line of server.properties for all brokers and controllers; can be repeated
+    /// Set a server.properties config on all brokers and controllers. Can be repeated
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
     pub set: Vec<(String, String)>,
-    /// Takes the release, the nodes, their settings and the topics from a cluster's files
+    /// Take the Kafka version, nodes, configs and topics from these cluster files
     #[arg(long, value_name = "FILE", num_args = 1.., value_hint = ValueHint::FilePath)]
     cluster: Vec<PathBuf>,
-    /// Creates a topic unless it exists; can be repeated
+    /// Create a topic if it does not exist. Can be repeated
     #[arg(long = "topic", value_name = "NAME[:PARTITIONS[:REPLICAS]]")]
     #[arg(value_parser = NewTopic::parse)]
     topics: Vec<NewTopic>,
-    /// Creates the topics of a scenario or of a compose file, and takes nothing else from it
+    /// Create the topics defined in this scenario or Compose file, ignoring everything else in it
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     topics_from: Option<PathBuf>,
 }
 
 fn parse_setting(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text.split_once('=').ok_or("write it as in num.partitions=3")?;
+    let (key, value) =
+        text.split_once('=').ok_or("expected KEY=VALUE, such as num.partitions=3")?;
     Ok((key.trim().to_owned(), value.to_owned()))
 }
 
@@ -67,15 +67,15 @@ pub fn properties(settings: &[(&str, &str)]) -> Properties {
 
 /// The cluster to start, without its addresses.
 pub struct ClusterSettings {
-    pub platform: Platform,
+    pub kafka_variant: KafkaVariant,
     /// The number of controllers or ZooKeeper servers.
     pub servers: u16,
-    /// Those of every controller.
+    /// The configs shared by all controllers.
     pub controller: Properties,
-    /// By id.
+    /// Broker configs, keyed by broker id.
     pub brokers: SortedMap<i32, Properties>,
     pub topics: Vec<NewTopic>,
-    /// What was not taken from the files.
+    /// Warnings about parts of the cluster files that were ignored.
     pub warnings: Vec<String>,
     /// All files that were read.
     pub input_files: Vec<PathBuf>,
@@ -83,7 +83,8 @@ pub struct ClusterSettings {
 
 const NODES_DEFAULT: u16 = 3;
 
-/// The keys that `up` sets itself, and the options that change them. A final dot makes a prefix.
+/// The keys that `up` sets itself, each with the options that control it. A key that ends in a dot
+/// is a prefix.
 const RESERVED_KEYS: [(&[&str], &str); 6] = [
     (
         &[
@@ -126,17 +127,17 @@ impl SettingsArgs {
             ImportOptions { brokers: self.brokers.map(usize::from), ..Default::default() };
         let imported = load::load_cluster(&self.cluster, &options)
             .inspect_err(diagnostics::print_error)
-            .map_err(|_| "cannot take the cluster from its files")?;
+            .map_err(|_| "cannot import the cluster files")?;
         let mut settings = match &imported {
-            Some(cluster) => self.settings_of_files(cluster)?,
+            Some(cluster) => self.imported_settings(cluster)?,
             None => self.default_settings()?,
         };
         let lines = self.set.iter().filter(|(key, _)| !is_security_key(key));
         for (key, _) in lines.clone() {
-            check_key(key, settings.platform.version)?;
+            check_key(key, settings.kafka_variant.version)?;
         }
         for node in settings.brokers.values_mut().chain([&mut settings.controller]) {
-            // All brokers stop together, so that there is none to take over.
+            // All brokers stop together, so no broker could take over leadership.
             node.entry("controlled.shutdown.enable".to_owned()).or_insert("false".to_owned());
             node.extend(lines.clone().cloned());
         }
@@ -144,7 +145,7 @@ impl SettingsArgs {
             broker.insert("broker.rack".to_owned(), rack.clone());
         }
         let brokers = settings.brokers.len();
-        let other = self.cluster_of_topics()?;
+        let other = self.topics_source()?;
         let files = other.iter().chain(&imported).flat_map(|cluster| &cluster.source_files);
         settings.input_files = files.chain(&self.topics_from).cloned().collect();
         for topic in other.iter().chain(&imported).flat_map(Cluster::user_topics) {
@@ -168,15 +169,15 @@ impl SettingsArgs {
             ("default.replication.factor", &replicas.to_string()),
             ("offsets.topic.replication.factor", &replicas.to_string()),
             ("transaction.state.log.replication.factor", &replicas.to_string()),
-            // A cluster of two can lose one.
+            // This lets a two-broker cluster tolerate one failure.
             ("transaction.state.log.min.isr", &replicas.div_ceil(2).to_string()),
-            // As in the `server.properties` that Kafka is shipped with: nobody waits for more
+            // As in Kafka's sample `server.properties`, the first rebalance does not wait for more
             // members.
             ("group.initial.rebalance.delay.ms", "0"),
         ]);
         let ids = (i32::from(self.first_broker_id)..).take(count.into());
         Ok(ClusterSettings {
-            platform: self.platform(None)?,
+            kafka_variant: self.kafka_variant(None)?,
             servers: self.controllers.or(self.zookeepers).unwrap_or(NODES_DEFAULT),
             brokers: ids.map(|id| (id, shared.clone())).collect(),
             controller: shared,
@@ -186,7 +187,7 @@ impl SettingsArgs {
         })
     }
 
-    fn settings_of_files(&self, cluster: &Cluster) -> Result<ClusterSettings, UpError> {
+    fn imported_settings(&self, cluster: &Cluster) -> Result<ClusterSettings, UpError> {
         let own_properties = |node: &Broker| -> Properties {
             let lines = node.properties.iter().filter(|line| options_for(&line.key).is_none());
             lines.map(|line| (line.key.clone(), line.value.clone())).collect()
@@ -195,19 +196,23 @@ impl SettingsArgs {
         for broker in &cluster.brokers {
             let id = broker.id().filter(|id| *id >= 0 && !brokers.contains_key(id));
             let Some(id) = id else {
-                let message = format!("{} has no id of its own in the files", broker.name);
-                return Err(UpError::new(message, "`rehearsal check` finds the mistakes in them"));
+                let message =
+                    format!("{} has no unique broker id in the cluster files", broker.name);
+                return Err(UpError::new(
+                    message,
+                    "run `rehearsal check` on the files for details",
+                ));
             };
             brokers.insert(id, own_properties(broker));
         }
         if self.brokers.is_some_and(|count| usize::from(count) != brokers.len()) {
-            let message = format!("the files describe {} brokers", brokers.len());
+            let message = format!("the broker count in the cluster files is {}", brokers.len());
             return Err(UpError::new(message, "omit --brokers"));
         }
         let voters = u16::try_from(cluster.voters().len()).unwrap_or(u16::MAX).max(1);
         let controller = cluster.all_controllers().next().or(cluster.brokers.first());
         Ok(ClusterSettings {
-            platform: self.platform(Platform::of(cluster))?,
+            kafka_variant: self.kafka_variant(KafkaVariant::of(cluster))?,
             servers: self.controllers.or(self.zookeepers).unwrap_or(voters),
             controller: controller.map(own_properties).unwrap_or_default(),
             brokers,
@@ -217,26 +222,27 @@ impl SettingsArgs {
         })
     }
 
-    /// That of `--platform` or of the files, if it has the servers that the options ask for.
-    fn platform(&self, of_files: Option<Platform>) -> Result<Platform, String> {
+    /// Returns the Kafka version from `--kafka-version` or the cluster files. Fails if its mode
+    /// conflicts with `--controllers` or `--zookeepers`.
+    fn kafka_variant(&self, imported: Option<KafkaVariant>) -> Result<KafkaVariant, String> {
         let is_zookeeper_alone = !self.cluster.is_empty();
-        match self.platform.or(of_files) {
+        match self.kafka_version.variant().or(imported) {
             None if self.zookeepers.is_some() || is_zookeeper_alone => {
-                Ok(Platform { version: KafkaRelease::LAST_WITH_ZOOKEEPER, is_kraft: false })
+                Ok(KafkaVariant { version: KafkaRelease::LAST_WITH_ZOOKEEPER, is_kraft: false })
             }
-            None => Ok(Platform::KRAFT),
-            Some(platform) if platform.is_kraft && self.zookeepers.is_some() => {
-                Err(format!("{platform} has no ZooKeeper: write --controllers"))
+            None => Ok(KafkaVariant::KRAFT),
+            Some(kafka_variant) if kafka_variant.is_kraft && self.zookeepers.is_some() => {
+                Err(format!("{kafka_variant} does not use ZooKeeper; use --controllers"))
             }
-            Some(platform) if !platform.is_kraft && self.controllers.is_some() => {
-                Err(format!("{platform} has no KRaft controllers: write --zookeepers"))
+            Some(kafka_variant) if !kafka_variant.is_kraft && self.controllers.is_some() => {
+                Err(format!("{kafka_variant} has no KRaft controllers; use --zookeepers"))
             }
-            Some(platform) => Ok(platform),
+            Some(kafka_variant) => Ok(kafka_variant),
         }
     }
 
-    /// That of `--topics-from`.
-    fn cluster_of_topics(&self) -> Result<Option<Cluster>, String> {
+    /// Loads the cluster given with `--topics-from`.
+    fn topics_source(&self) -> Result<Option<Cluster>, String> {
         let Some(file) = &self.topics_from else { return Ok(None) };
         let name = file.to_string_lossy();
         let options = Default::default();
@@ -247,13 +253,13 @@ impl SettingsArgs {
         };
         let cluster = cluster
             .inspect_err(diagnostics::print_error)
-            .map_err(|_| format!("cannot take topics from `{name}`"))?;
+            .map_err(|_| format!("cannot read topics from `{name}`"))?;
         let cluster = cluster.filter(|cluster| cluster.user_topics().next().is_some());
         cluster.map(Some).ok_or_else(|| format!("`{name}` has no topics"))
     }
 }
 
-/// Checks a key of `--set`.
+/// Validates a key passed with `--set`.
 fn check_key(key: &str, release: &'static KafkaRelease) -> Result<(), UpError> {
     if let Some(options) = options_for(key) {
         return Err(UpError::new(format!("`up` sets `{key}` itself"), format!("use {options}")));
@@ -263,16 +269,16 @@ fn check_key(key: &str, release: &'static KafkaRelease) -> Result<(), UpError> {
     }
     let message = format!("Kafka {release} has no broker setting `{key}`");
     let help = if is_broker_key(key) {
-        Some("other releases have it: see --platform".to_owned())
+        Some("it exists in other Kafka versions; see --kafka-version".to_owned())
     } else if let Some(default) = broker::config::broker_key_of_topic_key(key) {
-        Some(format!("that is a config of topics, whose default is `{default}`"))
+        Some(format!("this is a topic config; its broker default is set with `{default}`"))
     } else {
         cluster::did_you_mean(key, broker_keys_of(release))
     };
     Err(UpError { message, help })
 }
 
-/// How the cluster that starts differs from the one in the files.
+/// Describes how the started cluster differs from the cluster files.
 fn differences_from(cluster: &Cluster) -> Vec<String> {
     let mut warnings = Vec::new();
     let lines = cluster.kafka_nodes().flat_map(|node| &node.properties);
@@ -282,17 +288,18 @@ fn differences_from(cluster: &Cluster) -> Vec<String> {
     if !replaced.is_empty() {
         let keys = replaced.into_iter().collect::<Vec<_>>().join(", ");
         warnings.push(format!(
-            "addresses, folders, TLS and logins are those of the options, not of the files: {keys}"
+            "addresses, directories, TLS and SASL are set by command-line options; ignoring \
+             these keys in the cluster files: {keys}"
         ));
     }
     if cluster.brokers.iter().any(Broker::is_controller) {
-        warnings.push("the controllers are nodes of their own, not combined with brokers".into());
+        warnings.push("the controllers run as dedicated nodes, not combined with brokers".into());
     }
     if !cluster.zookeepers.is_empty() {
-        warnings.push("the ZooKeeper servers do not get the settings in the files".to_owned());
+        warnings.push("ZooKeeper settings in the cluster files are ignored".to_owned());
     }
     if cluster.user_topics().any(|topic| !topic.assignment.is_empty()) {
-        warnings.push("the replicas of topics are not placed as in the files".to_owned());
+        warnings.push("replica assignments in the cluster files are ignored".to_owned());
     }
     warnings
 }

@@ -1,163 +1,194 @@
-//! `rehearsal what-if`: answers a question about the user's own cluster.
+//! `rehearsal what-if`: simulates node failures on the user's cluster and reports their impact.
 
-mod survey;
+mod tolerance;
 
-use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use cluster::secrets::mask_text;
 use machine::Duration;
 use render::html;
+use render::sweep::junit_of_analysis;
 use report::run::Verdict;
+use report::style::Style;
 use runner::RunObserver;
+use scenario::ScenarioError;
 use scenario::client::Acks;
-use scenario::{ScenarioError, parse_seeds};
 use what_if::{FailureMode, Question, SourceCluster, TopicSpec};
 
+use crate::ci_reports::JUnitArgs;
 use crate::diagnostics::exit_of;
+use crate::json::ObjectType;
 use crate::load::{self, ImportArgs, quote};
+use crate::options::{JobsArgs, KafkaVersionArgs, SeedArgs};
 use crate::output::{Destination, Kind, OutputArgs, Outputs};
+use crate::progress;
+use crate::signals;
 use crate::terminal::{self, Exit};
 
 const EXAMPLES: &str = "\
 Examples:
+  # Fail every node, disk, host and zone, alone and in pairs, and suggest fixes
   rehearsal what-if docker-compose.yml
-      what it can lose: every node, disk, machine and zone, and every pair; and what to mend
-  rehearsal what-if cluster.yaml --html answer.html --fix fixes
-      the same for a snapshot, as a page, with the reassignment and the commands that mend it
-  rehearsal what-if cluster.yaml --must-survive \"any zone\" --longest-pause 30s
-      a gate for CI
+
+  # Analyse a snapshot, and write an HTML report and the suggested fixes
+  rehearsal what-if cluster.yaml --html report.html --fix fixes
+
+  # Fail a CI job unless the cluster survives the loss of any zone
+  rehearsal what-if cluster.yaml --must-survive \"any zone\" --max-outage 30s
+
+  # Check whether it is safe to restart a broker now
   rehearsal what-if cluster.yaml --may-restart kafka-2
-      whether anything stops that works now
+
+  # Show how a configuration change affects fault tolerance
   rehearsal what-if strimzi.yaml --before strimzi-on-main.yaml
-      what a change makes better or worse
+
+  # Kill two of three ZooKeeper servers
   rehearsal what-if docker-compose.yml --lose \"zk-2, zk-3\"
-      two of three ZooKeepers die
-  rehearsal what-if docker-compose.yml --lose \"zk-2, zk-3\" --then \"leader(orders-0)\"
-      and then the broker that leads orders-0
+
+  # Kill two ZooKeeper servers, and then the leader of orders-0
+  rehearsal what-if docker-compose.yml --lose \"zk-2, zk-3\" \\
+      --then \"leader(orders-0)\"
+
+  # Kill all standby KRaft controllers
   rehearsal what-if docker-compose.yml --lose controller.followers
-      with KRaft: all controllers but the active one die
+
+  # Kill a partition leader while the producer uses acks=1
   rehearsal what-if docker-compose.yml --lose \"leader(orders-0)\" --acks 1
-      a producer that does not wait for the followers
-  rehearsal what-if cluster.toml --lose \"any 2 of brokers\" --how power-loss --back 60s
-      two brokers lose power for a minute, whichever they are
+
+  # Power off any two brokers for one minute
+  rehearsal what-if cluster.toml --lose \"any 2 of brokers\" --how power-loss \\
+      --back 60s
+
+  # Simulate a rolling restart of the brokers
   rehearsal what-if docker-compose.yml --lose brokers --how restart
-      a rolling restart: one broker after another
-  rehearsal what-if docker-compose.yml --host \"h2=zk-2,kafka-2\" --lose \"host(h2)\"
-      a machine that carries both
 
-Nodes are named as in scenarios: names, `zk-*`, `any 2 of zk-*`, `zk.leader`,
-`controller`, `leader(orders-0)`, `isr(orders-0)`, `host(h2)`, `zone(a)`, several
-with commas. `any 1 of hosts` and `any 1 of zones` try each of them.
-Your n-th server is also called `zk-n` or `controller-n`, your n-th broker `kafka-n`.";
+  # Fail a host that runs both a ZooKeeper server and a broker
+  rehearsal what-if docker-compose.yml --host \"h2=zk-2,kafka-2\" \\
+      --lose \"host(h2)\"
 
-/// An answer keeps all its runs in memory.
+NODES is a comma-separated list of node names or selectors, as in scenarios:
+`zk-*`, `any 2 of zk-*`, `zk.leader`, `controller`, `leader(orders-0)`,
+`isr(orders-0)`, `host(h2)`, `zone(a)`. `any 1 of hosts` and `any 1 of zones`
+test each host or zone in turn. Your nodes also have the aliases `zk-N`,
+`controller-N` and `kafka-N`, numbered in order.
+
+The default seeds are 1..5, or 1..2 for a fault-tolerance table.";
+
+/// The maximum number of seeds, because the analysis keeps all runs in memory.
 const SEEDS_MAX: u64 = 1_000;
 
 const CODES: &str = "\
 Exit codes:
-  0  answered; with a requirement: it is met
-  1  the requirement is not met, the files have errors, or a check failed
-  2  something did not work even before the loss; with a requirement: it cannot be told
-  3  the question, the files or the command line cannot be used";
+  0  the analysis finished, and any requirement is met
+  1  a requirement is not met, the cluster configuration has errors, or an
+     invariant was violated
+  2  an operation was already unavailable before the failure, or a requirement
+     could not be evaluated
+  3  invalid command line or input files";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n\n{CODES}"))]
 pub struct WhatIfArgs {
-    /// Your cluster's files, or one TOML file with a `[cluster]`
+    /// Cluster files, or a TOML file with a `[cluster]` table
     #[arg(value_name = "FILE", required = true, value_hint = ValueHint::FilePath)]
     files: Vec<PathBuf>,
     #[command(flatten)]
     import: ImportArgs,
-    /// Which nodes are lost [default: tries all of them, alone and in pairs]
+    /// Nodes to fail [default: test every node, alone and in pairs]
     #[arg(long, value_name = "NODES")]
     lose: Option<String>,
-    /// Which nodes are lost after that; may be given several times
+    /// Nodes to fail next. Can be repeated
     #[arg(long, value_name = "NODES", requires = "lose")]
     then: Vec<String>,
-    /// How they are lost: kill, stop, restart (one after another), power-loss, pause, isolate, or
-    /// wipe (the disk is lost, and the node comes back empty)
-    #[arg(long, value_name = "HOW", default_value = "kill", value_parser = parse_failure_mode)]
+    /// Failure mode: kill, stop, restart (rolling), power-loss, pause, isolate, or wipe (restart
+    /// with an empty disk)
+    #[arg(long, value_name = "MODE", default_value = "kill", value_parser = parse_failure_mode)]
     how: FailureMode,
-    /// When they come back, counted from the first loss [default: never]
+    /// Bring the nodes back after this time, measured from the first failure [default: never]
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     back: Option<Duration>,
-    /// How far followers are behind when the loss comes [default: not at all]
+    /// Follower lag at the time of the failure [default: none]
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     behind: Option<Duration>,
-    /// How long to observe after the last event [default: by the time-outs of the cluster]
+    /// How long to observe the cluster after the last event [default: derived from the cluster's
+    /// timeouts]
     #[arg(long = "for", value_name = "TIME", value_parser = what_if::parse_duration)]
     observe_for: Option<Duration>,
-    /// The topic: NAME, or NAME:PARTITIONS:REPLICATION-FACTOR:MIN-ISR [default: all of the cluster,
-    /// or one as the cluster would create it, with enough partitions to use every broker]
+    /// Topic to test, as NAME or NAME:PARTITIONS:REPLICATION-FACTOR:MIN-ISR [default: all topics;
+    /// if there are none, a topic with the broker defaults and enough partitions to use every
+    /// broker]
     #[arg(long, value_name = "TOPIC")]
     topic: Option<TopicSpec>,
-    /// `acks` of the producer: all, 1 or 0 [default: that of the files, or all]
+    /// Producer `acks` setting: all, 1 or 0 [default: from the cluster files, otherwise all]
     #[arg(long, value_name = "ACKS", value_parser = what_if::parse_acks)]
     acks: Option<Acks>,
-    /// A machine that carries several nodes, as in h1=zk-1,kafka-1; may be given several times
+    /// Place several nodes on one host, such as h1=zk-1,kafka-1. Can be repeated
     #[arg(long, value_name = "NAME=NODES", value_parser = parse_host)]
     host: Vec<(String, String)>,
-    /// The nodes of a zone, as in a=controller-1,kafka-1; may be given several times
+    /// Assign nodes to a zone, such as a=controller-1,kafka-1. Can be repeated
     #[arg(long, value_name = "NAME=NODES", value_parser = parse_host)]
     zone: Vec<(String, String)>,
-    /// Simulate all brokers and partitions, however many there are
+    /// Simulate all brokers and partitions, even for a large cluster
     #[arg(long, requires = "lose")]
     full: bool,
-    /// A single run with this seed
-    #[arg(long, value_name = "N", conflicts_with = "seeds")]
-    seed: Option<u64>,
-    /// One run for each of these seeds [default: 1..5, or 1..2 for a table]
-    #[arg(long, value_name = "A..B", value_parser = parse_few_seeds)]
-    seeds: Option<RangeInclusive<u64>>,
-    /// Also print the scenario that was run
+    #[command(flatten)]
+    kafka_version: KafkaVersionArgs,
+    #[command(flatten)]
+    seed: SeedArgs,
+    #[command(flatten)]
+    jobs: JobsArgs,
+    /// Also print the generated scenario
     #[arg(long, requires = "lose")]
     show: bool,
-    /// Write the table as Markdown, for a pull request or a job summary
+    /// Write the fault-tolerance table as Markdown, for a pull request or CI job summary
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     markdown: Option<PathBuf>,
-    /// Write the scenario to this file, for `rehearsal run` and your own changes
+    /// Save the generated scenario, to edit it or use it with `rehearsal run`
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "lose")]
     save: Option<PathBuf>,
-    /// Write the table or the first run as a web page: one file that needs no network
+    /// Write a self-contained HTML report of the fault-tolerance table or the first run
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     html: Option<PathBuf>,
-    /// One JSON object on stdout, and nothing else there
+    /// Print results and errors as JSON, one object per line
     #[arg(long, conflicts_with = "show")]
     json: bool,
     #[command(flatten)]
+    junit: JUnitArgs,
+    #[command(flatten)]
     output: OutputArgs,
     #[command(flatten)]
-    survey: survey::SurveyArgs,
+    tolerance: tolerance::ToleranceArgs,
 }
 
 fn parse_failure_mode(text: &str) -> Result<FailureMode, String> {
     let mut all = FailureMode::ALL.into_iter();
     let names = || FailureMode::ALL.map(FailureMode::name).join(", ");
-    all.find(|mode| mode.name() == text).ok_or_else(|| format!("choose one of {}", names()))
-}
-
-fn parse_few_seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
-    let seeds = parse_seeds(text)?;
-    if seeds.end() - seeds.start() >= SEEDS_MAX {
-        return Err(format!("give at most {SEEDS_MAX} seeds"));
-    }
-    Ok(seeds)
+    all.find(|mode| mode.name() == text).ok_or_else(|| format!("expected one of {}", names()))
 }
 
 fn parse_host(text: &str) -> Result<(String, String), String> {
-    let (name, nodes) = text.split_once('=').ok_or("write it as in h1=zk-1,kafka-1")?;
+    let (name, nodes) =
+        text.split_once('=').ok_or("expected NAME=NODES, such as h1=zk-1,kafka-1")?;
     Ok((name.trim().to_owned(), nodes.trim().to_owned()))
 }
 
 pub fn what_if(args: &WhatIfArgs) -> Exit {
-    exit_of(answer(args))
+    args.jobs.apply();
+    signals::exit_on_stop_request();
+    // An earlier JUnit report must not survive an error in the inputs.
+    let cleared =
+        args.junit.open(&mut Outputs::new(args.output, args.files.clone()).with_json(args.json));
+    exit_of(cleared.and_then(|_| analyse(args)))
 }
 
-/// Reads files, and adds the machines and zones of the command line.
+/// Imports the cluster files, and adds the hosts and zones given on the command line.
 fn read_source(files: &[PathBuf], args: &WhatIfArgs) -> Result<SourceCluster, ScenarioError> {
     let mut source = what_if::read_source(files, &args.import.options())?;
+    if let Some(requested) = args.kafka_version.requested() {
+        source.move_to(requested.variant);
+        source.request_kafka(&requested.number, requested.variant.version);
+    }
     for (name, nodes) in &args.zone {
         source.add_zone(name, nodes)?;
     }
@@ -167,17 +198,17 @@ fn read_source(files: &[PathBuf], args: &WhatIfArgs) -> Result<SourceCluster, Sc
     Ok(source)
 }
 
-/// `more_inputs` are read in addition to the files of `source`.
+/// Creates the output validator. `more_inputs` are the files read in addition to those of `source`.
 fn outputs(args: &WhatIfArgs, source: &SourceCluster, more_inputs: Vec<PathBuf>) -> Outputs {
     let inputs = args.files.iter().chain(&source.cluster.source_files).cloned();
     Outputs::new(args.output, inputs.chain(more_inputs)).with_json(args.json)
 }
 
-fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
+fn analyse(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     if args.save.is_some() {
         load::check_saveable(&args.files)?;
     }
-    // Relative paths need to know where the scenario will be.
+    // Use absolute paths if the final location of the saved scenario is unknown.
     let is_elsewhere = |path: &Path| path == "-" || path.starts_with("/dev") || path.is_symlink();
     let mut files = args.files.clone();
     if args.save.as_deref().is_some_and(is_elsewhere) {
@@ -186,7 +217,10 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     let source = read_source(&files, args)?;
     let words = load::arguments_for_reports(&source.cluster);
     let words: Vec<_> = words[1..].iter().map(|word| quote(&mask_text(word))).collect();
-    let seeds = args.seeds.clone().or(args.seed.map(|seed| seed..=seed));
+    let seeds = args.seed.range();
+    if seeds.as_ref().is_some_and(|seeds| seeds.end() - seeds.start() >= SEEDS_MAX) {
+        return Err(ScenarioError::new("", format!("at most {SEEDS_MAX} seeds are allowed"), ""));
+    }
     let first_seed = seeds.as_ref().map_or(1, |seeds| *seeds.start());
     let mut lose: Vec<_> = args.lose.iter().chain(&args.then).cloned().collect();
     if lose.is_empty() && args.how == FailureMode::Restart {
@@ -205,30 +239,33 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
         command_line: format!("rehearsal {}", words.join(" ")),
     };
     let needs_scenario = args.full || args.show || args.save.is_some();
-    let needs_table = args.markdown.is_some() || args.survey.is_requested();
+    let needs_table = args.markdown.is_some() || args.tolerance.is_requested();
     if needs_table && (needs_scenario || !args.then.is_empty()) {
-        let message =
-            "--then, --full, --show and --save are for one run, and not for a table of losses";
-        return Err(ScenarioError::new("", message, "leave them out"));
+        let message = "--then, --full, --show and --save apply to a single failure and cannot be \
+             used with a fault-tolerance table";
+        return Err(ScenarioError::new("", message, "remove these options"));
     }
-    if needs_table || (!needs_scenario && what_if::needs_survey(&question, &source)?) {
-        return survey::survey(
+    if needs_table || (!needs_scenario && what_if::needs_tolerance(&question, &source)?) {
+        return tolerance::tolerance(
             args,
-            Question { seeds: seeds.unwrap_or(what_if::SURVEY_SEEDS), ..question },
+            Question { seeds: seeds.unwrap_or(what_if::TOLERANCE_SEEDS), ..question },
             &source,
         );
     }
     let mut outputs = outputs(args, &source, Vec::new());
     let save = outputs.optional(args.save.as_deref(), Kind::Scenario)?;
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
+    let junit = args.junit.open(&mut outputs)?;
     let saved_file = save.as_ref().and_then(Destination::file);
-    let folder = saved_file.and_then(Path::parent).unwrap_or(Path::new(""));
+    let directory = saved_file.and_then(Path::parent).unwrap_or(Path::new(""));
     let stem = saved_file.and_then(Path::file_stem).and_then(|stem| stem.to_str());
     let stem = stem.map(|stem| stem.replace(['.', ' '], "-"));
     let name = stem.unwrap_or_else(|| what_if::scenario_name(&question));
-    let answer = what_if::answer(&question, &source, folder, &name)?;
+    let progress = progress::start(None, "simulating the failure");
+    let answer = what_if::answer(&question, &source, directory, &name)?;
+    progress.finish_and_clear();
     if args.json {
-        terminal::print_json(&answer);
+        terminal::print_json(ObjectType::WhatIf, &answer);
     } else {
         terminal::print(&answer.render(&terminal::stdout_style()));
     }
@@ -245,18 +282,21 @@ fn answer(args: &WhatIfArgs) -> Result<Exit, ScenarioError> {
     if let Some(html) = &html {
         let mut observer = RunObserver {
             reproduce_command: question.command_line.clone(),
-            records_story: true,
+            builds_recording: true,
             ..RunObserver::default()
         };
         let run = what_if::run_answer(&answer, &source, first_seed, &mut observer);
-        let page = html::page(&run).expect("its story was recorded");
+        let page = html::page(&run).expect("the run was recorded");
         html.write(page)?;
     }
-    Ok(match answer.verdict {
-        Verdict::Fail => Exit::Fail,
-        _ if source.cluster.errors().next().is_some() => Exit::Fail,
-        Verdict::Inconclusive => Exit::Inconclusive,
-        Verdict::Pass if !answer.never_started.is_empty() => Exit::Inconclusive,
-        Verdict::Pass => Exit::Pass,
-    })
+    let verdict = match answer.verdict {
+        _ if source.cluster.errors().next().is_some() => Verdict::Fail,
+        Verdict::Pass if !answer.never_started.is_empty() => Verdict::Inconclusive,
+        verdict => verdict,
+    };
+    if let Some(junit) = junit {
+        let text = answer.render(&Style::default());
+        junit.write(junit_of_analysis(&question.command_line, verdict, &text))?;
+    }
+    Ok(verdict.into())
 }

@@ -1,64 +1,64 @@
-//! `rehearsal what-if` for many losses: the table, its fixes, a comparison, and the gate.
+//! The fault-tolerance analysis of `rehearsal what-if`: the table, suggested fixes, before/after
+//! comparison and CI gate.
 
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
-use std::time::Instant;
 
 use clap::{Args, ValueHint};
-use indicatif::ProgressBar;
 use machine::Duration;
+use render::sweep::junit_of_analysis;
 use report::run::Verdict;
+use report::style::Style;
 use scenario::ScenarioError;
 use scenario::client::Acks;
-use what_if::matrix::Survey;
+use what_if::matrix::ToleranceMatrix;
 use what_if::matrix::gate::{Gate, Weakness};
-use what_if::{FailureMode, Question, SourceCluster, SurveyOptions, Surveyor};
+use what_if::{FailureMode, Question, SourceCluster, ToleranceAnalyzer, ToleranceOptions};
 
 use super::{WhatIfArgs, outputs, read_source};
+use crate::json::ObjectType;
 use crate::output::{Destination, Kind};
+use crate::progress;
 use crate::terminal::{self, Exit};
 
-/// How often progress is written to a log.
-const LOG_INTERVAL: std::time::Duration = std::time::Duration::from_secs(5);
-
 #[derive(Args, Debug)]
-#[command(next_help_heading = "For a table of losses")]
+#[command(next_help_heading = "Fault-tolerance analysis")]
 #[command(group = clap::ArgGroup::new("gate")
     .args(["must_survive", "may_restart"])
     .conflicts_with_all(["lose", "before", "fix"]))]
-pub struct SurveyArgs {
-    /// Exit with 1 unless it survives this: "any broker", "any 2 brokers", "any machine", "any
-    /// zone", "any disk", "any controller", or certain nodes; may be given several times
-    #[arg(long, value_name = "LOSS")]
+pub struct ToleranceArgs {
+    /// Exit with 1 unless the cluster survives this failure: "any broker", "any 2 brokers", "any
+    /// machine", "any zone", "any disk", "any controller", or specific nodes. Can be repeated
+    #[arg(long, value_name = "FAILURE")]
     must_survive: Vec<String>,
-    /// Exit with 1 if stopping these nodes now stops anything that works
+    /// Exit with 1 if stopping these nodes now would make anything unavailable that currently works
     #[arg(long, value_name = "NODES", conflicts_with = "how")]
     may_restart: Option<String>,
-    /// A longer pause counts as not surviving
+    /// Fail the requirement if an outage lasts longer than this
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration, requires = "gate")]
-    longest_pause: Option<Duration>,
-    /// Only these topics count: names or patterns, with commas
+    max_outage: Option<Duration>,
+    /// Consider only these topics (comma-separated names or patterns)
     #[arg(long, value_name = "TOPICS", value_delimiter = ',')]
     only_topics: Vec<String>,
-    /// The weaknesses in this file are known, and do not fail the gate
+    /// File of accepted weaknesses, which do not fail --must-survive
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "must_survive")]
     baseline: Option<PathBuf>,
-    /// Write today's weaknesses to that file
+    /// Write the current weaknesses to the baseline file
     #[arg(long, requires = "baseline")]
     update_baseline: bool,
-    /// Write the fixes there: reassignment.json and configs.sh, which what-if also reads
-    #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
+    /// Write the suggested fixes to this directory, as reassignment.json and configs.sh. what-if
+    /// also accepts both files as input
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     fix: Option<PathBuf>,
-    /// Compare with the cluster in these files
+    /// Compare with the earlier version of the cluster in these files
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, num_args = 1..)]
     before: Vec<PathBuf>,
-    /// Name every topic, and what each single loss does to it
+    /// List every topic, and how each individual failure affects it
     #[arg(long)]
     all: bool,
 }
 
-impl SurveyArgs {
-    /// Whether an option is given that only a table can answer.
+impl ToleranceArgs {
+    /// Whether any given option requires a fault-tolerance table.
     pub fn is_requested(&self) -> bool {
         self.is_gate()
             || self.fix.is_some()
@@ -71,39 +71,22 @@ impl SurveyArgs {
     }
 }
 
-/// A bar on a terminal, and a line now and then in a log.
-struct Progress {
-    bar: ProgressBar,
-    logged_at: Mutex<Instant>,
-}
-
-impl Progress {
-    fn report(&self, done: usize, all: usize) {
-        self.bar.set_length(all as u64);
-        self.bar.set_position(done as u64);
-        let mut logged_at = self.logged_at.lock().expect("nothing panics with it");
-        if self.bar.is_hidden() && logged_at.elapsed() >= LOG_INTERVAL {
-            *logged_at = Instant::now();
-            terminal::print_to_stderr(&format!("simulated {done} of {all} runs\n"));
-        }
-    }
-}
-
-struct SurveyFiles {
-    /// The reassignment and the script.
+struct ToleranceFiles {
+    /// The destinations of `reassignment.json` and `configs.sh`.
     fixes: Option<[Destination; 2]>,
     html: Option<Destination>,
     markdown: Option<Destination>,
+    junit: Option<Destination>,
     baseline: Option<Destination>,
 }
 
-impl SurveyFiles {
+impl ToleranceFiles {
     fn open(
         all_args: &WhatIfArgs,
         source: &SourceCluster,
         before: Option<&SourceCluster>,
     ) -> Result<Self, ScenarioError> {
-        let args = &all_args.survey;
+        let args = &all_args.tolerance;
         let mut inputs = args.before.clone();
         inputs.extend(before.iter().flat_map(|before| &before.cluster.source_files).cloned());
         inputs.extend(args.baseline.clone().filter(|_| !args.update_baseline));
@@ -119,6 +102,7 @@ impl SurveyFiles {
         let baseline = args.baseline.as_deref().filter(|_| args.update_baseline);
         Ok(Self {
             fixes,
+            junit: all_args.junit.open(&mut outputs)?,
             html: outputs.optional(all_args.html.as_deref(), Kind::Html)?,
             markdown: outputs.optional(all_args.markdown.as_deref(), Kind::Markdown)?,
             baseline: outputs.optional(baseline, Kind::Baseline)?,
@@ -126,22 +110,22 @@ impl SurveyFiles {
     }
 }
 
-pub fn survey(
+pub fn tolerance(
     all_args: &WhatIfArgs,
     mut question: Question,
     source: &SourceCluster,
 ) -> Result<Exit, ScenarioError> {
-    let args = &all_args.survey;
+    let args = &all_args.tolerance;
     if args.may_restart.is_some() {
         question.how = FailureMode::Stop;
     } else if args.is_gate() && question.acks != Acks::All {
-        // Otherwise luck would decide whether a lost leader takes records with it.
+        // Without follower lag, timing would decide whether a leader failure loses records.
         question.followers_behind.get_or_insert(what_if::FOLLOWERS_BEHIND);
     }
-    let options = SurveyOptions {
+    let options = ToleranceOptions {
         losses: args.must_survive.iter().chain(&args.may_restart).cloned().collect(),
         topics: args.only_topics.clone(),
-        longest_pause: args.longest_pause,
+        longest_outage: args.max_outage,
     };
     let baseline = match &args.baseline {
         Some(path) if !args.update_baseline => read_baseline(path)?,
@@ -149,83 +133,88 @@ pub fn survey(
     };
     let before =
         if args.before.is_empty() { None } else { Some(read_source(&args.before, all_args)?) };
-    let files = SurveyFiles::open(all_args, source, before.as_ref())?;
-    let progress = Progress { bar: ProgressBar::new(0), logged_at: Mutex::new(Instant::now()) };
-    let on_progress = |done, all| progress.report(done, all);
-    let mut surveyor = Surveyor::new(&question, &options, &on_progress);
+    let files = ToleranceFiles::open(all_args, source, before.as_ref())?;
+    let progress = progress::start(None, "starting");
+    let on_progress = |done, all| progress.set_message(format!("{done} of {all} runs"));
+    let mut analyzer = ToleranceAnalyzer::new(&question, &options, &on_progress);
     let before = before
-        .map(|before| Surveyor::new(&question, &options, &on_progress).survey(&before))
+        .map(|before| ToleranceAnalyzer::new(&question, &options, &on_progress).tolerance(&before))
         .transpose()?;
-    let mut survey = surveyor.survey(source)?;
+    let mut tolerance = analyzer.tolerance(source)?;
     if !args.is_gate() || all_args.html.is_some() || all_args.markdown.is_some() {
-        surveyor.add_fixes(source, &mut survey)?;
+        analyzer.add_fixes(source, &mut tolerance)?;
     }
     let mut reports = Vec::new();
     if let Some(html) = &files.html {
-        reports.push((html, surveyor.page(source, &survey)?));
+        reports.push((html, analyzer.page(source, &tolerance)?));
     }
-    progress.bar.finish_and_clear();
+    progress.finish_and_clear();
     if let Some(markdown) = &files.markdown {
-        reports.push((markdown, survey.to_markdown(before.as_ref())));
+        reports.push((markdown, tolerance.to_markdown(before.as_ref())));
     }
     let has_errors = source.cluster.errors().next().is_some();
-    let exit = if args.is_gate() {
-        judge(survey, &baseline, files.baseline.as_ref(), has_errors, all_args)?
+    let (verdict, text) = if args.is_gate() {
+        evaluate(tolerance, &baseline, files.baseline.as_ref(), has_errors, all_args)?
     } else {
-        print_table(&survey, before.as_ref(), all_args);
+        print_table(&tolerance, before.as_ref(), all_args);
         if let Some(fixes) = &files.fixes {
-            write_fixes(fixes, &survey)?;
+            write_fixes(fixes, &tolerance)?;
         }
-        if has_errors { Exit::Fail } else { Exit::Pass }
+        let verdict = if has_errors { Verdict::Fail } else { Verdict::Pass };
+        (verdict, tolerance.render(args.all, &Style::default()))
     };
+    if let Some(junit) = &files.junit {
+        reports.push((junit, junit_of_analysis(&question.command_line, verdict, &text)));
+    }
     reports.iter().try_for_each(|(destination, text)| destination.write(text))?;
-    Ok(exit)
+    Ok(verdict.into())
 }
 
-fn print_table(survey: &Survey, before: Option<&Survey>, args: &WhatIfArgs) {
+fn print_table(tolerance: &ToleranceMatrix, before: Option<&ToleranceMatrix>, args: &WhatIfArgs) {
     let style = terminal::stdout_style();
     match (before, args.json) {
-        (None, true) => terminal::print_json(survey),
-        (Some(before), true) => {
-            terminal::print_json(&serde_json::json!({ "before": before, "after": survey }))
-        }
-        (None, false) => terminal::print(&survey.render(args.survey.all, &style)),
-        (Some(before), false) => terminal::print(&survey.render_comparison(before, &style)),
+        (None, true) => terminal::print_json(ObjectType::FaultTolerance, tolerance),
+        (Some(before), true) => terminal::print_json(
+            ObjectType::FaultToleranceComparison,
+            &serde_json::json!({ "before": before, "after": tolerance }),
+        ),
+        (None, false) => terminal::print(&tolerance.render(args.tolerance.all, &style)),
+        (Some(before), false) => terminal::print(&tolerance.render_comparison(before, &style)),
     };
 }
 
-fn judge(
-    mut survey: Survey,
+/// Prints the result of a gate. Returns its verdict and its text without colours.
+fn evaluate(
+    mut tolerance: ToleranceMatrix,
     baseline: &[Weakness],
     new_baseline: Option<&Destination>,
     has_errors: bool,
     all_args: &WhatIfArgs,
-) -> Result<Exit, ScenarioError> {
-    let args = &all_args.survey;
+) -> Result<(Verdict, String), ScenarioError> {
+    let args = &all_args.tolerance;
     let mut words = ["PASS", "FAIL", "INCONCLUSIVE"];
     if args.may_restart.is_some() {
-        survey.subtract_present_damage();
-        survey.subtract_unused();
+        tolerance.subtract_existing_impact();
+        tolerance.subtract_unused();
         words = ["YES", "NO", "NOT SURE"];
     }
-    let mut gate = Gate::new(&survey, baseline, has_errors);
+    let mut gate = Gate::new(&tolerance, baseline, has_errors);
     let update = new_baseline.map(|destination| (destination, gate.to_baseline()));
     if update.is_some() {
-        gate = Gate::new(&survey, &gate.new, has_errors);
+        gate = Gate::new(&tolerance, &gate.new, has_errors);
     }
     if all_args.json {
-        terminal::print_json(&serde_json::json!({ "gate": gate, "survey": survey }));
+        terminal::print_json(
+            ObjectType::FaultToleranceGate,
+            &serde_json::json!({ "gate": gate, "fault_tolerance": tolerance }),
+        );
     } else {
-        terminal::print(&gate.render(&survey, words, args.all, &terminal::stdout_style()));
+        terminal::print(&gate.render(&tolerance, words, args.all, &terminal::stdout_style()));
     }
     if let Some((destination, text)) = update {
         destination.write(text)?;
     }
-    Ok(match gate.verdict {
-        Verdict::Pass => Exit::Pass,
-        Verdict::Fail => Exit::Fail,
-        Verdict::Inconclusive => Exit::Inconclusive,
-    })
+    Ok((gate.verdict, gate.render(&tolerance, words, args.all, &Style::default())))
 }
 
 fn read_baseline(path: &Path) -> Result<Vec<Weakness>, ScenarioError> {
@@ -237,23 +226,26 @@ fn read_baseline(path: &Path) -> Result<Vec<Weakness>, ScenarioError> {
         ScenarioError::new(
             &name,
             format!("cannot read `{name}`: {error}"),
-            "--update-baseline writes it",
+            "create the file with --update-baseline",
         )
     })
 }
 
-fn write_fixes(files: &[Destination; 2], survey: &Survey) -> Result<(), ScenarioError> {
+fn write_fixes(files: &[Destination; 2], tolerance: &ToleranceMatrix) -> Result<(), ScenarioError> {
     let mut written = Vec::new();
-    for (destination, text) in files.iter().zip([survey.reassignment(), survey.script()]) {
+    for (destination, text) in
+        files.iter().zip([tolerance.reassignment(), tolerance.commands_script()])
+    {
         if let Some(text) = text {
             destination.write(text)?;
             written.extend(destination.file().map(|path| path.display().to_string()));
         }
     }
     terminal::print_to_stderr(&match &written[..] {
-        [] => "nothing is written: no fix is a reassignment or a command\n".to_owned(),
+        [] => "no files written: none of the fixes is a reassignment or a command\n".to_owned(),
         files => format!(
-            "written: {}. Give them to what-if too, to ask about the mended cluster\n",
+            "wrote {}. To analyse the fixed cluster, pass the fixes to what-if along with the \
+             cluster files\n",
             files.join(" ")
         ),
     });
