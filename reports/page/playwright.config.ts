@@ -1,5 +1,5 @@
-// The tests open the pages in the Chromium that is installed. None of them depends on how fast the
-// machine is: with reduced motion, simulated time only moves when a test moves it.
+// The tests run in the locally installed Chromium. None of them depends on machine speed: with
+// reduced motion, simulated time advances only when a test advances it.
 
 import { defineConfig } from "@playwright/test";
 
@@ -10,7 +10,7 @@ export default defineConfig({
   outputDir: "node_modules/.cache/tests",
   globalSetup: "./tests/make-reports.ts",
   fullyParallel: true,
-  // Only a test that fails waits this long.
+  // Only a failing test reaches these timeouts.
   timeout: 300_000,
   expect: { timeout: 60_000 },
   use: { launchOptions, contextOptions: { reducedMotion: "reduce" } },

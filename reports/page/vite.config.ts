@@ -1,10 +1,10 @@
-// Builds the page into one file with its code and styles inside, which Rust embeds.
+// Builds the UI into a single HTML file with inline scripts and styles, which the Rust code embeds.
 
 import { readFileSync } from "node:fs";
 import { FluentResource } from "@fluent/bundle";
 import { defineConfig, type Plugin } from "vite";
 
-/** The catalogues of a language. Fluent would skip a malformed message silently. */
+/** Reads and validates a language's catalogues. Fluent would silently skip a malformed message. */
 function checkedCatalogue(language: string): string {
   const read = (name: string) => readFileSync(`../locales/${language}/${name}.ftl`, "utf8");
   const text = read("page") + read("simulator");
@@ -15,7 +15,7 @@ function checkedCatalogue(language: string): string {
 }
 
 checkedCatalogue("en");
-/** It is not part of the code, so that a report can leave it out. */
+/** The Korean catalogue is kept out of the script bundle so that a report can omit it. */
 const KOREAN = checkedCatalogue("ko");
 
 const oneFile: Plugin = {

@@ -16,6 +16,8 @@ addEventListener("install", (event) => {
 });
 
 addEventListener("fetch", (event) => {
+  // The documentation is not cached.
+  if (event.request.url.startsWith(`${registration.scope}docs/`)) return;
   const file = event.request.mode === "navigate" ? "./" : event.request;
   event.respondWith(fetch(event.request).catch(() => caches.match(file)));
 });

@@ -64,3 +64,6 @@ for (const [name, content] of Object.entries(files)) writeFileSync(join(site, na
 writeFileSync(join(site, "../fingerprints.json"), JSON.stringify(fingerprints));
 const bytes = Object.values(files).reduce((sum, content) => sum + gzipSync(content).length, 0);
 console.log(`\r${site}: ${(bytes / 1e6).toFixed(2)} MB, compressed. Any file server can serve it.`);
+
+const docs = [join(import.meta.dirname, "docs.mjs"), join(site, "docs")];
+execFileSync(process.execPath, docs, { stdio: "inherit" });

@@ -1,5 +1,5 @@
-// Requests to the simulator (`backend.rs`): to `rehearsal ui` or `rehearsal learn`, or on the static
-// site to a Web Worker.
+// Sends requests to the simulator (the `web` crate). It runs in the `rehearsal ui` or `rehearsal
+// learn` server, or in a Web Worker on the static site.
 
 import { signal } from "@preact/signals";
 
@@ -19,15 +19,15 @@ export interface LessonSource {
 
 export type Subject =
   | "served"
-  | { platform: string }
+  | { kafka: string }
   | { scenario: string }
   | { files: Source[] }
   | { challenge: { lesson: LessonSource; options: number[] } };
 
-/** `ManualAction` of `playground.rs`. */
+/** Mirrors `ManualAction` in `playground.rs`. */
 export type Action =
   | { node: [verb: string, node: string] }
-  | { cut: [string, string] }
+  | { partition: [string, string] }
   | { heal: [string, string] }
   | { "expire-session": string }
   | { produce: [topic: string, acks: string] }
@@ -46,11 +46,11 @@ type Request =
   | { "what-if": Source[] }
   | { mask: Source[] };
 
-/** Answers JSON with JSON, one request at a time. */
+/** Sends a JSON request and resolves to the JSON response. Handles one request at a time. */
 type Transport = (request: string, signal: AbortSignal) => Promise<string>;
 
 export const problem = signal("");
-/** How much of the current request is done; `undefined` without one. */
+/** The progress of the current request, or `undefined` if no request is in flight. */
 const progress = signal<number | undefined>(undefined);
 let transport: Transport = askServer;
 let aborter = new AbortController();
@@ -64,12 +64,15 @@ async function askServer(request: string, signal: AbortSignal): Promise<string> 
     return await (await fetch(address("ask"), { method: "POST", body: request, signal })).text();
   } finally {
     onpagehide = null;
-    // The next request waits for this, or else it would be cancelled too.
+    // Wait for the cancellation to finish. Otherwise it would also cancel the next request.
     if (signal.aborted) await stop();
   }
 }
 
-/** From now on, the simulator in this file answers. It is compressed, whatever the server does. */
+/**
+ * Routes all further requests to the WebAssembly simulator in `file`. The file itself is gzipped,
+ * so compression does not depend on the web server.
+ */
 export function loadSimulator(file: string): void {
   const module = fetch(file).then(({ body }) => {
     const unpacked = body!.pipeThrough(new DecompressionStream("gzip"));
@@ -98,7 +101,10 @@ export function loadSimulator(file: string): void {
   };
 }
 
-/** Returns nothing if the request is cancelled, or if it fails; `Status` then says why. */
+/**
+ * Sends a request. Resolves to `undefined` if it is cancelled or fails; `Status` displays the
+ * error.
+ */
 export function ask<T>(request: Request): Promise<T | undefined> {
   const { signal } = aborter;
   const answered = queue.then(async () => {
@@ -119,13 +125,13 @@ export function ask<T>(request: Request): Promise<T | undefined> {
   return (queue = answered);
 }
 
-/** Ends all requests. */
+/** Cancels all pending requests. */
 export function cancel(): void {
   aborter.abort();
   aborter = new AbortController();
 }
 
-/** The progress of a request that takes a while, or why the last one has failed. */
+/** Shows the progress of a slow request, or the error from the last request. */
 export function Status() {
   const giveUp = () => {
     cancel();

@@ -1,4 +1,5 @@
-// The end of a lesson: its rule, and a challenge in the playground that the simulator marks.
+// The last page of a lesson: the takeaway rule, and a playground challenge that the simulator
+// grades.
 
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
@@ -13,13 +14,13 @@ import { linkTo } from "./link";
 import { Live } from "./live";
 import { isPlaying } from "./playback";
 import { Inline, Paragraphs } from "./prose";
-import { columnAt, valueAt, type Story } from "./report";
+import { columnAt, valueAt, type Recording } from "./report";
 import { moveTo } from "./state";
 
 interface Props {
   entry: LessonEntry;
   lesson: Lesson;
-  /** The link to what follows. */
+  /** The link to the next lesson or to the lesson list. */
   children: ComponentChildren;
 }
 
@@ -46,16 +47,19 @@ interface Marks {
   is_solved: boolean;
 }
 
-/** As `Fork::moves`. */
+/** Counts the actions that use up a move. Mirrors `Fork::moves`. */
 function movesOf({ actions }: Fork): number {
   return actions.filter(([, action]) => !("produce" in action || "consume" in action)).length;
 }
 
-/** The first whole second with a leader and with all clients at work, but before any step. */
-function readyAt({ samples, ensembles, clients, steps }: Story): number {
+/**
+ * The first whole second at which there is a leader and every client has made progress, but no
+ * later than one second before the first step.
+ */
+function readyAt({ samples, ensembles, clients, steps }: Recording): number {
   const isReady = (time: number, sample: number) =>
-    ensembles.every((one) => valueAt(one.state, time)?.leader != null) &&
-    clients.every((one) => columnAt(one.done, sample) > 0);
+    ensembles.every((ensemble) => valueAt(ensemble.state, time)?.leader != null) &&
+    clients.every((client) => columnAt(client.done, sample) > 0);
   const ready = Math.ceil((samples.find(isReady) ?? 0) / 1e6) * 1e6;
   return Math.min(ready, ...steps.map((step) => step.at - 1e6));
 }
@@ -68,7 +72,7 @@ function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Ch
     const subject = { challenge: { lesson: entry.source, options: options.value } };
     const run = await open(linkTo(subject));
     if (!run) return;
-    if (challenge.moves > 0) moveTo(readyAt(run.report.story));
+    if (challenge.moves > 0) moveTo(readyAt(run.report.recording));
     isOpen.value = true;
   };
   useEffect(() => void start(), [options.value]);

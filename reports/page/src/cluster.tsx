@@ -1,5 +1,5 @@
-// The cluster at the cursor: its picture with a caption, and where a node's belief differs from the
-// truth.
+// The cluster panel: a captioned diagram of the cluster at the cursor, and notes on where a node's
+// view differs from the actual state.
 
 import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
@@ -7,7 +7,7 @@ import { useMemo, useRef } from "preact/hooks";
 import { modeOf, t } from "./language";
 import { useWidth } from "./measure";
 import { isPlaying, pace as paceOfShown, paceOf, scene, speed } from "./playback";
-import { grouped, lastBefore, seconds, valueAt, type Report, type Story } from "./report";
+import { grouped, lastBefore, seconds, valueAt, type Report, type Recording } from "./report";
 import type { Flight } from "./scene/flights";
 import { hasLoneServer, lossOfQuorum, shownPartitions } from "./scene/nodes";
 import type { Pace } from "./scene/pace";
@@ -17,15 +17,18 @@ import { nameOf, sentenceOf } from "./scene/words";
 import { isForLearners, Sentence } from "./sentence";
 import { cursor, report as shown } from "./state";
 
-/** A few nodes are drawn larger where there is more room than this. */
+/** A small cluster is scaled up if the panel is wider than this, in pixels. */
 const USUAL_WIDTH = 680;
 const FEW_NODES = 7;
-/** On a phone the picture is this much smaller, so that four nodes fit side by side. */
+/** Below this width, the diagram is scaled by `ON_PHONES` so that four nodes fit side by side. */
 const PHONE_WIDTH = 420;
 const ON_PHONES = 0.83;
-/** So many nodes may be as small on any screen, so that they fit its height. */
+/**
+ * With at least this many nodes, the phone scale is allowed on any screen, so that the diagram fits
+ * vertically.
+ */
 const MANY_NODES = 12;
-/** How long a step of the scenario is the caption, in ms on the screen. */
+/** How long the caption shows a scenario step, in ms of screen time. */
 const STEP_CAPTION = 3000;
 
 interface ClusterProps {
@@ -34,16 +37,16 @@ interface ClusterProps {
 }
 
 export function Cluster(props: ClusterProps) {
-  const notes = differences(props.report.story, cursor.value);
-  const { story } = props.report;
+  const notes = differences(props.report.recording, cursor.value);
+  const { recording } = props.report;
   return (
     <section class="cluster">
       <h3>{t("cluster-title", { time: seconds(cursor.value) })}</h3>
       <Figure {...props} />
       <ul class="notes">
         {notes.length === 0
-          ? story.brokers.length > 0 && (
-              <li class="quiet">{t("cluster-agrees", { mode: modeOf(story) })}</li>
+          ? recording.brokers.length > 0 && (
+              <li class="quiet">{t("cluster-agrees", { mode: modeOf(recording) })}</li>
             )
           : notes.slice(0, 5).map((note) => <li>{note}</li>)}
         {notes.length > 5 && (
@@ -54,7 +57,7 @@ export function Cluster(props: ClusterProps) {
   );
 }
 
-/** The picture, with the state of the quorum and the pace above it, and a caption below. */
+/** The diagram, with the quorum state and playback speed above it and a caption below. */
 export function Figure({ report, hands }: ClusterProps) {
   const [element, width] = useWidth<HTMLDivElement>();
   const figure = useRef<HTMLElement>(null);
@@ -62,8 +65,8 @@ export function Figure({ report, hands }: ClusterProps) {
   const isShown = report === shown.value;
   const other = useMemo(() => !isShown && paceOf(report), [report, isShown, speed.value]);
   const pace = other || paceOfShown.value;
-  const { story } = report;
-  const nodes = story.servers.length + story.brokers.length;
+  const { recording } = report;
+  const nodes = recording.servers.length + recording.brokers.length;
   const isFew = nodes <= FEW_NODES;
   const smallest = nodes >= MANY_NODES ? ON_PHONES : 1;
   const zoom =
@@ -79,7 +82,7 @@ export function Figure({ report, hands }: ClusterProps) {
   return (
     <figure ref={figure}>
       <div class="gauges">
-        <Quorum story={story} />
+        <Quorum recording={recording} />
         {isPlaying.value && <Speed speed={pace.speedAt(cursor.value)} />}
       </div>
       <div ref={element}>
@@ -99,7 +102,7 @@ export function Figure({ report, hands }: ClusterProps) {
       </div>
       <figcaption>
         <p aria-live={isPlaying.value ? "off" : "polite"}>
-          {isShown && <Caption story={story} pace={pace} chosen={flight} />}
+          {isShown && <Caption recording={recording} pace={pace} chosen={flight} />}
         </p>
         <button class="plain" onClick={save}>
           {t("picture-save-picture")}
@@ -109,14 +112,16 @@ export function Figure({ report, hands }: ClusterProps) {
   );
 }
 
-/** The line about ZooKeeper, or about the controllers. */
-function QuorumState({ story, isKRaft }: { story: Story; isKRaft: boolean }) {
+/** The status line for the ZooKeeper ensemble or the controller quorum. */
+function QuorumState({ recording, isKRaft }: { recording: Recording; isKRaft: boolean }) {
   const time = cursor.value;
-  const [ensemble, another] = story.ensembles.filter((one) => one.is_kraft === isKRaft);
+  const [ensemble, another] = recording.ensembles.filter(
+    (ensemble) => ensemble.is_kraft === isKRaft,
+  );
   if (!ensemble) return null;
   const quorum = valueAt(ensemble.state, time);
   const [up, voters] = [quorum?.up ?? 0, quorum?.voters ?? 0];
-  const leads = (index: number) => valueAt(story.servers[index]!.state, time) === "leading";
+  const leads = (index: number) => valueAt(recording.servers[index]!.state, time) === "leading";
   const leaders = ensemble.servers.filter(leads).length;
   let text = t("cluster-no-leader", { mode: modeOf(ensemble), up, voters });
   if (another) text = t("cluster-separate-ensembles");
@@ -129,19 +134,23 @@ function QuorumState({ story, isKRaft }: { story: Story; isKRaft: boolean }) {
   return <span class={another || quorum?.leader != null ? "" : "wrong"}>{text}</span>;
 }
 
-function Quorum({ story }: { story: Story }) {
+function Quorum({ recording }: { recording: Recording }) {
   const time = cursor.value;
-  const losses = story.partitions.flatMap((one) => one.losses.filter((loss) => loss.at <= time));
+  const losses = recording.partitions.flatMap((partition) =>
+    partition.losses.filter((loss) => loss.at <= time),
+  );
   const lost = losses.reduce((sum, loss) => sum + loss.records, 0);
-  const loss = lossOfQuorum(story, time);
-  const [partition, otherPartition] = story.partitions.filter((one) => !one.is_internal);
-  const logs = shownPartitions(story);
+  const loss = lossOfQuorum(recording, time);
+  const [partition, otherPartition] = recording.partitions.filter(
+    (partition) => !partition.is_internal,
+  );
+  const logs = shownPartitions(recording);
   const isr = !otherPartition && partition && valueAt(partition.state, time)?.isr;
   return (
     <p>
-      {!(isForLearners.value && hasLoneServer(story)) &&
-        [false, true].map((isKRaft) => <QuorumState story={story} isKRaft={isKRaft} />)}
-      {isr && <span>ISR: [{isr.toSorted((one, other) => one - other).join(", ")}]</span>}
+      {!(isForLearners.value && hasLoneServer(recording)) &&
+        [false, true].map((isKRaft) => <QuorumState recording={recording} isKRaft={isKRaft} />)}
+      {isr && <span>ISR: [{isr.toSorted((a, b) => a - b).join(", ")}]</span>}
       {otherPartition && logs.length === 1 && (
         <span>{t("picture-logs", { name: logs[0]!.name })}</span>
       )}
@@ -162,21 +171,32 @@ function Speed({ speed }: { speed: number }) {
   return <span class="speed slow">{t("picture-slow-motion")}</span>;
 }
 
-/** The chosen message, or else one in slow motion, or else what has happened last. */
-function Caption({ story, pace, chosen }: { story: Story; pace: Pace; chosen?: Flight }) {
+/**
+ * Describes the selected message, a message shown in slow motion, or the latest event, in that
+ * order of preference.
+ */
+function Caption({
+  recording,
+  pace,
+  chosen,
+}: {
+  recording: Recording;
+  pace: Pace;
+  chosen?: Flight;
+}) {
   const time = cursor.value;
   const screen = pace.screenAt(time);
-  const moving = pace.flightsAt(screen).find((one) => one.isFeatured)?.flight;
+  const moving = pace.flightsAt(screen).find((shown) => shown.isFeatured)?.flight;
   const flight = chosen ?? moving;
   if (flight) {
     return (
       <>
-        {sentenceOf(flight, story)} {chosen && <small>({nameOf(flight)})</small>}
+        {sentenceOf(flight, recording)} {chosen && <small>({nameOf(flight)})</small>}
       </>
     );
   }
-  // A lesson explains the events itself.
-  const { at, kinds } = story.events;
+  // Lessons explain events in their own text, so their captions show only steps.
+  const { at, kinds } = recording.events;
   let event = lastBefore(at, time);
   while (event >= 0 && !(scene.value ? "!" : "!*x").includes(kinds[event]!)) event -= 1;
   const isRecent = () =>
@@ -184,30 +204,32 @@ function Caption({ story, pace, chosen }: { story: Story; pace: Pace; chosen?: F
   return event >= 0 && (!scene.value || isRecent()) ? <Sentence event={event} /> : null;
 }
 
-/** Where what a node believes, or what ZooKeeper has recorded, is not true. */
-function differences(story: Story, time: number): string[] {
+/** Lists where a node's view, or the cluster metadata, differs from the actual state. */
+function differences(recording: Recording, time: number): string[] {
   const notes: string[] = [];
   const nameOf = (id: number | null | undefined) =>
-    story.brokers.find((broker) => broker.id === id)?.name ?? t("cluster-none");
-  const states = story.brokers.map((broker) => valueAt(broker.state, time) ?? "down");
+    recording.brokers.find((broker) => broker.id === id)?.name ?? t("cluster-none");
+  const states = recording.brokers.map((broker) => valueAt(broker.state, time) ?? "down");
   const hasStarted = (broker: number) =>
-    lastBefore(story.brokers[broker]!.registered.at, time) >= 0;
-  const controller = valueAt(story.controller, time);
-  story.brokers.forEach((broker, index) => {
+    lastBefore(recording.brokers[broker]!.registered.at, time) >= 0;
+  const controller = valueAt(recording.controller, time);
+  recording.brokers.forEach((broker, index) => {
     const isRegistered = valueAt(broker.registered, time);
     if (states[index] === "down" && isRegistered) {
-      notes.push(t("cluster-dead-but-registered", { mode: modeOf(story), broker: broker.name }));
+      notes.push(
+        t("cluster-dead-but-registered", { mode: modeOf(recording), broker: broker.name }),
+      );
     }
     if (states[index] !== "down" && !isRegistered && hasStarted(index)) {
       notes.push(
-        t("cluster-running-but-unregistered", { mode: modeOf(story), broker: broker.name }),
+        t("cluster-running-but-unregistered", { mode: modeOf(recording), broker: broker.name }),
       );
     }
     const epoch = valueAt(broker.controller_epoch, time);
     if (epoch != null && controller !== broker.id) {
       notes.push(
         t("cluster-stale-controller", {
-          mode: modeOf(story),
+          mode: modeOf(recording),
           broker: broker.name,
           epoch,
           actual: nameOf(controller),
@@ -215,14 +237,14 @@ function differences(story: Story, time: number): string[] {
       );
     }
   });
-  for (const partition of story.partitions) {
+  for (const partition of recording.partitions) {
     const truth = valueAt(partition.state, time);
     if (!truth) continue;
-    const leader = story.brokers.findIndex((broker) => broker.id === truth.leader);
+    const leader = recording.brokers.findIndex((broker) => broker.id === truth.leader);
     if (leader >= 0 && states[leader] === "down") {
       notes.push(
         t("cluster-dead-leader", {
-          mode: modeOf(story),
+          mode: modeOf(recording),
           broker: nameOf(truth.leader),
           partition: partition.name,
         }),
@@ -230,12 +252,12 @@ function differences(story: Story, time: number): string[] {
     }
     for (const { broker, role } of partition.replicas) {
       const [leads, epoch] = valueAt(role, time) ?? [false, 0];
-      const { id, name } = story.brokers[broker]!;
+      const { id, name } = recording.brokers[broker]!;
       const isTrue = truth.leader === id && truth.epoch === epoch;
       if (leads && !isTrue && states[broker] !== "down") {
         notes.push(
           t("cluster-stale-leader", {
-            mode: modeOf(story),
+            mode: modeOf(recording),
             broker: name,
             partition: partition.name,
             epoch,

@@ -1,4 +1,4 @@
-// Two runs side by side, with one cursor and their first difference.
+// Shows two runs side by side with a shared cursor, and highlights their first difference.
 
 import { Cluster } from "./cluster";
 import { describe } from "./controls";
@@ -8,8 +8,11 @@ import { Logs } from "./logs";
 import { name, seconds, type Report } from "./report";
 import { Timeline } from "./timeline";
 
-/** Steps and events. Interruptions and failures are left out: they are dated back. */
-function lines({ story: { events } }: Report) {
+/**
+ * Lists the steps and events of a run. Outages and violations are omitted because they are
+ * backdated.
+ */
+function lines({ recording: { events } }: Report) {
   return events.at.flatMap((at, event) => {
     const kind = events.kinds[event]!;
     const text = `${kind === "!" ? "" : `${name(events, event)} `}${render(events.texts[event]!)}`;
@@ -18,21 +21,21 @@ function lines({ story: { events } }: Report) {
 }
 
 export function Compare() {
-  const indices = [activeIndex.value, otherIndex.value].sort((one, other) => one - other);
+  const indices = [activeIndex.value, otherIndex.value].sort((a, b) => a - b);
   const sides = indices.map((index) => {
     const { report, fork } = runs.value[index]!;
-    // A producer or consumer that is started by hand is not a step.
+    // A manually started producer or consumer is not a step, so it is added separately.
     const clients = fork.actions.filter(([, action]) => "produce" in action || "consume" in action);
     const started = clients.map(([at, action]) => ({ at, text: describe(action) }));
     const all = [...started, ...lines(report)];
-    return { index, report, lines: all.sort((one, other) => one.at - other.at) };
+    return { index, report, lines: all.sort((a, b) => a.at - b.at) };
   });
   const [left, right] = [sides[0]!.lines, sides[1]!.lines];
   let same = 0;
   while (left[same] && JSON.stringify(left[same]) === JSON.stringify(right[same])) same += 1;
   const at = Math.min(left[same]?.at ?? Infinity, right[same]?.at ?? Infinity);
   const difference = at === Infinity ? undefined : at;
-  const end = Math.max(...sides.map(({ report }) => report.story.end));
+  const end = Math.max(...sides.map(({ report }) => report.recording.end));
   return (
     <>
       <h1>

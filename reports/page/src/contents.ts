@@ -1,4 +1,4 @@
-// What the page offers, as `Backend::page` writes it.
+// The lessons, scenarios and settings that `Backend::page` embeds in the page.
 
 import type { LessonSource, Subject } from "./backend";
 import type { Text } from "./language";
@@ -12,12 +12,12 @@ export interface LessonEntry {
 
 export interface Contents {
   version: string;
-  /** What `rehearsal ui` was started with. */
+  /** The subject and seed that `rehearsal ui` was started with. */
   served: { subject: Subject; seed: string } | null;
-  /** The file with the simulator, on the static site. */
+  /** The WebAssembly file that contains the simulator. Set only on the static site. */
   simulator: string | null;
   lessons: LessonEntry[];
-  library: { name: string; about: string; source: string }[];
+  library: { name: string; description: string; source: string }[];
 }
 
 export const contents = {} as Contents;

@@ -1,4 +1,4 @@
-// What can be done by hand: to a node, to its links, and as a client.
+// Manual playground controls: node faults, link faults and client actions.
 
 import { computed, signal, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
@@ -16,28 +16,29 @@ import { cursor, horizon, report } from "./state";
 const selected = signal("");
 const isInPast = computed(() => cursor.value < horizon.value);
 
-/** Ends the selection, and returns the focus to its node. */
+/** Clears the selection and returns focus to the node that was selected. */
 function deselect(): void {
   document.querySelector<SVGElement>(".node[aria-pressed=true]")?.focus();
   selected.value = "";
 }
 
-/** The verbs of the scenario language that a button stands for. */
+/** Button labels, keyed by scenario action. */
 const VERBS = {
   kill: "live-kill",
   stop: "live-shut-down",
-  restart: "live-start",
+  start: "live-start",
   pause: "live-pause",
   resume: "live-resume",
   "power-loss": "live-power-loss",
   isolate: "live-isolate",
-  rejoin: "live-reconnect",
+  reconnect: "live-reconnect",
   "full-disk": "live-fill-disk",
   "free-disk-space": "live-free-disk",
 } satisfies Record<string, Phrase>;
 
 export function describe(action: Action): string {
-  if ("cut" in action) return t("live-block-link", { from: action.cut[0], to: action.cut[1] });
+  if ("partition" in action)
+    return t("live-block-link", { from: action.partition[0], to: action.partition[1] });
   if ("heal" in action) return t("live-heal-link", { from: action.heal[0], to: action.heal[1] });
   if ("produce" in action) return `${t("live-produce")}: ${action.produce.join(", acks=")}`;
   if ("consume" in action) return `${t("live-consume")}: ${action.consume}`;
@@ -46,7 +47,7 @@ export function describe(action: Action): string {
   return `${verb in VERBS ? t(VERBS[verb as keyof typeof VERBS]) : verb}: ${node}`;
 }
 
-/** `children` are shown beside the picture, in place of the actions of a client. */
+/** `children` are shown next to the diagram, in place of the client actions. */
 export function Controls({ children }: { children?: ComponentChildren }) {
   useKeys({ Escape: deselect, b: () => goBack() });
   return (
@@ -56,7 +57,8 @@ export function Controls({ children }: { children?: ComponentChildren }) {
         hands={{
           selected: selected.value,
           onNode: (name) => (selected.value = selected.value === name ? "" : name),
-          onLink: (from, to, isCut) => act(isCut ? { heal: [from, to] } : { cut: [from, to] }),
+          onLink: (from, to, isCut) =>
+            act(isCut ? { heal: [from, to] } : { partition: [from, to] }),
         }}
       />
       <section class="controls">
@@ -72,30 +74,28 @@ export function Controls({ children }: { children?: ComponentChildren }) {
   );
 }
 
-/** What makes sense for a node at the cursor. */
+/** The actions that apply to a node in its state at the cursor. */
 function actionsOf(name: string): [Phrase, Action][] {
-  const { servers, brokers, clients, cuts, steps } = report.value.story;
+  const { servers, brokers, clients, cuts, steps } = report.value.recording;
   const time = cursor.value;
   const lasts = ({ at, until }: { at: number; until: number }) =>
-    at <= time && (time < until || until === report.value.story.end);
+    at <= time && (time < until || until === report.value.recording.end);
   const verb = (verb: keyof typeof VERBS): [Phrase, Action] => [
     VERBS[verb],
     { node: [verb, name] },
   ];
-  const node = [...brokers, ...servers, ...clients].find((one) => one.name === name);
+  const node = [...brokers, ...servers, ...clients].find((node) => node.name === name);
   if (!node) return [];
   const isCut = cuts.some((cut) => lasts(cut) && [cut.from, cut.to].includes(node.host));
-  const network = [verb("isolate"), ...(isCut ? [verb("rejoin")] : [])];
+  const network = [verb("isolate"), ...(isCut ? [verb("reconnect")] : [])];
   const isFull = steps.some((step) => lasts(step) && step.fills_disk && step.nodes.includes(name));
   const disk = isFull ? verb("free-disk-space") : verb("full-disk");
   const state = valueAt(node.state, time) ?? "down";
   const pause = state === "paused" ? verb("resume") : verb("pause");
   if ("operation" in node) {
-    return ["down", "ended"].includes(state)
-      ? [verb("restart")]
-      : [verb("kill"), pause, ...network];
+    return ["down", "ended"].includes(state) ? [verb("start")] : [verb("kill"), pause, ...network];
   }
-  if (state === "down") return [verb("restart"), ...network, disk];
+  if (state === "down") return [verb("start"), ...network, disk];
   const actions = [verb("kill"), verb("stop"), pause, verb("power-loss"), ...network, disk];
   if ("registered" in node) actions.push(["live-expire-session", { "expire-session": name }]);
   return actions;
@@ -120,7 +120,7 @@ function NodeActions({ name }: { name: string }) {
             aria-disabled={isWaiting.value}
             title={
               "expire-session" in action
-                ? t("live-expire-session-hint", { mode: modeOf(report.value.story) })
+                ? t("live-expire-session-hint", { mode: modeOf(report.value.recording) })
                 : undefined
             }
             onClick={() => {
@@ -139,7 +139,7 @@ function NodeActions({ name }: { name: string }) {
 }
 
 function ClientActions() {
-  const names = report.value.story.partitions.map(({ name }) => name.replace(/-\d+$/, ""));
+  const names = report.value.recording.partitions.map(({ name }) => name.replace(/-\d+$/, ""));
   const topics = [...new Set(names)].filter((name) => !name.startsWith("__"));
   const [chosen, acks] = [useSignal(""), useSignal("all")];
   const topic = topics.includes(chosen.value) ? chosen.value : topics[0];

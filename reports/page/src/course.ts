@@ -1,4 +1,5 @@
-// Lessons as `lesson/file.rs` writes them, their runs, and what the learner has predicted and solved.
+// Lessons as serialised by `file.rs` in the `lessons` crate, their runs, and the learner's
+// predictions and solved challenges.
 
 import { signal } from "@preact/signals";
 
@@ -32,19 +33,19 @@ export interface Lesson {
   challenge: Challenge | null;
 }
 
-/** The run of a variant, and the parts of it that steps show. */
+/** The run of one lesson variant, and the time range that each step shows. */
 export interface Scenes {
   report: Report;
   scenes: { step: number; from: number; to: number; answer: boolean | null }[];
   scenario: string;
 }
 
-/** Those that were loaded from files come first. */
+/** All lessons. Lessons loaded from the user's files come first. */
 export const lessons = signal<LessonEntry[]>([]);
 
 const answers = new Map<string, Promise<unknown>>();
 
-/** Asks once, unless that fails. */
+/** Caches the response to a request. Failed requests are not cached. */
 function once<T>(key: unknown[], request: () => Promise<T | undefined>): Promise<T | undefined> {
   const text = JSON.stringify(key);
   if (!answers.has(text)) {
@@ -80,21 +81,24 @@ export async function addLessons(files: Source[]): Promise<string | undefined> {
     added.push({ ...parsed, source: { lesson, scenario } });
   }
   if (added.length === 0) problem.value = t("site-lesson-two-files-name");
-  const isReplaced = ({ name }: LessonEntry) => added.some((one) => one.name === name);
-  lessons.value = [...added, ...lessons.value.filter((one) => !isReplaced(one))];
+  const isReplaced = ({ name }: LessonEntry) => added.some((lesson) => lesson.name === name);
+  lessons.value = [...added, ...lessons.value.filter((lesson) => !isReplaced(lesson))];
   return added[0]?.name;
 }
 
 interface Entry {
   lesson: string;
-  /** The number of the step, or `challenge`. */
+  /** The step number, or `challenge`. */
   step: number | "challenge";
   text: string;
   predicted: boolean;
   computed: boolean;
 }
 
-/** Only the first prediction counts. A solved challenge is a prediction that has come true. */
+/**
+ * The learner's predictions. Only the first one for each question counts. A solved challenge is
+ * stored as a correct prediction.
+ */
 const entries = stored<Entry[]>("predictions", []);
 
 export function note(
@@ -104,27 +108,30 @@ export function note(
   predicted: boolean,
   computed: boolean,
 ): void {
-  // A question that its author has changed is a new one.
+  // A question whose text has changed counts as a new question.
   const text = (question.en ?? question.ko ?? "").trim();
-  const isSame = (one: Entry) =>
-    one.lesson === lesson.name && one.step === step && one.text === text;
+  const isSame = (entry: Entry) =>
+    entry.lesson === lesson.name && entry.step === step && entry.text === text;
   if (entries.value.some(isSame)) return;
   entries.value = [...entries.value, { lesson: lesson.name, step, text, predicted, computed }];
 }
 
 export function score(name: string) {
-  const own = entries.value.filter((one) => one.lesson === name);
-  const decided = own.filter((one) => one.step !== "challenge");
-  const right = decided.filter((one) => one.predicted === one.computed).length;
+  const own = entries.value.filter((entry) => entry.lesson === name);
+  const decided = own.filter((entry) => entry.step !== "challenge");
+  const right = decided.filter((entry) => entry.predicted === entry.computed).length;
   return { right, decided: decided.length, isSolved: own.length > decided.length };
 }
 
-/** One row for each prediction, so that the files of a class can be joined. */
+/**
+ * Exports a CSV file with one row per prediction, so that a teacher can concatenate the files of a
+ * class.
+ */
 export function exportAnswers(learner: string): void {
   const rows = entries.value.map(({ lesson, step, text, predicted, computed }) => {
     return [learner, lesson, step, text, predicted, computed, predicted === computed];
   });
-  // A spreadsheet must not take a cell for a formula.
+  // Escape cells that a spreadsheet would interpret as formulas.
   const cell = (value: unknown) => {
     const text = String(value).replace(/\s+/g, " ").trim();
     return `"${text.replace(/^[=+@-]/, "'$&").replaceAll('"', '""')}"`;

@@ -1,4 +1,4 @@
-// The bar at the bottom of the window: where the cursor is, and the ways to move it.
+// The bar at the bottom of the window, which shows the cursor time and the playback controls.
 
 import { useKeys } from "./keys";
 import { t } from "./language";
@@ -22,7 +22,7 @@ export function CursorBar() {
     ",": () => moveTo(cursor.value - LEAP),
     ".": () => moveTo(cursor.value + LEAP),
     Home: () => moveTo(0),
-    End: () => moveTo(report.value.story.end),
+    End: () => moveTo(report.value.recording.end),
     p: playOrPause,
     "[": () => changeSpeed(-1),
     "]": () => changeSpeed(1),
@@ -38,8 +38,8 @@ export function CursorBar() {
         value={speed.value ?? ""}
         onChange={(event) => (speed.value = SPEEDS[event.currentTarget.selectedIndex])}
       >
-        {SPEEDS.map((one) => (
-          <option value={one ?? ""}>{one ? `${one}×` : t("picture-auto")}</option>
+        {SPEEDS.map((factor) => (
+          <option value={factor ?? ""}>{factor ? `${factor}×` : t("picture-auto")}</option>
         ))}
       </select>
       <button aria-label={t("events-previous")} onClick={() => pauseAndStep(-1)}>

@@ -1,4 +1,4 @@
-// The events around the cursor, each with the chain of its causes.
+// Lists the events around the cursor, each with its causal chain.
 
 import { computed, signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
@@ -8,18 +8,18 @@ import { causesOf, grouped, lastBefore, name, seconds } from "./report";
 import { choose, current, explained, horizon, isDecisive, report } from "./state";
 import { Sentence } from "./sentence";
 
-/** How many events are shown on either side of the current one. */
+/** The number of events shown on either side of the current event. */
 const AROUND = 15;
 
 const search = signal("");
 const showsAll = signal(false);
 
-/** How many events have happened. */
-const known = computed(() => lastBefore(report.value.story.events.at, horizon.value) + 1);
+/** The number of events up to the horizon. */
+const known = computed(() => lastBefore(report.value.recording.events.at, horizon.value) + 1);
 
-/** The indices of all events that match. */
+/** The indices of all events that match the search and the filter. */
 const matching = computed(() => {
-  const { events } = report.value.story;
+  const { events } = report.value.recording;
   const text = search.value.toLowerCase();
   const matches = (event: number) =>
     (showsAll.value || isDecisive(events, event) || event === explained.value) &&
@@ -74,7 +74,7 @@ const MARKS: Record<string, "step" | "client" | "failed"> = {
 };
 
 function Event({ event, isNow }: { event: number; isNow: boolean }) {
-  const { events } = report.value.story;
+  const { events } = report.value.recording;
   const element = useRef<HTMLLIElement>(null);
   const isExplained = explained.value === event;
   useEffect(() => {
@@ -118,7 +118,7 @@ function Event({ event, isNow }: { event: number; isNow: boolean }) {
 }
 
 function Causes({ event }: { event: number }) {
-  const { events } = report.value.story;
+  const { events } = report.value.recording;
   const causes = causesOf(report.value, event).filter((cause) => cause < known.value);
   const seen = new Set<number>();
   return (

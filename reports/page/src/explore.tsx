@@ -1,4 +1,5 @@
-// The panels of a report, from the timeline to the events. Each shows the time at the cursor.
+// The interactive panels of a report, from the timeline to the event list. Each shows the state at
+// the cursor.
 
 import { effect } from "@preact/signals";
 import { render } from "preact";
@@ -12,7 +13,7 @@ import type { Report } from "./report";
 import { cursor, moveTo, report } from "./state";
 import { Legend, Timeline } from "./timeline";
 
-/** Replaces the picture of the timeline by one that can be explored. */
+/** Replaces the static timeline image with the interactive panels. */
 export function explore(run: Report): void {
   report.value = run;
   moveTo(mostInteresting());
@@ -23,7 +24,7 @@ export function explore(run: Report): void {
   place.replaceChildren();
   render(<Explore />, place);
 
-  // The address always shows the same moment, so that it can be sent to somebody.
+  // Keep the cursor time in the URL, so that the link can be shared.
   let waiting = 0;
   effect(() => {
     const time = Math.round(cursor.value) / 1e6;
@@ -40,18 +41,18 @@ function followLink(address: string): void {
   document.querySelector(".timeline")?.scrollIntoView({ block: "nearest" });
 }
 
-/** The first failure, or else the middle of the longest interruption. */
+/** The time of the first violation or, if there is none, the middle of the longest outage. */
 function mostInteresting(): number {
-  const { lanes, story } = report.value;
-  const failure = story.events.at[story.events.kinds.indexOf("x")];
+  const { lanes, recording } = report.value;
+  const failure = recording.events.at[recording.events.kinds.indexOf("x")];
   const stopped = lanes.flatMap((lane) => lane.bars.filter((bar) => bar.look === "stopped"));
-  const [longest] = stopped.sort((one, other) => other.to - other.from - (one.to - one.from));
-  return failure ?? (longest ? (longest.from + longest.to) / 2 : story.end);
+  const [longest] = stopped.sort((a, b) => b.to - b.from - (a.to - a.from));
+  return failure ?? (longest ? (longest.from + longest.to) / 2 : recording.end);
 }
 
-/** Plays the part of the run whose messages are known. */
+/** Plays back the part of the run for which messages were captured. */
 function watch(): void {
-  moveTo(report.value.story.traffic!.from);
+  moveTo(report.value.recording.traffic!.from);
   isPlaying.value = true;
   document.querySelector(".picture")!.scrollIntoView({ block: "center" });
 }
@@ -61,12 +62,12 @@ function Explore() {
     <>
       <h2>Timeline</h2>
       <p class="hint">
-        Drag the cursor: everything below shows its moment. It begins at the first failure, or else
-        in the middle of the longest interruption.
+        Drag the cursor to see the state at that time in the panels below. It starts at the first
+        violation or, if there is none, in the middle of the longest outage.
       </p>
       <Timeline report={report.value} />
       <Legend report={report.value} />
-      {report.value.story.traffic && (
+      {report.value.recording.traffic && (
         <button class="button watch" onClick={watch}>
           Watch it happen
         </button>

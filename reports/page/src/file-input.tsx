@@ -1,11 +1,11 @@
-// Files of the reader, chosen or dropped. They are only read into the page.
+// A file picker and drop target. Files are only read into the page.
 
 import type { ComponentChildren } from "preact";
 
 import { problem, type Source } from "./backend";
 import { t } from "./language";
 
-/** As for the command. */
+/** The same file size limit as in the CLI. */
 const BYTES_MAX = 64 << 20;
 
 interface Props {
@@ -13,7 +13,7 @@ interface Props {
   children: ComponentChildren;
 }
 
-/** The file, or those of the folder, with their paths as names. */
+/** Returns the file, or all files under the directory, each named by its path. */
 async function filesOf(entry: FileSystemEntry): Promise<File[]> {
   if (entry.isFile) {
     const file = await new Promise<File>((...ends) => (entry as FileSystemFileEntry).file(...ends));
@@ -23,13 +23,13 @@ async function filesOf(entry: FileSystemEntry): Promise<File[]> {
   const files: File[] = [];
   for (;;) {
     const entries = await new Promise<FileSystemEntry[]>((...ends) => reader.readEntries(...ends));
-    if (entries.length === 0) return files.sort((one, other) => one.name.localeCompare(other.name));
-    const visible = entries.filter((one) => one.isFile || !one.name.startsWith("."));
+    if (entries.length === 0) return files.sort((a, b) => a.name.localeCompare(b.name));
+    const visible = entries.filter((child) => child.isFile || !child.name.startsWith("."));
     for (const inner of visible) files.push(...(await filesOf(inner)));
   }
 }
 
-/** A browser only tells what was dropped while the event lasts. */
+/** Collects the dropped files. Browsers expose them only while the drop event is being handled. */
 async function dropped({ items }: DataTransfer): Promise<File[]> {
   const all = [...items].map((item) => {
     const entry = item.webkitGetAsEntry();

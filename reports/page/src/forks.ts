@@ -1,25 +1,26 @@
-// The runs of the playground. A run is a list of actions: the simulator computes all of it, and the
-// page shows it up to the horizon. An action before the horizon begins another run.
+// Manages the playground's runs. A run is defined by a list of actions. The simulator computes the
+// whole run, and the UI reveals it up to the horizon (the latest time viewed so far). An action
+// before the horizon forks a new run.
 
 import { batch, computed, signal } from "@preact/signals";
 
 import { ask, type Action, type Fork, type Subject } from "./backend";
 import { contents } from "./contents";
 import { FORKS_MAX, type Link } from "./link";
-import { isPlaying, isWaiting, prefersStillness, scene } from "./playback";
+import { isPlaying, isWaiting, prefersReducedMotion, scene } from "./playback";
 import { decodeReport, type Report } from "./report";
 import { cursor, horizon, moveTo, show } from "./state";
 
-/** An action takes effect this long after the cursor at most, in µs. */
+/** The maximum delay between the cursor and the time at which an action takes effect, in µs. */
 const MILLISECOND = 1000;
 /** The run is extended if less time than this is left after an action, in µs. */
 const AFTERMATH = 40e6;
-/** The traffic of a run is asked for from this long before the cursor, in µs. */
+/** Traffic is requested starting this far before the cursor, in µs. */
 const LOOK_BACK = 2e6;
 
 export interface Run {
   fork: Fork;
-  /** How far it had been watched when another run was shown. */
+  /** The run's horizon at the time the user switched to another run. */
   horizon: number;
   name: string;
   seed: string;
@@ -36,10 +37,10 @@ export const active = computed(() => runs.value[activeIndex.value]!);
 /** The run that was shown before the active one. */
 export const otherIndex = signal(0);
 export const isComparing = signal(false);
-/** What all runs begin with. */
+/** The subject and seed that all runs share. */
 let origin: { subject: Subject; seed?: string };
 
-/** Replaces all runs. Returns the one that is shown. */
+/** Replaces all runs with the runs in `link`. Returns the active run. */
 export async function open(link: Link): Promise<Run | undefined> {
   const own = (origin = { subject: link.subject, seed: link.seed });
   isPlaying.value = isComparing.value = false;
@@ -60,12 +61,12 @@ export async function open(link: Link): Promise<Run | undefined> {
     activeIndex.value = link.active;
     otherIndex.value = link.active === 0 ? all.length - 1 : link.active - 1;
     show(report, link.time ?? 0, Math.max(horizon, link.time ?? 0));
-    isPlaying.value = link.time === undefined && !prefersStillness();
+    isPlaying.value = link.time === undefined && !prefersReducedMotion();
   });
   return active.value;
 }
 
-/** The link to what is shown. */
+/** Returns a link to the current view. */
 export function currentLink(): Link {
   const { seed, fingerprint } = active.value;
   const forks = runs.value.map((run) => run.fork);
@@ -80,12 +81,15 @@ async function simulate(fork: Fork, trafficFrom: number): Promise<Run | undefine
   return answer && { ...answer, fork, report: decodeReport(answer.report), horizon: 0 };
 }
 
-/** Replaces a run or adds one. With a time, it is shown there, and what follows is not known yet. */
+/**
+ * Replaces the run at `index`, or appends a run. If `time` is given, moves the cursor and the
+ * horizon there, which hides later events.
+ */
 async function replace(index: number, fork: Fork, time?: number): Promise<void> {
   if (isWaiting.value) return;
   isWaiting.value = true;
   const own = origin;
-  const { from } = active.value.report.story.traffic!;
+  const { from } = active.value.report.recording.traffic!;
   const run = await simulate(fork, hasTraffic.value ? from : cursor.value - LOOK_BACK);
   if (origin !== own) return;
   batch(() => {
@@ -98,9 +102,9 @@ async function replace(index: number, fork: Fork, time?: number): Promise<void> 
   });
 }
 
-/** Whether the messages around the cursor are known. A busy run has too many to ask for all. */
+/** Whether the messages around the cursor are loaded. A busy run has too many to load at once. */
 export const hasTraffic = computed(() => {
-  const { traffic, end } = active.value.report.story;
+  const { traffic, end } = active.value.report.recording;
   return traffic!.from <= cursor.value && (cursor.value < traffic!.until || traffic!.until === end);
 });
 
@@ -119,17 +123,17 @@ export function activate(index: number): void {
   });
 }
 
-/** Does something at the cursor. */
+/** Applies an action at the cursor. */
 export function act(action: Action): Promise<void> {
   const { fork, report } = active.value;
   const at = (Math.floor(cursor.value / MILLISECOND) + 1) * MILLISECOND;
   const actions: Fork["actions"] = [...fork.actions.filter(([time]) => time < at), [at, action]];
-  const extra_minutes = fork.extra_minutes + Number(at + AFTERMATH > report.story.end);
+  const extra_minutes = fork.extra_minutes + Number(at + AFTERMATH > report.recording.end);
   const isNew = cursor.value < horizon.value && runs.value.length < FORKS_MAX;
   return replace(isNew ? runs.value.length : activeIndex.value, { extra_minutes, actions }, at);
 }
 
-/** Goes to the moment before an action: by default, the last one before the cursor. */
+/** Moves the cursor to just before an action, by default the last action before the cursor. */
 export function goBack(
   at = active.value.fork.actions.findLast(([time]) => time <= cursor.value)?.[0],
 ): void {

@@ -1,8 +1,8 @@
-// The keyboard: everything that the mouse can do.
+// Keyboard support. Everything that works with the mouse also works with the keyboard.
 
 import { useLayoutEffect, useRef } from "preact/hooks";
 
-/** Listens to these keys for as long as a component is shown. */
+/** Handles the given keys while the component is mounted. */
 export function useKeys(actions: Record<string, (event: KeyboardEvent) => unknown>): void {
   const latest = useRef(actions);
   latest.current = actions;
@@ -21,11 +21,11 @@ export function useKeys(actions: Record<string, (event: KeyboardEvent) => unknow
   }, []);
 }
 
-/** The attributes that make a part of a picture a button. */
+/** Returns the attributes that make an SVG element behave as a button. */
 export function asButton(label: string, press: () => void) {
   return {
     role: "button" as const,
-    // Attributes of SVG are case-sensitive.
+    // SVG attribute names are case-sensitive.
     tabindex: 0,
     "aria-label": label,
     onClick: press,

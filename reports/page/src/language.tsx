@@ -1,4 +1,4 @@
-// The language of the page.
+// Localisation: language selection and message formatting.
 
 import { FluentBundle, FluentResource } from "@fluent/bundle";
 import { signal } from "@preact/signals";
@@ -11,17 +11,17 @@ import { stored } from "./stored";
 
 const NAMES = { en: "English", ko: "한국어" };
 export type Language = keyof typeof NAMES;
-/** The id of a text in `page.ftl`. */
+/** The id of a message in `page.ftl`. */
 export type Id = keyof Variables;
-/** The id of a text without variables. */
+/** The id of a message without variables. */
 export type Phrase = { [Key in Id]: [Variables[Key]] extends [never] ? Key : never }[Id];
 
-/** A text of a lesson. */
+/** Lesson text, keyed by language. */
 export type Text = Partial<Record<Language, string>>;
 
 export const language = signal<Language>("en");
 
-/** Begins with the language that was chosen last, or else with that of the browser. */
+/** Restores the last selected language, defaulting to the browser's, and persists later changes. */
 export function rememberLanguage(): void {
   const chosen = stored<Language>("language", navigator.language.startsWith("ko") ? "ko" : "en");
   language.value = chosen.value;
@@ -29,7 +29,7 @@ export function rememberLanguage(): void {
 }
 
 function bundleOf(locale: Language, ...catalogues: string[]): FluentBundle {
-  // Neither language needs Unicode's marks for the direction of text.
+  // Neither language needs Unicode bidi isolation marks.
   const bundle = new FluentBundle(locale, { useIsolating: false });
   for (const catalogue of catalogues) bundle.addResource(new FluentResource(catalogue));
   return bundle;
@@ -47,7 +47,7 @@ export function isId(id: string): id is Id {
 function format(id: string, args: Record<string, Localizable | number> = {}): string {
   const bundle = BUNDLES[language.value];
   const pattern = bundle.getMessage(id)?.value;
-  // Numbers are passed as text, because epochs and offsets must not get separators.
+  // Pass numbers as strings, so that epochs and offsets get no thousands separators.
   const texts = Object.entries(args).map(([name, value]) => [
     name,
     typeof value === "number" ? String(value) : render(value),
@@ -55,14 +55,14 @@ function format(id: string, args: Record<string, Localizable | number> = {}): st
   return pattern ? bundle.formatPattern(pattern, Object.fromEntries(texts), []) : id;
 }
 
-/** A text of the page. An unknown id or a missing variable does not compile. */
+/** Formats a UI message. An unknown id or a missing variable is a compile error. */
 export function t(id: Phrase): string;
 export function t<Key extends Id>(id: Key, args: Record<Variables[Key], string | number>): string;
 export function t(id: Id, args?: Record<string, string | number>): string {
   return format(id, args);
 }
 
-/** A message from the simulator: an event, a step, a rule, a violation or the text of a lane. */
+/** Formats a simulator message: an event, a step, a rule, a violation or a lane label. */
 export function render(message: Localizable): string {
   if (typeof message === "string") return message;
   return Array.isArray(message) ? message.map(render).join("") : format(message.id, message.args);
@@ -73,7 +73,10 @@ export function modeOf(cluster: { is_kraft: boolean }): string {
   return cluster.is_kraft ? "kraft" : "zookeeper";
 }
 
-/** A teacher's lesson may have only one language. */
+/**
+ * Returns lesson text in the current language, with a fallback because a custom lesson may have
+ * only one language.
+ */
 export function say(text: Text): string {
   return (text[language.value] ?? text.en ?? text.ko ?? "").trim();
 }

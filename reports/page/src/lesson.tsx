@@ -1,4 +1,5 @@
-// The way through a lesson: each step plays a part of a run, and some first ask what will happen.
+// The lesson page. Each step plays back part of a run, and some steps first ask the learner to
+// predict the outcome.
 
 import { batch, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
@@ -18,17 +19,17 @@ import {
   isWaiting,
   pace,
   playOrPause,
-  prefersStillness,
+  prefersReducedMotion,
   scene,
 } from "./playback";
 import { Inline, Paragraphs } from "./prose";
 import { isForLearners } from "./sentence";
 import { cursor, moveTo, report, show } from "./state";
 
-/** The positions of the slider. */
+/** The number of slider positions. */
 const NOTCHES = 200;
 
-/** `place` is the number of a step, or `end`. */
+/** `place` is a step number or `end`. */
 export function LessonPage({ entry, place }: { entry: LessonEntry; place: string }) {
   const lesson = useSignal<Lesson | undefined>(undefined);
   useEffect(() => void loadLesson(entry.source).then((loaded) => (lesson.value = loaded)), []);
@@ -84,20 +85,20 @@ interface StepProps {
 }
 
 function play(): void {
-  if (prefersStillness()) moveTo(scene.value!.to);
+  if (prefersReducedMotion()) moveTo(scene.value!.to);
   else isPlaying.value = true;
 }
 
 function Step({ entry, lesson, index, back, next }: StepProps) {
   const step = lesson.steps[index]!;
-  /** The last step whose run has come. Its picture stays until the next one is there. */
+  /** The most recently loaded step. Its diagram stays visible until the next step has loaded. */
   const loaded = useSignal<(Scenes & { index: number }) | undefined>(undefined);
-  /** `null` if the learner only wants to see it. */
+  /** The learner's prediction, or `null` if they skipped the question. */
   const predicted = useSignal<boolean | null | undefined>(undefined);
   const hasEnded = useSignal(false);
   const own = loaded.value?.index === index ? loaded.value : undefined;
   const isAsking = step.prediction !== null && predicted.value === undefined;
-  const answer = own?.scenes.find((one) => one.step === index)!.answer;
+  const answer = own?.scenes.find((scene) => scene.step === index)!.answer;
 
   useLayoutEffect(() => {
     let isCurrent = true;
@@ -105,7 +106,7 @@ function Step({ entry, lesson, index, back, next }: StepProps) {
     isWaiting.value = false;
     loadScenes(entry.source, step.variant).then((scenes) => {
       if (!scenes || !isCurrent) return;
-      const { from, to } = scenes.scenes.find((one) => one.step === index)!;
+      const { from, to } = scenes.scenes.find((scene) => scene.step === index)!;
       batch(() => {
         scene.value = { from, to, show: step.show };
         show(scenes.report, from);
@@ -217,7 +218,7 @@ interface TurningProps {
   onPlay: () => void;
 }
 
-/** The ways to the other steps. A presenter's remote control sends PageDown and PageUp. */
+/** Navigation between steps. Presentation remotes send PageDown and PageUp. */
 function Turning({ back, next, isReady, onPlay }: TurningProps) {
   const forward = () => (location.hash = next);
   useKeys({
@@ -238,12 +239,12 @@ function Turning({ back, next, isReady, onPlay }: TurningProps) {
   );
 }
 
-/** Shows the next or the previous message of the slow motion, in the middle of its way. */
+/** Jumps to the next or previous slow-motion message, halfway through its flight. */
 function stepToMessage(by: 1 | -1): void {
   isPlaying.value = false;
   const now = pace.value.screenAt(cursor.value);
   const middles = pace.value.featured.map(({ start, end }) => (start + end) / 2);
-  // Messages that travel together are one step.
+  // Messages that are in flight together count as one step.
   const ahead = middles.filter((middle) => (middle - now) * by > 200);
   moveTo(pace.value.timeAt(by === 1 ? Math.min(...ahead) : Math.max(...ahead)));
 }

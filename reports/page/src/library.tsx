@@ -1,4 +1,4 @@
-// The scenarios that come with the simulator, each a way into the playground.
+// Lists the built-in scenarios. Each one opens in the playground.
 
 import { signal, useSignal } from "@preact/signals";
 
@@ -6,7 +6,7 @@ import { contents } from "./contents";
 import { t } from "./language";
 import { Inline } from "./prose";
 
-/** The timeline of each scenario as SVG. Only the static site has them. */
+/** SVG timeline thumbnails, keyed by scenario name. Available only on the static site. */
 const pictures = signal<Record<string, string>>({});
 
 async function loadPictures(): Promise<void> {
@@ -14,17 +14,17 @@ async function loadPictures(): Promise<void> {
   pictures.value = await new Response(body!.pipeThrough(new DecompressionStream("gzip"))).json();
 }
 
-/** Loads the pictures before they are needed, when there may be no network. */
+/** Preloads the thumbnails, because the network may be unavailable by the time they are needed. */
 export function prepareLibrary(): void {
-  // The library works without them.
+  // The thumbnails are optional, so errors are ignored.
   if (contents.simulator) loadPictures().catch(() => {});
 }
 
 export function Library() {
   const search = useSignal("");
   const words = search.value.toLowerCase().split(/\s+/);
-  const matching = contents.library.filter(({ name, about }) =>
-    words.every((word) => `${name} ${about}`.toLowerCase().includes(word)),
+  const matching = contents.library.filter(({ name, description }) =>
+    words.every((word) => `${name} ${description}`.toLowerCase().includes(word)),
   );
   return (
     <>
@@ -37,14 +37,14 @@ export function Library() {
         onInput={(event) => (search.value = event.currentTarget.value)}
       />
       <ol class="contents library" lang="en">
-        {matching.map(({ name, about }) => (
+        {matching.map(({ name, description }) => (
           <li key={name}>
             <a href={`#run/library=${name}`}>
               <b>{name.replace(/(\d)-(\d)/, "$1.$2").replaceAll("-", " ")}</b>
               <small>
-                <Inline text={{ en: about.split(/(?<=\.)\s/)[0] }} />
+                <Inline text={{ en: description.split(/(?<=\.)\s/)[0] }} />
               </small>
-              {/* The pictures are ours: the build of the site has drawn them. */}
+              {/* This HTML is trusted: the site build generated it. */}
               <div aria-hidden dangerouslySetInnerHTML={{ __html: pictures.value[name] ?? "" }} />
             </a>
           </li>

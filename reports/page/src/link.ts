@@ -1,13 +1,13 @@
-// A run in the fragment of an address, which no server gets to see:
+// Encodes a run in the URL fragment, which browsers never send to a server:
 // `#run/seed=7&t=25.5&version=0.2.0&fingerprint=…&of=…`. `of` is compressed JSON.
 //
-// A link comes from a stranger. Its parts are only ever shown as text, or given to the simulator.
+// Links are untrusted input. Their contents are only displayed as text or passed to the simulator.
 
 import type { Fork, Subject } from "./backend";
 
-/** A longer content is refused before it is unpacked in full. */
+/** Decompression is aborted if the content exceeds this size. */
 const CONTENT_BYTES_MAX = 1 << 20;
-/** How many runs a link can have, for comparisons, and how many actions each of them. */
+/** The maximum number of runs in a link (for comparisons), and of actions in each run. */
 export const FORKS_MAX = 8;
 const ACTIONS_MAX = 500;
 
@@ -17,9 +17,9 @@ export interface Link {
   /** The index of the fork that is shown. */
   active: number;
   seed?: string;
-  /** In µs. */
+  /** The cursor time, in µs. */
   time?: number;
-  /** Of the simulator that has made the link, and of the run that it got. */
+  /** The simulator version that created the link, and the fingerprint of the run it produced. */
   version?: string;
   fingerprint?: string;
 }
@@ -63,7 +63,8 @@ export async function decodeLink(query: string): Promise<Link> {
 async function unpack(of: string): Promise<string> {
   const binary = atob(of.replaceAll("-", "+").replaceAll("_", "/"));
   const packed = Uint8Array.from(binary, (letter) => letter.charCodeAt(0));
-  // A decompressor unpacks all of a piece at once, and one byte can stand for a thousand.
+  // Feed the input in small chunks: the decompressor expands each chunk in full, and one byte can
+  // expand to a thousand.
   let [start, length] = [0, 0];
   const pieces = new ReadableStream({
     pull(queue) {

@@ -1,4 +1,4 @@
-// The playground: a cluster to watch and to break.
+// The playground, where the user watches a cluster and injects faults.
 
 import { computed, effect, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
@@ -23,47 +23,53 @@ import { hasOwnFiles, Share } from "./share";
 import { cursor, horizon, report } from "./state";
 import { Legend, Timeline } from "./timeline";
 
-/** How long the cursor has to rest before the address or the traffic follow it, in ms. */
+/** The delay before the URL or the loaded traffic is updated after the cursor moves, in ms. */
 const REST = 300;
-const PLATFORM = "kafka-4.4-kraft";
+const KAFKA_VERSION = "4.4-kraft";
 
-const isOver = computed(() => cursor.value === report.value.story.end);
+const isOver = computed(() => cursor.value === report.value.recording.end);
 
-/** The most important fact at the cursor. */
+/** The status headline: the most severe condition at the cursor. */
 const status = computed(() => {
-  const { clients, ensembles, events, partitions, samples } = report.value.story;
+  const { clients, ensembles, events, partitions, samples } = report.value.recording;
   const time = cursor.value;
-  if (partitions.some((one) => one.losses.some((loss) => loss.at <= time))) {
+  if (partitions.some((partition) => partition.losses.some((loss) => loss.at <= time))) {
     return t("live-acknowledged-records-were-lost");
   }
   const stopped = clients.filter(
-    (one) => stoppedSince(report.value, one.operation, time) !== undefined,
+    (client) => stoppedSince(report.value, client.operation, time) !== undefined,
   );
   if (stopped.length > 0)
-    return t("live-outage", { clients: stopped.map((one) => one.operation).join(", ") });
+    return t("live-outage", { clients: stopped.map((client) => client.operation).join(", ") });
   if ((events.at[events.kinds.indexOf("x")] ?? Infinity) <= time) return t("live-violation");
   const sample = lastBefore(samples, time);
-  if (clients.length > 0 && clients.every((one) => columnAt(one.done, sample) === 0)) {
+  if (clients.length > 0 && clients.every((client) => columnAt(client.done, sample) === 0)) {
     return t("live-no-client-has-been");
   }
-  return ensembles.some((one) => valueAt(one.state, time)?.leader == null)
-    ? t("live-no-leader-no-outage", { mode: modeOf(report.value.story) })
+  return ensembles.some((ensemble) => valueAt(ensemble.state, time)?.leader == null)
+    ? t("live-no-leader-no-outage", { mode: modeOf(report.value.recording) })
     : t("live-no-outage");
 });
 
-/** What follows `#run/`: a link, a scenario of the library, the dropped files, or nothing. */
+/**
+ * Parses the text after `#run/`: a shared link, a library scenario, the dropped files, or an empty
+ * string.
+ */
 async function linkOf(query: string): Promise<Link> {
   const name = new URLSearchParams(query).get("library");
-  const scenario = contents.library.find((one) => one.name === name)?.source;
+  const scenario = contents.library.find((entry) => entry.name === name)?.source;
   if (scenario) return linkTo({ scenario });
   if (query === "files" && ownFiles.value.length > 0) return linkTo({ files: ownFiles.value });
   if (query === "" || query === "files") {
-    return { ...linkTo({ platform: PLATFORM }), ...contents.served };
+    return { ...linkTo({ kafka: KAFKA_VERSION }), ...contents.served };
   }
   return decodeLink(query);
 }
 
-/** The address always leads to the run and the moment that are shown. */
+/**
+ * Keeps the URL in sync with the current run and cursor time. Returns a function that stops the
+ * updates.
+ */
 function followInAddress(): () => void {
   let [waiting, hasEnded] = [0, false];
   const stop = effect(() => {
@@ -122,7 +128,7 @@ export function Playground({ query }: { query: string }) {
   );
 }
 
-/** The runs that are open. `children` are shown beside the picture. */
+/** Shows the open runs. `children` are shown next to the diagram. */
 export function Live({ children }: { children?: ComponentChildren }) {
   useKeys({ c: compareOrReturn });
   useEffect(() => () => void (isPlaying.value = false), []);

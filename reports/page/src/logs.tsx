@@ -1,20 +1,20 @@
-// The logs of one partition: a strip for each replica, coloured by leader epoch. Only the end of
-// the logs is drawn, from the last offset that all replicas agree on.
+// The replica logs of one partition, with one strip per replica, coloured by leader epoch. Only the
+// tail is drawn, starting from the last offset on which all replicas agree.
 
 import { useSignal } from "@preact/signals";
 
 import { t } from "./language";
 import { textWidth, useWidth } from "./measure";
 import { brokerColour, columnAt, grouped, lastBefore, seconds, valueAt } from "./report";
-import type { Partition, Report, Story } from "./report";
+import type { Partition, Report, Recording } from "./report";
 import { cursor } from "./state";
 
 const ROW = 58;
 const STRIP = 22;
-/** The smallest number of records that fills the width. */
+/** The minimum number of records across the full width. */
 const RECORDS_MIN = 40;
 
-/** A replica at the time of the cursor. */
+/** The state of a replica at the cursor. */
 interface Strip {
   name: string;
   role: string;
@@ -27,32 +27,34 @@ interface Strip {
   truncated: { from: number; to: number }[];
 }
 
-export function Logs({ report: { story } }: { report: Report }) {
-  return story.partitions.length > 0 ? <PartitionLogs story={story} /> : null;
+export function Logs({ report: { recording } }: { report: Report }) {
+  return recording.partitions.length > 0 ? <PartitionLogs recording={recording} /> : null;
 }
 
-function PartitionLogs({ story }: { story: Story }) {
-  const chosen = useSignal(mostEventful(story.partitions));
+function PartitionLogs({ recording }: { recording: Recording }) {
+  const chosen = useSignal(mostEventful(recording.partitions));
   const [element, width] = useWidth<HTMLDivElement>();
-  const partition = story.partitions[chosen.value] ?? story.partitions[0]!;
+  const partition = recording.partitions[chosen.value] ?? recording.partitions[0]!;
   return (
     <section class="logs">
       <h3>
         {t("logs-title", { partition: partition.name, time: seconds(cursor.value) })}{" "}
-        {story.partitions.length > 1 && (
+        {recording.partitions.length > 1 && (
           <select
             aria-label={t("cluster-partition")}
             value={chosen.value}
             onChange={(event) => (chosen.value = Number(event.currentTarget.value))}
           >
-            {story.partitions.map((one, index) => (
-              <option value={index}>{one.name}</option>
+            {recording.partitions.map((partition, index) => (
+              <option value={index}>{partition.name}</option>
             ))}
           </select>
         )}
       </h3>
       <div ref={element}>
-        {width.value > 0 && <Picture story={story} partition={partition} width={width.value} />}
+        {width.value > 0 && (
+          <Picture recording={recording} partition={partition} width={width.value} />
+        )}
       </div>
       <p class="legend">
         <span>
@@ -67,7 +69,7 @@ function PartitionLogs({ story }: { story: Story }) {
           <i class="key acknowledged" />
           {t("cluster-acknowledged-producers")}
         </span>
-        {partition.replicas.some((one) => one.truncations.length > 0) && (
+        {partition.replicas.some((replica) => replica.truncations.length > 0) && (
           <span>
             <i class="key truncated" />
             {t("cluster-truncated")}
@@ -85,34 +87,36 @@ function PartitionLogs({ story }: { story: Story }) {
 }
 
 /**
- * The partition that lost records, or else the one with the most elections and ISR changes. The
- * user's topics come first, then logs that are not empty, then what does not work at the end.
+ * Picks the partition to show by default. In order of priority, it prefers a partition that lost
+ * records, belongs to a user topic, is not empty, is still unavailable at the end, or has the most
+ * elections and ISR changes.
  */
 function mostEventful(partitions: Partition[]): number {
-  const hasRecords = (one: Partition) => one.replicas.some((it) => (it.log_end.at(-1) ?? 0) > 0);
+  const hasRecords = (partition: Partition) =>
+    partition.replicas.some((replica) => (replica.log_end.at(-1) ?? 0) > 0);
   const staysBroken = ({ state, served_by, min_insync_replicas }: Partition) =>
     served_by.is.at(-1) == null || (state.is.at(-1)?.isr.length ?? 0) < min_insync_replicas;
-  const weight = (one: Partition) =>
-    1e8 * one.losses.length +
-    (one.is_internal ? 0 : 1e7) +
-    (hasRecords(one) ? 1e6 : 0) +
-    (staysBroken(one) ? 1e5 : 0) +
-    one.state.at.length;
+  const weight = (partition: Partition) =>
+    1e8 * partition.losses.length +
+    (partition.is_internal ? 0 : 1e7) +
+    (hasRecords(partition) ? 1e6 : 0) +
+    (staysBroken(partition) ? 1e5 : 0) +
+    partition.state.at.length;
   return partitions.reduce(
-    (best, one, index) => (weight(one) > weight(partitions[best]!) ? index : best),
+    (best, partition, index) => (weight(partition) > weight(partitions[best]!) ? index : best),
     0,
   );
 }
 
-function stripsAt(story: Story, partition: Partition, time: number): Strip[] {
-  const sample = lastBefore(story.samples, time);
+function stripsAt(recording: Recording, partition: Partition, time: number): Strip[] {
+  const sample = lastBefore(recording.samples, time);
   const leaderOf = (epoch: number) => {
     const id = partition.state.is.find((state) => state?.epoch === epoch)?.leader;
-    return story.brokers.findIndex((broker) => broker.id === id);
+    return recording.brokers.findIndex((broker) => broker.id === id);
   };
   const truth = valueAt(partition.state, time);
   const strips = partition.replicas.map((replica) => {
-    const broker = story.brokers[replica.broker]!;
+    const broker = recording.brokers[replica.broker]!;
     const end = columnAt(replica.log_end, sample);
     const epochs = valueAt(replica.epochs, time) ?? [];
     const isDown = (valueAt(broker.state, time) ?? "down") === "down";
@@ -139,28 +143,31 @@ function stripsAt(story: Story, partition: Partition, time: number): Strip[] {
           return { epoch, from, to, broker: leaderOf(epoch) };
         })
         .filter(({ from, to }) => from < to),
-      truncated: replica.truncations.filter((one) => one.at <= time),
+      truncated: replica.truncations.filter((truncation) => truncation.at <= time),
     };
   });
-  return strips.sort((one, other) => one.name.localeCompare(other.name, "en", { numeric: true }));
+  return strips.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
 }
 
 interface Loss {
   from: number;
   to: number;
   records: number;
-  /** The epoch of the leader that lacks them. */
+  /** The epoch of the leader that is missing the records. */
   epoch: number;
 }
 
-/** What was lost up to a time. A leader of the past may go on losing records up to its log end. */
+/**
+ * The offset ranges lost up to `time`. A stale leader may keep losing records up to its log end
+ * offset.
+ */
 function lossesAt(partition: Partition, time: number, end: number): Loss[] {
   const losses: Loss[] = [];
   for (const { at, from, to, records } of partition.losses) {
     if (at > time || from >= end) continue;
     const epoch = valueAt(partition.state, at)?.epoch ?? 0;
     const loss = { from, to: Math.min(to, end), records: Math.min(records, end - from), epoch };
-    const same = losses.find((one) => one.from < loss.to && loss.from < one.to);
+    const same = losses.find((existing) => existing.from < loss.to && loss.from < existing.to);
     if (!same) losses.push(loss);
     else {
       [same.from, same.to] = [Math.min(same.from, loss.from), Math.max(same.to, loss.to)];
@@ -171,24 +178,28 @@ function lossesAt(partition: Partition, time: number, end: number): Loss[] {
 }
 
 function Picture({
-  story,
+  recording,
   partition,
   width,
 }: {
-  story: Story;
+  recording: Recording;
   partition: Partition;
   width: number;
 }) {
   const time = cursor.value;
-  const strips = stripsAt(story, partition, time);
-  const losses = lossesAt(partition, time, Math.max(...strips.map((one) => one.end)));
-  const removed = [...strips.flatMap((one) => one.truncated), ...losses];
-  const highest = Math.max(1, ...strips.map((one) => one.end), ...removed.map((one) => one.to));
-  const agreed = Math.min(
-    ...strips.flatMap((one) => [one.end, one.committed || one.end]),
-    ...removed.map((one) => one.from),
+  const strips = stripsAt(recording, partition, time);
+  const losses = lossesAt(partition, time, Math.max(...strips.map((strip) => strip.end)));
+  const removed = [...strips.flatMap((strip) => strip.truncated), ...losses];
+  const highest = Math.max(
+    1,
+    ...strips.map((strip) => strip.end),
+    ...removed.map((range) => range.to),
   );
-  // The scale changes in steps, so that it stands still most of the time.
+  const agreed = Math.min(
+    ...strips.flatMap((strip) => [strip.end, strip.committed || strip.end]),
+    ...removed.map((range) => range.from),
+  );
+  // The scale changes in discrete steps, so that it is stable most of the time.
   const shown = Math.max(RECORDS_MIN, highest - agreed);
   const unit = 10 ** Math.floor(Math.log10(shown)) / 2;
   const last = Math.ceil(highest / unit) * unit;
@@ -288,8 +299,8 @@ function Row({ strip, losses, x, width, first, y }: RowProps) {
       )}
       {losses.map(({ from, to, records, epoch }) => {
         const place = box(from, to);
-        const there = strip.epochs.find((one) => one.from <= from && from < one.to);
-        // Other records may have taken their offsets since.
+        const there = strip.epochs.find((range) => range.from <= from && from < range.to);
+        // Newer records may have since been written at the same offsets.
         if (there && there.epoch >= epoch) return null;
         const label = `✕ ${t(there ? "logs-lost" : "logs-missing", { count: grouped(records) })}`;
         return (

@@ -1,4 +1,5 @@
-// One page is a report, or the site with its lessons and its playground: its data says which.
+// The entry point. Depending on the embedded data, the page is either a report or the site with its
+// lessons and playground.
 
 import { render } from "preact";
 
@@ -12,14 +13,15 @@ import { decodeReport } from "./report";
 import { Site } from "./site";
 
 const data = JSON.parse(document.getElementById("data")!.textContent!);
-if (data.story) explore(decodeReport(data));
+if (data.recording) explore(decodeReport(data));
 else {
   Object.assign(contents, data.site);
   lessons.value = contents.lessons;
   if (contents.simulator) {
     loadSimulator(contents.simulator);
     prepareLibrary();
-    // Browsers allow it with HTTPS or on this computer. Elsewhere, only a reload needs the network.
+    // Service workers require HTTPS or localhost. Without one, the site still works offline until
+    // it is reloaded.
     navigator.serviceWorker?.register("offline.js").catch(() => {});
   }
   const main = document.querySelector("main")!;

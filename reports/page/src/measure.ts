@@ -1,10 +1,10 @@
-// Sizes of elements and texts.
+// Measures elements and text.
 
 import { useSignal, type Signal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { RefObject } from "preact";
 
-/** The width of an element, from its first layout on; 0 before. */
+/** Tracks the width of an element. The width is 0 until the first layout. */
 export function useWidth<T extends Element>(): [RefObject<T | null>, Signal<number>] {
   const element = useRef<T>(null);
   const width = useSignal(0);
@@ -19,13 +19,13 @@ export function useWidth<T extends Element>(): [RefObject<T | null>, Signal<numb
   return [element, width];
 }
 
-/** In pixels. */
+/** The width of the narrowest character, in pixels. */
 const NARROWEST_LETTER = 3;
 
 const canvas = document.createElement("canvas").getContext("2d")!;
 const known = new Map<string, number>();
 
-/** The width of a text in the small font of pictures. */
+/** The width of `text` in the small font that diagrams use. */
 export function textWidth(text: string): number {
   let width = known.get(text);
   if (width === undefined) {
@@ -37,9 +37,9 @@ export function textWidth(text: string): number {
   return width;
 }
 
-/** The text, shortened to a width. */
+/** Truncates `text` with an ellipsis to fit `width`. */
 export function fit(text: string, width: number): string {
-  // A text from a link can have any length, so no more of it is measured than could fit.
+  // Text from a shared link can be arbitrarily long, so measure only as much as could fit.
   let end = Math.min(text.length, Math.max(1, Math.ceil(width / NARROWEST_LETTER)));
   if (end === text.length && textWidth(text) <= width) return text;
   while (end > 1 && textWidth(`${text.slice(0, end)}…`) > width) end -= 1;

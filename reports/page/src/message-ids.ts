@@ -272,6 +272,7 @@ export interface Variables {
   "site-cancelled": never;
   "site-copy": never;
   "site-docker-compose-strimzi-helm": never;
+  "site-documentation": never;
   "site-drop-files": never;
   "site-file-too-large": "file";
   "site-files-title": never;

@@ -7,7 +7,7 @@ import { FileInput } from "./file-input";
 import { t } from "./language";
 
 export const ownFiles = signal<Source[]>([]);
-/** The page of `scenarios/crates/what-if/src/matrix`. */
+/** The HTML report rendered by `scenarios/crates/what-if/src/matrix`. */
 const answer = signal<string | undefined>(undefined);
 
 async function setFiles(files: Source[]): Promise<void> {
@@ -17,12 +17,15 @@ async function setFiles(files: Source[]): Promise<void> {
   if (files.length > 0) answer.value = (await ask<{ page: string }>({ "what-if": files }))?.page;
 }
 
-/** The second `zoo.cfg` gets the same folder as the second `myid`, and so on. */
+/**
+ * Adds files, moving duplicate names into numbered directories, so that the second `zoo.cfg` is
+ * paired with the second `myid`, and so on.
+ */
 function add(files: Source[]): void {
   const all = [...ownFiles.value];
   for (const { name, text } of files) {
     let free = name;
-    for (let copy = 2; all.some((one) => one.name === free); copy++) free = `${copy}/${name}`;
+    for (let copy = 2; all.some((file) => file.name === free); copy++) free = `${copy}/${name}`;
     all.push({ name: free, text });
   }
   setFiles(all);
@@ -66,7 +69,7 @@ export function OwnFiles() {
           <button
             class="button"
             aria-label={t("site-remove-file", { file: file.name })}
-            onClick={() => setFiles(ownFiles.value.filter((one) => one !== file))}
+            onClick={() => setFiles(ownFiles.value.filter((other) => other !== file))}
           >
             {file.name} ✕
           </button>

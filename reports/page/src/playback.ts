@@ -1,4 +1,4 @@
-// Moves the cursor as time passes.
+// Playback: advances the cursor as real time passes.
 
 import { computed, effect, signal } from "@preact/signals";
 
@@ -6,27 +6,30 @@ import type { Report } from "./report";
 import { Pace, type Scene } from "./scene/pace";
 import { cursor, moveTo, report } from "./state";
 
-/** Simulated seconds per second. With `undefined`, the run decides: see `Pace`. */
+/** Playback speeds in simulated seconds per second. `undefined` means automatic: see `Pace`. */
 export const SPEEDS = [undefined, 0.1, 0.3, 1, 3, 10, 30, 100];
-/** A hidden tab gets no frames. It goes on where it was, at most this many ms later. */
+/**
+ * The maximum time that one frame advances, in ms. Hidden tabs get no frames, so this lets playback
+ * resume where it stopped.
+ */
 const FRAME_MAX = 250;
 
 export const speed = signal<number | undefined>(undefined);
-/** What a lesson shows of the run. */
+/** The part of the run that the current lesson step shows. */
 export const scene = signal<Scene | undefined>(undefined);
 export const isPlaying = signal(false);
-/** Time stands still while the simulator computes what follows. */
+/** Playback is suspended while the simulator computes the rest of the run. */
 export const isWaiting = signal(false);
 
 export const pace = computed(() => paceOf(report.value));
-const range = computed(() => scene.value ?? { from: 0, to: report.value.story.end });
+const range = computed(() => scene.value ?? { from: 0, to: report.value.recording.end });
 export const isAtEnd = computed(() => cursor.value >= range.value.to);
 
 export function paceOf(run: Report): Pace {
   return new Pace(run, scene.value, scene.value ? undefined : speed.value);
 }
 
-export function prefersStillness(): boolean {
+export function prefersReducedMotion(): boolean {
   return matchMedia("(prefers-reduced-motion)").matches;
 }
 

@@ -1,4 +1,4 @@
-// The texts of lessons: an empty line begins a paragraph, and backticks mark code.
+// Renders lesson text. A blank line starts a paragraph, and backticks mark code.
 
 import { say, type Text } from "./language";
 

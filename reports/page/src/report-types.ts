@@ -6,23 +6,23 @@ export type Localizable =
 
 export type Bar = { 
 /**
- * In µs.
+ * The start time in µs.
  */
 from: number, 
 /**
- * The same as `from` for what has no length.
+ * The end time in µs. Equal to `from` for an instantaneous event.
  */
 to: number, 
 /**
- * The name of its style.
+ * The CSS class of the bar.
  */
 look: string, 
 /**
- * What happened, in as few words as possible.
+ * A short label.
  */
 text: Localizable, 
 /**
- * The index of the broker whose colour it has.
+ * The index of the broker that determines the bar's colour.
  */
 broker?: number, height?: number, };
 
@@ -32,19 +32,20 @@ export type Broker = { name: string,
  */
 id: number, host: number, state: Track<BrokerState>, 
 /**
- * Whether it is registered in ZooKeeper. That ends with its session, not with its process.
+ * Whether the broker is registered in ZooKeeper. The registration ends when the session ends,
+ * not when the process exits.
  */
 registered: Track<boolean>, 
 /**
- * Whether it is connected to ZooKeeper.
+ * Whether the broker is connected to ZooKeeper.
  */
 connected: Track<boolean>, 
 /**
- * The timeout that ZooKeeper has granted to its last session, in ms.
+ * The negotiated timeout of the broker's last ZooKeeper session, in ms.
  */
 session_timeout_ms: number, 
 /**
- * Its controller epoch, if it believes that it is the controller.
+ * The broker's controller epoch, while it considers itself the controller.
  */
 controller_epoch: Track<number | null>, };
 
@@ -60,47 +61,47 @@ operation: string,
  */
 name: string, 
 /**
- * When it starts, at the earliest.
+ * The client's earliest start time.
  */
 start: number, host: number, topic: string | null, 
 /**
- * To which broker a producer sends the records of each partition.
+ * The broker to which a producer sends the records for each partition.
  */
 sends: Array<Destination>, 
 /**
- * How many records or operations were acknowledged or read.
+ * The number of records or operations acknowledged or read.
  */
 done: Column, 
 /**
- * How many records of a producer are in a log twice.
+ * The number of the producer's records that are duplicated in a log.
  */
 duplicated: Column, state: Track<ClientState>, 
 /**
- * The partitions that its group has given to it.
+ * The partitions assigned to the consumer by its group.
  */
 assigned: Track<Array<number>>, 
 /**
- * When the scenario expects interruptions, at the longest.
+ * The widest time windows in which the scenario expects outages.
  */
 expected: Array<[number, number]>, };
 
 export type ClientState = "running" | "paused" | "down" | "ended";
 
 /**
- * A number at each of the moments in [`Story::samples`].
+ * A number for each sample time in [`Recording::samples`].
  */
 export type Column = number[];
 
 /**
- * A timeout, from when it was started until it was restarted, was stopped or has acted.
+ * The interval from the start of a timeout until it fired, was reset or was cancelled.
  */
 export type Countdown = { kind: CountdownKind, 
 /**
- * The node that waits.
+ * The node that owns the timer.
  */
 owner: number, 
 /**
- * The node that it concerns: the owner, or the one whose session or lag it is.
+ * The node that the timeout refers to: the owner, or the node whose session or lag is tracked.
  */
 subject: number, from: number, deadline: number, until: number, };
 
@@ -110,40 +111,40 @@ subject: number, from: number, deadline: number, until: number, };
 export type CountdownKind = "election" | "leader" | "majority" | "session" | "lag";
 
 /**
- * Packets between two hosts are lost, in one direction.
+ * A one-way network partition between two hosts.
  */
 export type Cut = { from: number, to: number, at: number, until: number, };
 
 export type Destination = { partition: string, to: Track<number>, };
 
 /**
- * The ZooKeeper servers that know each other.
+ * A ZooKeeper ensemble or KRaft quorum.
  */
 export type Ensemble = { 
 /**
- * A migration has both kinds.
+ * Whether this is a KRaft quorum. A migrating cluster has both a quorum and an ensemble.
  */
 is_kraft: boolean, 
 /**
- * Indices of servers.
+ * Indices into [`Recording::servers`].
  */
 servers: Array<number>, 
 /**
- * How many of them vote.
+ * The number of voters.
  */
 voters: number, state: Track<EnsembleState>, };
 
 export type EnsembleState = { 
 /**
- * The server that leads and is connected to a quorum.
+ * The leader, if it is connected to a quorum.
  */
 leader: number | null, 
 /**
- * How many voting servers are running, and whether they are a quorum.
+ * The number of running voters. `is_quorum` says whether they form a quorum.
  */
 up: number, 
 /**
- * How many vote at this time.
+ * The current number of voters.
  */
 voters: number, is_quorum: boolean, };
 
@@ -152,8 +153,8 @@ voters: number, is_quorum: boolean, };
  */
 export type Events = { at: Array<number>, 
 /**
- * One letter for each: `!` a step of the scenario, `.` an event, `*` a decisive one, `~` a
- * client's interruption begins or ends, `x` a failure.
+ * One character per event: `!` for a scenario step, `.` for an ordinary event, `*` for a key
+ * event, `~` for the start or end of an outage, `x` for a violation.
  */
 kinds: string, 
 /**
@@ -165,11 +166,11 @@ who: Array<number>, names: Array<string>, texts: Array<Localizable>,
  */
 rule: Array<number>, rules: Array<Localizable>, 
 /**
- * Indices into `names` of the partitions that they are about, with -1 for none.
+ * The partition of each event, as an index into `names`, or -1 for none.
  */
 partition: Array<number>, 
 /**
- * The events from which each one follows directly: how many places before it each one is.
+ * The direct causes of each event, as distances back from that event's index.
  */
 causes: Array<Array<number>>, };
 
@@ -179,16 +180,16 @@ export type Lane = {
  */
 group: Localizable, name: Localizable, bars: Array<Bar>, 
 /**
- * Lanes of partitions are higher: their bars show the number of in-sync replicas, and this is
- * `min.insync.replicas`. Both are shares of the number of replicas.
+ * For a partition lane, `min.insync.replicas` as a fraction of the replica count. Partition
+ * lanes are taller, and their bar height shows the ISR size on the same scale.
  */
 minimum?: number, 
 /**
- * `produce(p1)`, for the lane of one client.
+ * The operation (`produce(p1)`), if the lane belongs to a single client.
  */
 operation?: string, 
 /**
- * Whether it is only drawn on request, because the lane of its group stands for it.
+ * Whether the lane is hidden by default because its group's lane represents it.
  */
 is_folded?: boolean, };
 
@@ -197,33 +198,33 @@ is_folded?: boolean, };
  */
 export type Loss = { at: number, from: number, to: number, records: number, 
 /**
- * The rule of Kafka that allows it; `None` for a failure.
+ * The loss rule that allows the loss; `None` if the loss is a violation.
  */
 allowed_by: string | null, };
 
 /**
- * The end of a transaction in a log.
+ * A transaction marker in a log.
  */
 export type Marker = { offset: number, 
 /**
- * The leader that has written it: an index into [`Story::brokers`].
+ * The leader that wrote the marker, as an index into [`Recording::brokers`].
  */
 broker: number, is_commit: boolean, };
 
 export type Message = [from: number, to: number, sent: number, flight: number | null, meetsCut: 0 | 1, type: number, number: number | null];
 
 /**
- * What a message says, and the meaning of its number.
+ * The meaning of a message and of its [`Message::number`].
  */
 export type MessageKind = "connect" | "ballot" | "known-leader" | "ask-pre-vote" | "ask-vote" | "yes" | "no" | "new-leader" | "resign" | "catch-up" | "proposal" | "ack" | "commit" | "heartbeat" | "write" | "read" | "notice" | "produce" | "written" | "fetch" | "records" | "no-records" | "diverged" | "leader-change" | "isr-change" | "register" | "join" | "assign" | "assignment" | "leave" | "commit-offsets" | "new-producer" | "add-to-transaction" | "commit-transaction" | "abort-transaction" | "marker" | "lookup" | "request" | "answer" | "refusal";
 
 export type MessageType = { kind: MessageKind, purpose: Purpose, 
 /**
- * What the protocol calls it, or the request that it answers: `Fetch`, `PROPOSAL`.
+ * The protocol name of the message or, for a response, of its request: `Fetch`, `PROPOSAL`.
  */
 name: string, is_answer: boolean, 
 /**
- * The name of the error with which a request is refused.
+ * The error name, if the message is an error response.
  */
 error: string | null, };
 
@@ -233,7 +234,7 @@ export type Partition = {
  */
 name: string, 
 /**
- * Whether its topic is one of Kafka's own. These come last.
+ * Whether the partition belongs to an internal topic. Internal partitions are listed last.
  */
 is_internal: boolean, 
 /**
@@ -241,17 +242,17 @@ is_internal: boolean,
  */
 min_insync_replicas: number, 
 /**
- * As recorded in ZooKeeper; `None` while the partition does not exist.
+ * The partition state in ZooKeeper; `None` while the partition does not exist.
  */
 state: Track<PartitionState | null>, 
 /**
- * The broker that leads according to both ZooKeeper and itself, and that is running.
+ * The running broker that is the leader according to both ZooKeeper and its own state.
  */
 served_by: Track<number | null>, replicas: Array<Replica>, losses: Array<Loss>, markers: Array<Marker>, };
 
 export type PartitionState = { 
 /**
- * -1 if there is none.
+ * The leader's broker id, or -1 if there is no leader.
  */
 leader: number, epoch: number, isr: Array<number>, 
 /**
@@ -260,41 +261,78 @@ leader: number, epoch: number, isr: Array<number>,
 elr?: Array<number>, };
 
 /**
- * What a message serves. A lesson names those that it shows in slow motion.
+ * The purpose of a message. A lesson lists the purposes that it shows in slow motion.
  */
 export type Purpose = "votes" | "quorum" | "heartbeats" | "idle" | "control" | "writes" | "replication" | "reads" | "groups" | "transactions" | "other";
 
+export type Recording = { version: number, 
 /**
- * The replica of a partition on one broker, as this broker sees it.
+ * The scenario's description.
+ */
+description: string, 
+/**
+ * The time at which the run ended.
+ */
+end: number, 
+/**
+ * In KRaft mode, `servers` are the controllers, and the metadata log takes the place of
+ * ZooKeeper in all other fields. A combined node is both a server and a broker.
+ */
+is_kraft: boolean, servers: Array<Server>, ensembles: Array<Ensemble>, brokers: Array<Broker>, 
+/**
+ * The id of the controller, according to ZooKeeper.
+ */
+controller: Track<number | null>, 
+/**
+ * All partitions that ever existed.
+ */
+partitions: Array<Partition>, clients: Array<Client>, steps: Array<Step>, cuts: Array<Cut>, 
+/**
+ * The sample times that each [`Column`] refers to.
+ */
+samples: Array<number>, events: Events, 
+/**
+ * The zones, each with the names of its nodes.
+ */
+zones: Array<[string, Array<string>]>, 
+/**
+ * The network traffic, if requested. While traffic is recorded, a sample is taken at every log
+ * change.
+ */
+traffic: Traffic | null, };
+
+/**
+ * A partition replica, as seen by the broker that hosts it.
  */
 export type Replica = { 
 /**
- * An index into [`Story::brokers`].
+ * An index into [`Recording::brokers`].
  */
 broker: number, 
 /**
- * Whether it leads, and in which epoch; `None` while the broker does not know.
+ * Whether the replica is the leader, and the leader epoch; `None` while the broker does not
+ * know its role.
  */
 role: Track<[boolean, number] | null>, 
 /**
- * From its first role until it is deleted.
+ * True from the replica's first role assignment until its deletion.
  */
 exists: Track<boolean>, 
 /**
- * The leader epochs in its log, each with its first offset.
+ * The leader epochs in the log, each with its start offset.
  */
 epochs: Track<Array<[number, number]>>, log_end: Column, high_watermark: Column, 
 /**
- * The offset up to which it has acknowledged records to producers, as a leader.
+ * The offset up to which the replica, as leader, has acknowledged records to producers.
  */
 acknowledged: Column, truncations: Array<Truncation>, };
 
 /**
- * What the interactive page knows about a run.
+ * The run data that the interactive report uses.
  */
-export type Report = { story: Story, lanes: Array<Lane>, headline: string, 
+export type Report = { recording: Recording, lanes: Array<Lane>, headline: string, 
 /**
- * The chains of the diagnoses, as indices of events.
+ * The event chain of each diagnosis, as event indices.
  */
 chains: Array<Array<number>>, };
 
@@ -307,22 +345,23 @@ export type Server = { name: string,
  */
 id: number, host: number, state: Track<ServerState>, epoch: Track<number>, 
 /**
- * Otherwise it is an observer.
+ * Whether the server is a voter, as opposed to an observer.
  */
 is_voter: Track<boolean>, 
 /**
- * The last transaction in its log, or the end of its metadata log.
+ * The zxid of the last logged transaction, or the end offset of the metadata log.
  */
 zxid: Column, 
 /**
- * How many entries its log has, and how many of them it knows to be committed.
+ * The number of entries in the log. `committed` counts those that the server knows are
+ * committed.
  */
 log_end: Column, committed: Column, };
 
 export type ServerState = "down" | "paused" | "starting" | "looking" | "synchronizing" | "following" | "leading" | "standalone";
 
 /**
- * A step of the scenario, with the time for which it lasts.
+ * A scenario step and the period in which it is in effect.
  */
 export type Step = { id: string, 
 /**
@@ -330,54 +369,20 @@ export type Step = { id: string,
  */
 action: Localizable, kind: StepKind, 
 /**
- * Whether the disks of its nodes are full while it lasts.
+ * Whether the disks of the target nodes are full while the step is in effect.
  */
 fills_disk: boolean, 
 /**
- * The names of the nodes to which it was applied.
+ * The names of the target nodes.
  */
 nodes: Array<string>, at: number, 
 /**
- * When everything that it broke was repaired. The same as `at` for repairs and commands.
+ * The time at which the fault was fully healed. Equal to `at` for admin commands and for steps
+ * that end a fault.
  */
 until: number, };
 
 export type StepKind = "process" | "network" | "condition" | "repair" | "command";
-
-export type Story = { version: number, 
-/**
- * What the scenario is about.
- */
-about: string, 
-/**
- * When the run ended.
- */
-end: number, 
-/**
- * On KRaft, the servers are the controllers, and the metadata log takes the place of ZooKeeper
- * everywhere below. A combined node is both a server and a broker.
- */
-is_kraft: boolean, servers: Array<Server>, ensembles: Array<Ensemble>, brokers: Array<Broker>, 
-/**
- * The broker that is the controller, according to ZooKeeper.
- */
-controller: Track<number | null>, 
-/**
- * All partitions that ever existed.
- */
-partitions: Array<Partition>, clients: Array<Client>, steps: Array<Step>, cuts: Array<Cut>, 
-/**
- * The moments to which the columns refer.
- */
-samples: Array<number>, events: Events, 
-/**
- * Each with the names of its nodes.
- */
-zones: Array<[string, Array<string>]>, 
-/**
- * Only if it was asked for. While it is recorded, every change of a log is a sample.
- */
-traffic: Traffic | null, };
 
 /**
  * See `machine::Tally`.
@@ -391,23 +396,24 @@ export type Track<T> = { at: Array<number>, is: Array<T>, };
 
 export type Traffic = { 
 /**
- * The messages were sent in `from..until`.
+ * The recorded messages were sent in `from..until`.
  */
 from: number, until: number, 
 /**
- * Of the routine ones on a link, only one of each type in this time is here.
+ * Routine messages are sampled: at most one per link and type is recorded in each interval of
+ * this length.
  */
 spacing: number, nodes: Array<string>, types: Array<MessageType>, 
 /**
- * In the order in which they were sent.
+ * The messages, ordered by send time.
  */
 messages: Array<Message>, 
 /**
- * In the order in which they began.
+ * The timeouts, ordered by start time.
  */
 countdowns: Array<Countdown>, 
 /**
- * In the order of time: from when on a node counts which votes.
+ * Changes to each node's vote tally as (node, time, tally), in chronological order.
  */
 tallies: Array<[number, number, Tally | null]>, };
 

@@ -1,22 +1,22 @@
-// Reads what happened in a run. Times are in µs. After `decodeReport`, a `Column` has pairs of a
-// sample and the value from there on.
+// Accessors for the recording of a run. Times are in µs. After `decodeReport`, a `Column` is a flat
+// list of pairs: a sample index and the value from that sample onwards.
 
 import type { Bar, Column, Events, Report, Track } from "./report-types";
 
 export type * from "./report-types";
 
-/** Adds up times and columns, which are differences in JSON. */
+/** Decodes the times and columns in place. They are delta-encoded in the JSON. */
 export function decodeReport(report: Report): Report {
-  const { story } = report;
-  addUp(story.samples, 1);
-  addUp(story.events.at, 1);
+  const { recording } = report;
+  addUp(recording.samples, 1);
+  addUp(recording.events.at, 1);
   const open: unknown[] = [
-    story.servers,
-    story.ensembles,
-    story.brokers,
-    story.controller,
-    story.partitions,
-    story.clients,
+    recording.servers,
+    recording.ensembles,
+    recording.brokers,
+    recording.controller,
+    recording.partitions,
+    recording.clients,
   ];
   while (open.length > 0) {
     const next = open.pop();
@@ -48,7 +48,7 @@ function addUp(numbers: number[], step: number): void {
   }
 }
 
-/** The index of the last of these times that is not later; -1 if all are. */
+/** The index of the last entry in `times` that is at or before `time`, or -1 if there is none. */
 export function lastBefore(times: number[], time: number): number {
   let [low, high] = [0, times.length];
   while (low < high) {
@@ -78,32 +78,35 @@ export function name(events: Events, event: number): string {
   return events.names[events.who[event]!]!;
 }
 
-/** The causes that the simulator gives, oldest first: a diagnosis, or else the direct causes. */
-export function causesOf({ story: { events }, chains }: Report, event: number): number[] {
+/**
+ * The causes of an event, oldest first: the diagnosed causal chain if there is one, otherwise the
+ * direct causes.
+ */
+export function causesOf({ recording: { events }, chains }: Report, event: number): number[] {
   const isEffect = (event: number) => "~x".includes(events.kinds[event]!);
   const chain = isEffect(event) && chains.find((chain) => chain.includes(event));
   if (chain) return chain.filter((cause) => !isEffect(cause));
   return events.causes[event]!.map((distance) => event - distance).sort((a, b) => a - b);
 }
 
-/** Since when a client is interrupted. */
+/** The start of the client's outage that is ongoing at `time`, if any. */
 export function stoppedSince(report: Report, operation: string, time: number): number | undefined {
-  const lane = report.lanes.find((one) => one.operation === operation);
+  const lane = report.lanes.find((lane) => lane.operation === operation);
   const isOpen = (from: number, to: number) =>
-    from <= time && (time < to || to === report.story.end);
-  return lane?.bars.find((bar) => isInterruption(bar) && isOpen(bar.from, bar.to))?.from;
+    from <= time && (time < to || to === report.recording.end);
+  return lane?.bars.find((bar) => isOutage(bar) && isOpen(bar.from, bar.to))?.from;
 }
 
-export function isInterruption(bar: Bar): boolean {
+export function isOutage(bar: Bar): boolean {
   return bar.look === "stopped" || bar.look === "unexpected";
 }
 
-/** The class with the colour of the broker with this index. `style.css` has twelve. */
+/** The CSS class for the colour of the broker at `index`. `style.css` defines twelve colours. */
 export function brokerColour(index: number): string {
   return `broker-${index % 12}`;
 }
 
-/** `25.000 s`, rounded down as in all reports. */
+/** Formats a time as `25.000 s`, rounded down as in all reports. */
 export function seconds(micros: number, decimals = 3): string {
   const unit = 10 ** (6 - decimals);
   return `${((Math.floor(micros / unit) * unit) / 1e6).toFixed(decimals)} s`;
@@ -111,7 +114,7 @@ export function seconds(micros: number, decimals = 3): string {
 
 const NUMBERS = new Intl.NumberFormat("en-GB");
 
-/** `12,345` */
+/** Formats a number with thousands separators: `12,345`. */
 export function grouped(value: number): string {
   return NUMBERS.format(value);
 }

@@ -1,4 +1,4 @@
-// What happened, as a sentence.
+// Renders an event as a sentence.
 
 import { signal } from "@preact/signals";
 
@@ -6,7 +6,7 @@ import { render } from "./language";
 import { name } from "./report";
 import { report } from "./state";
 
-/** In a lesson, a transaction of ZooKeeper is told by its number, and a session has no id. */
+/** Set during lessons, which show zxids as plain transaction numbers and omit session ids. */
 export const isForLearners = signal(false);
 
 function withoutHexadecimal(text: string): string {
@@ -15,10 +15,10 @@ function withoutHexadecimal(text: string): string {
 }
 
 export function Sentence({ event }: { event: number }) {
-  const { events } = report.value.story;
+  const { events } = report.value.recording;
   const whole = render(events.texts[event]!);
   const text = isForLearners.value ? withoutHexadecimal(whole) : whole;
-  // A step says itself what it does to whom. Its name only matters in the scenario.
+  // A step's text already names the action and its target, so the step id is omitted.
   return events.kinds[event] === "!" ? (
     <b>{text}</b>
   ) : (

@@ -1,4 +1,5 @@
-// Takes a run elsewhere: to somebody's browser, to the command line, to `cargo test`.
+// The share dialog, which exports a run as a link, as a scenario file for the CLI, or as a Rust
+// test.
 
 import { useSignal } from "@preact/signals";
 import { useRef } from "preact/hooks";
@@ -14,7 +15,7 @@ export function hasOwnFiles({ subject }: Link): boolean {
   return typeof subject === "object" && "files" in subject;
 }
 
-/** The files that the scenario of a run names in `from`. */
+/** The cluster files that the run's scenario lists in `from`. */
 function clusterFiles(link: Link): Source[] {
   const files = hasOwnFiles(link) ? (link.subject as { files: Source[] }).files : [];
   return files.length === 1 && files[0]!.name.endsWith(".toml") ? [] : files;
@@ -25,7 +26,7 @@ export function Share() {
   const address = useSignal("");
   const masked = useSignal<Source[]>([]);
   const needed = useSignal<Source[]>([]);
-  /** Something that the run depends on was taken for a secret, or for needless. */
+  /** True if masking removed something that the run depends on, so that its fingerprint changed. */
   const isChanged = useSignal(false);
   const { name, seed, scenario, test, command, fingerprint } = active.value;
   const makeAddress = async (link: Link) => {
@@ -40,7 +41,7 @@ export function Share() {
   };
   const includeFiles = async () => {
     const link = currentLink();
-    // The progress, or what has gone wrong, is shown behind the dialog.
+    // Close the dialog, which would hide the progress indicator and any error.
     dialog.current!.close();
     const files = await ask<Source[]>({ mask: (link.subject as { files: Source[] }).files });
     const run = { seed, fork: link.forks[link.active]!, traffic_from: Number.MAX_SAFE_INTEGER };

@@ -1,4 +1,4 @@
-// The frame around lessons, playground, library and what-if. The address says which is shown.
+// The site shell for lessons, playground, library and what-if. The URL fragment selects the page.
 
 import { signal, useSignal } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
@@ -20,12 +20,12 @@ const PAGES = [
   ["files", "lesson-your-cluster"],
 ] as const;
 
-/** Large letters, and nothing but the lesson. */
+/** Projector mode uses large text and hides everything except the lesson. */
 const isProjector = signal(false);
 
 function toggleProjector(): void {
   isProjector.value = document.documentElement.classList.toggle("projector");
-  // Without a full screen, the large letters remain.
+  // If fullscreen is unavailable, the large text still applies.
   if (isProjector.value) document.documentElement.requestFullscreen?.().catch(() => {});
   else if (document.fullscreenElement) document.exitFullscreen();
 }
@@ -36,7 +36,7 @@ function parse(hash: string): string[] {
 }
 
 export function Site() {
-  /** `visit` counts the pages that were opened. The steps of a lesson are one page. */
+  /** `visit` counts page navigations. All steps of a lesson count as one page. */
   const address = useSignal({ parts: parse(location.hash), visit: 0 });
   useLayoutEffect(() => {
     addEventListener("hashchange", () => {
@@ -51,8 +51,9 @@ export function Site() {
   const [page, name, place] = parts as [string, string, string];
   useLayoutEffect(() => document.querySelector<HTMLElement>("h1")?.focus(), [visit]);
   useLayoutEffect(() => scrollTo(0, 0), [parts]);
-  const entry = page === "lesson" ? lessons.value.find((one) => one.name === name) : undefined;
-  const shown = PAGES.find(([one]) => one === page)?.[0] ?? "lessons";
+  const entry =
+    page === "lesson" ? lessons.value.find((lesson) => lesson.name === name) : undefined;
+  const shown = PAGES.find(([id]) => id === page)?.[0] ?? "lessons";
   return (
     <div class="site">
       <header class="top">
@@ -63,6 +64,7 @@ export function Site() {
               {t(title)}
             </a>
           ))}
+          {contents.simulator && <a href="docs/">{t("site-documentation")}</a>}
         </nav>
         <button
           class="plain for-projector"

@@ -1,8 +1,8 @@
-// Values that outlive the page, and files for the reader to keep.
+// Browser storage and file downloads.
 
 import { signal, type Signal } from "@preact/signals";
 
-/** A signal that the browser keeps, if it is allowed to. */
+/** A signal that is persisted in browser storage, if storage is available. */
 export function stored<T>(
   key: string,
   initial: T,
@@ -13,14 +13,14 @@ export function stored<T>(
     value.value = JSON.parse(window[storage].getItem(key) ?? "null") ?? initial;
     value.subscribe((now) => window[storage].setItem(key, JSON.stringify(now)));
   } catch {
-    // Then it lasts as long as the page does.
+    // Storage is unavailable, so the value is kept only in memory.
   }
   return value;
 }
 
 export function download(name: string, content: string | Blob): void {
   const link = document.createElement("a");
-  // Without a type, a browser adds `.txt` to a name that has no extension.
+  // Without a MIME type, browsers append `.txt` to a file name that has no extension.
   link.href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
   link.download = name;
   link.click();

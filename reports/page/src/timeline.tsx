@@ -1,11 +1,12 @@
-// The timeline: a lane for everything that has a state, and the cursor that moves all panels.
+// The timeline, with one lane for each entity that has a state, and the cursor that drives all
+// panels.
 
 import { useSignal, type Signal } from "@preact/signals";
 
 import { modeOf, render, t } from "./language";
 import { fit, textWidth, useWidth } from "./measure";
 import {
-  isInterruption,
+  isOutage,
   brokerColour,
   lastBefore,
   seconds,
@@ -19,16 +20,16 @@ const LANE = 24;
 const PARTITION_LANE = 53;
 const BAR = 16;
 const GROUP_GAP = 20;
-/** The height that a text needs. */
+/** The height of a line of text. */
 const TEXT = 14;
 const AXIS = 26;
-/** On narrow screens the names stand above the lanes. */
+/** Below this width, lane names are drawn above the lanes. */
 const NARROW = 480;
 const NAMES = 132;
 const NAMES_MAX = 280;
 const NAME_ABOVE = 16;
 
-/** Where time and lanes are in the picture. */
+/** The positions of the time axis and the lanes. */
 interface Layout {
   left: number;
   width: number;
@@ -60,22 +61,22 @@ function layOut(lanes: Lane[], end: number, width: number): Layout {
 
 interface TimelineProps {
   report: Report;
-  /** The end of the axis, if it is not that of the run. */
+  /** The end of the time axis. Defaults to the end of the run. */
   end?: number;
   /** Nothing is drawn after this time. */
   horizon?: Signal<number>;
-  /** The time of the first difference to another run. */
+  /** The time at which this run first differs from the compared run. */
   difference?: number;
 }
 
-export function Legend({ report: { lanes, story } }: { report: Report }) {
+export function Legend({ report: { lanes, recording } }: { report: Report }) {
   const has = (look: string) => lanes.some((lane) => lane.bars.some((bar) => bar.look === look));
   const keys = [
     ["works", t("legend-available")],
     ["stopped", t("legend-outage")],
     ["expected", has("expected") && t("legend-expected")],
-    ["session", has("session") && t("legend-session", { mode: modeOf(story) })],
-    ["led", story.partitions.length > 0 && t("legend-partition")],
+    ["session", has("session") && t("legend-session", { mode: modeOf(recording) })],
+    ["led", recording.partitions.length > 0 && t("legend-partition")],
   ];
   return (
     <p class="legend">
@@ -116,7 +117,7 @@ export function Timeline(props: TimelineProps) {
 }
 
 function Picture(props: TimelineProps & { lanes: Lane[]; width: number }) {
-  const { report, lanes, width, end = report.story.end, horizon, difference } = props;
+  const { report, lanes, width, end = report.recording.end, horizon, difference } = props;
   const layout = layOut(lanes, end, width);
   const pointTo = (event: PointerEvent) => {
     const box = (event.currentTarget as Element).getBoundingClientRect();
@@ -148,18 +149,18 @@ function Picture(props: TimelineProps & { lanes: Lane[]; width: number }) {
   );
 }
 
-/** The bars up to a time. */
+/** A lane's bars, clipped to the horizon. */
 function barsUntil(lane: Lane, horizon = Infinity): Bar[] {
   return lane.bars
     .filter((bar) => bar.from <= horizon)
     .map((bar) => {
       // The length of an outage is not known until it ends.
-      const text = bar.to > horizon && isInterruption(bar) ? t("timeline-outage") : bar.text;
+      const text = bar.to > horizon && isOutage(bar) ? t("timeline-outage") : bar.text;
       return { ...bar, to: Math.min(bar.to, horizon), text };
     });
 }
 
-/** Everything that does not depend on the cursor. */
+/** Draws the parts of the timeline that do not depend on the cursor. */
 function Lanes({
   layout,
   end,
@@ -228,7 +229,7 @@ function Lanes({
   );
 }
 
-/** The time between two marks of the axis. */
+/** The interval between axis ticks. */
 function tickGap(end: number, layout: Layout): number {
   const most = Math.max(2, Math.floor((layout.width - layout.left) / 90));
   const gaps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600].map((gap) => gap * 1e6);
@@ -278,7 +279,9 @@ interface ShapeProps {
   height: number;
 }
 
-/** As much of the text of a bar as fits. A leader is never told by its colour alone. */
+/**
+ * The longest form of a bar's label that fits. A leader should not be identified by colour alone.
+ */
 function labelOf({ look, text: message }: Bar, width: number): string {
   const text = render(message);
   // The first argument is the length of an outage, or the name of a leader.
@@ -301,7 +304,7 @@ function Shape({ bar, x, width, room, top, full, minimum, y, height }: ShapeProp
   const isMark = bar.from === bar.to || bar.look === "fault";
   const isOutside = isMark && textWidth(render(bar.text)) + 10 > width && room - width > width;
   const text = labelOf(bar, (isOutside ? room - width : width) - 10);
-  // The text of a low bar stands above it, and no text crosses the line.
+  // A short bar's label is drawn above it, and no label crosses the min ISR line.
   const isLow = tall < TEXT;
   const above = isLow ? tall + 3 : minimum < TEXT ? minimum + 4 : 3;
   const middle = bar.height === undefined ? top + full / 2 + 4 : top + full - above;
@@ -325,7 +328,7 @@ function Shape({ bar, x, width, room, top, full, minimum, y, height }: ShapeProp
 
 function Cursor({ report, layout }: { report: Report; layout: Layout }) {
   const x = layout.x(cursor.value);
-  const { events, end } = report.story;
+  const { events, end } = report.recording;
   const event = report === shown.value ? current.value : lastBefore(events.at, cursor.value);
   const text =
     event < 0 ? "" : `: ${events.names[events.who[event]!]} ${render(events.texts[event]!)}`;

@@ -1,4 +1,5 @@
-// Runs the simulator beside the page, which stays responsive and can end it at any time.
+// Runs the simulator in a Web Worker, so that the page stays responsive and can terminate it at any
+// time.
 
 import { simulate } from "./simulator.js";
 

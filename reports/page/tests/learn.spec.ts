@@ -12,7 +12,7 @@ const LEARNERS = [
     language: "English",
     device: "mouse",
     command: ["learn"],
-    title: "Why two of three are a quorum",
+    title: "Why two out of three is a quorum",
     yes: "Yes",
     no: "No",
     count: "1 of 3 for zk-3",
@@ -97,7 +97,7 @@ async function openStep(page: Page, address: string): Promise<void> {
   await expect(page.locator(".key-to-picture")).toBeVisible();
 }
 
-test("a message is followed, explained and saved as a picture", async ({ page }) => {
+test("a message can be stepped through, explained and saved as an image", async ({ page }) => {
   await openStep(page, "#lesson/quorum/2");
   await page.getByRole("slider").fill("0");
   const caption = page.locator("figcaption p");
@@ -121,19 +121,19 @@ test("in a split brain, neither side is behind or has lost anything", async ({ p
   await expect(page.locator("figure")).not.toContainText(/behind|entries lost/);
 });
 
-test("a challenge opens on a cluster that works", async ({ page }) => {
+test("a challenge opens on a healthy cluster", async ({ page }) => {
   await page.evaluate(() => (location.hash = "#lesson/fencing/end"));
   await expect(button(page, /^shop: [1-9]\d* acknowledged/)).toBeVisible();
 });
 
-test("a lesson moves by itself, in slow motion", async ({ page }) => {
+test("a lesson plays automatically in slow motion", async ({ page }) => {
   await page.emulateMedia({ reducedMotion: "no-preference" });
   await openStep(page, "#lesson/quorum/1");
   await expect(page.locator(".next.primary")).toBeVisible();
   await expect(page.locator(".node.is-leads")).toHaveCount(1);
 });
 
-test("a teacher opens a lesson of their own, on the projector", async ({ page }) => {
+test("a teacher opens a custom lesson in projector mode", async ({ page }) => {
   const guide = readFileSync(join(root, "docs/how-to/write-a-lesson.md"), "utf8");
   const blocks = [...guide.matchAll(/```toml\n(.*?)```/gs)].map((match) => match[1]!);
   const file = (name: string, text: string) => ({ name, mimeType: "", buffer: Buffer.from(text) });
@@ -151,22 +151,19 @@ test("a teacher opens a lesson of their own, on the projector", async ({ page })
 });
 
 const names = readdirSync(LESSONS).filter((name) => name.endsWith(".lesson.toml"));
-testOf("learn")(
-  "every lesson fits a phone, with its picture on the first screen",
-  async ({ page }) => {
-    await page.setViewportSize({ width: 390, height: 844 });
-    await button(page, "한국어").click();
-    const lessons = await page
-      .locator(".contents a")
-      .evaluateAll((all) => all.map((one) => one.getAttribute("href")));
-    expect(lessons).toHaveLength(names.length);
-    for (const lesson of lessons) {
-      await openStep(page, `${lesson}/1`);
-      await expect(page.locator(".node").first()).toBeInViewport();
-      await expectToFit(page);
-      await page.evaluate((hash) => (location.hash = hash), `${lesson}/end`);
-      await expect(page.locator(".challenge")).toBeVisible();
-      await expectToFit(page);
-    }
-  },
-);
+testOf("learn")("every lesson fits a phone, with its diagram above the fold", async ({ page }) => {
+  await page.setViewportSize({ width: 390, height: 844 });
+  await button(page, "한국어").click();
+  const lessons = await page
+    .locator(".contents a")
+    .evaluateAll((all) => all.map((link) => link.getAttribute("href")));
+  expect(lessons).toHaveLength(names.length);
+  for (const lesson of lessons) {
+    await openStep(page, `${lesson}/1`);
+    await expect(page.locator(".node").first()).toBeInViewport();
+    await expectToFit(page);
+    await page.evaluate((hash) => (location.hash = hash), `${lesson}/end`);
+    await expect(page.locator(".challenge")).toBeVisible();
+    await expectToFit(page);
+  }
+});

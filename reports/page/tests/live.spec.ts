@@ -3,12 +3,12 @@ import { expect, type Page } from "@playwright/test";
 import { rehearsal } from "../scripts/programs.mjs";
 import { button, DEVICES, downloaded, expectToFit, testOf } from "./served";
 
-const test = testOf("ui", "--platform", "kafka-2.5-zookeeper");
+const test = testOf("ui", "--kafka-version", "2.5-zookeeper");
 
 const LEADER = /^kafka-\d: .*leads orders-0/;
 const FOLLOWER = /^kafka-\d: follower/;
 
-/** Moves ahead by some tens of seconds. */
+/** Advances the cursor by `tens` times ten seconds. */
 async function wait(page: Page, tens: number): Promise<void> {
   for (let done = 0; done < tens; done++) await page.keyboard.press(".");
 }
@@ -33,7 +33,7 @@ for (const [device, press] of Object.entries(DEVICES)) {
     const leader = await kill(LEADER);
     await later();
     await expect(status).toContainText("Outage: produce(p1)");
-    // What comes next is computed, but not shown.
+    // Later events are already computed, but hidden.
     await expect(page.locator(".events")).not.toContainText("expires session");
     await later();
     await later();
@@ -56,7 +56,7 @@ for (const [device, press] of Object.entries(DEVICES)) {
   });
 }
 
-test("a link is cut in one direction, and a reload keeps that", async ({ page }) => {
+test("a link blocked in one direction stays blocked after a reload", async ({ page }) => {
   await wait(page, 1);
   await button(page, /^kafka-1:/).click();
   await button(page, "Block the link from kafka-1 to kafka-2").locator("circle").click();
@@ -69,7 +69,7 @@ test("a link is cut in one direction, and a reload keeps that", async ({ page })
   await expect(button(page, "Block the link from kafka-2 to kafka-1")).toBeVisible();
 });
 
-test("each fault offers its repair", async ({ page }) => {
+test("each fault offers an action that reverts it", async ({ page }) => {
   await wait(page, 1);
   const actions = [
     "Pause",
@@ -89,7 +89,7 @@ test("each fault offers its repair", async ({ page }) => {
   }
 });
 
-test("a record is produced and consumed by hand", async ({ page }) => {
+test("a record is produced and consumed manually", async ({ page }) => {
   await wait(page, 1);
   await button(page, "Produce").click();
   await expect(button(page, "you-1: 0 acknowledged")).toBeVisible();
@@ -100,14 +100,14 @@ test("a record is produced and consumed by hand", async ({ page }) => {
   await expect(button(page, /^you-2: \d\d+ read/)).toBeVisible();
 });
 
-test("time passes up to the end, and the run can go on", async ({ page }) => {
+test("playback stops at the end, and the run can be extended", async ({ page }) => {
   await page.getByLabel("Speed").selectOption("100×");
   await button(page, "Play").click();
   await button(page, "Run for another minute").click();
   await expect(page.locator("output")).toHaveText("180.000 s");
 });
 
-test("a run that is cancelled ends in the server too", async ({ page }) => {
+test("cancelling a run also stops it on the server", async ({ page }) => {
   const scenario = `name = "endless"
     duration = "20h"
     cluster.zookeeper = 3
@@ -121,17 +121,17 @@ test("a run that is cancelled ends in the server too", async ({ page }) => {
   await expect.poll(async () => (await page.request.post(address("cancel")), status)).toBe(409);
 });
 
-test("a server that has gone is reported", async ({ page }) => {
+test("an unreachable server is reported", async ({ page }) => {
   await page.route("**/ask", (route) => route.abort());
   await button(page, "Produce").click();
   await expect(page.getByRole("alert")).toContainText("rehearsal is not responding");
 });
 
-test("the live page fits a screen of 320 pixels", async ({ page }) => {
+test("the live page fits a 320-pixel screen", async ({ page }) => {
   await page.setViewportSize({ width: 320, height: 640 });
   await wait(page, 2);
   await page.keyboard.press(",");
-  // A message may cover the centre of so small a node.
+  // Use the keyboard, because a message may cover the centre of such a small node.
   await button(page, LEADER).press("Enter");
   await expectToFit(page);
   await button(page, "Kill").click();

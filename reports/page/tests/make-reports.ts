@@ -1,4 +1,4 @@
-// Makes the reports that the tests open, with the program of this repository.
+// Generates the reports that the tests open, using this repository's binary.
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
@@ -6,20 +6,20 @@ import { pathToFileURL } from "node:url";
 
 import { rehearsal } from "../scripts/programs.mjs";
 
-const folder = resolve(import.meta.dirname, "../node_modules/.cache/reports");
+const directory = resolve(import.meta.dirname, "../node_modules/.cache/reports");
 
 /** The scenarios, with their exit codes and seeds. */
 const REPORTS = {
   // With this seed, the broker that dies is not the controller.
-  passing: ["lose-the-leader-broker", 0, 3],
+  passing: ["lose-the-leader-broker-2-5", 0, 3],
   failing: ["scenarios/failing/committed-record-lost--acknowledged-before-replicated.toml", 1, 1],
-  large: [resolve(folder, "large.toml"), 0, 1],
+  large: [resolve(directory, "large.toml"), 0, 1],
 } as const;
 
-/** 40 topics on 12 brokers, with a consumer group. One topic does not survive the step. */
+/** 40 topics on 12 brokers, with a consumer group. Killing a broker takes one topic offline. */
 function largeScenario(): string {
   const topics = [];
-  const clients = [`{ id = "worker", consume = { topic = "topic-1", group = "billing" } }`];
+  const clients = [`{ id = "worker", consume = { topic = "topic-1", group-id = "billing" } }`];
   for (let number = 0; number < 40; number++) {
     const replicas = number === 0 ? [1] : [0, 1, 2].map((next) => ((number + next) % 12) + 1);
     topics.push(`{ name = "topic-${number}", replicas = [[${replicas}]] }`);
@@ -33,14 +33,14 @@ timeline.steps = [{ at = "25s", do = "kill", nodes = "kafka-1" }]`;
 }
 
 export function address(report: keyof typeof REPORTS): string {
-  return pathToFileURL(resolve(folder, `${report}.html`)).href;
+  return pathToFileURL(resolve(directory, `${report}.html`)).href;
 }
 
 export default function makeReports(): void {
-  mkdirSync(folder, { recursive: true });
+  mkdirSync(directory, { recursive: true });
   writeFileSync(REPORTS.large[0], largeScenario());
   for (const [name, [scenario, exit, seed]] of Object.entries(REPORTS)) {
-    const file = resolve(folder, `${name}.html`);
+    const file = resolve(directory, `${name}.html`);
     rehearsal(["run", scenario, "--seed", `${seed}`, "--html", file, "--force"], exit);
   }
 }

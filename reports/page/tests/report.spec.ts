@@ -2,22 +2,22 @@ import { expect, test, type Page } from "@playwright/test";
 
 import { address } from "./make-reports";
 
-/** The time in µs that each panel shows. */
+/** The time label that each panel shows. */
 async function times(page: Page): Promise<string[]> {
   const texts = await page.locator(".cluster h3, .logs h3, .cursor text, output").allTextContents();
   return texts.map((text) => /[\d.]+ s/.exec(text)![0]);
 }
 
-test("a passing run says what happened, before anybody clicks", async ({ page }) => {
+test("a passing run shows its summary without any interaction", async ({ page }) => {
   const requests: string[] = [];
   page.on("request", (request) => requests.push(request.url()));
   await page.goto(address("passing"));
   await expect(page.locator(".verdict")).toContainText("Passed");
   await expect(page.getByRole("heading", { level: 1 })).toContainText(
-    "could not write to or read from orders",
+    "topic orders was unavailable to producers and consumers",
   );
   await expect(page.locator("#clients")).toContainText("produce(p1)");
-  await expect(page.locator("#again")).toContainText("run lose-the-leader-broker --seed 3");
+  await expect(page.locator("#again")).toContainText("run lose-the-leader-broker-2-5 --seed 3");
   expect(requests).toEqual([address("passing")]);
 });
 
@@ -34,7 +34,7 @@ test("the cursor moves all panels", async ({ page }) => {
   await expect(page.locator("[aria-current=time]")).toContainText("sets the ISR");
 });
 
-test("a killed broker is down in the picture, and its session lives on", async ({ page }) => {
+test("a killed broker is shown as down while its session is still open", async ({ page }) => {
   await page.goto(`${address("passing")}#t=20`);
   await expect(page.locator(".node.is-down")).toHaveCount(1);
   await expect(page.locator(".notes")).toContainText(
@@ -43,14 +43,14 @@ test("a killed broker is down in the picture, and its session lives on", async (
   await expect(page.locator(".node.is-trouble")).toHaveCount(2);
 });
 
-test("an interruption is explained by the chain of its causes", async ({ page }) => {
+test("an outage is explained by its causal chain", async ({ page }) => {
   await page.goto(address("passing"));
   await page.getByRole("button", { name: /^Why: produce\(p1\) recovers/ }).click();
   const causes = page.getByRole("list", { name: "Causes" }).getByRole("button");
   const expected = [/kill kafka/, /expires session/, /dead brokers/, /the old leader is offline/];
   const texts = await causes.allInnerTexts();
-  const places = expected.map((one) => texts.findIndex((text) => one.test(text)));
-  expect(places, texts.join("\n")).toEqual([...places].sort((one, other) => one - other));
+  const places = expected.map((pattern) => texts.findIndex((text) => pattern.test(text)));
+  expect(places, texts.join("\n")).toEqual([...places].sort((a, b) => a - b));
   expect(places).not.toContain(-1);
   // Each cause can be explained in turn.
   await causes.filter({ hasText: "expires session" }).click();
@@ -61,13 +61,13 @@ test("an interruption is explained by the chain of its causes", async ({ page })
   expect(new Set(await times(page)).size).toBe(1);
 });
 
-test("a failing run shows the broken promise and the lost records", async ({ page }) => {
+test("a failing run shows the violated guarantee and the lost records", async ({ page }) => {
   await page.goto(address("failing"));
   await expect(page.locator(".verdict")).toContainText("Failed");
   const headline = await page.getByRole("heading", { level: 1 }).innerText();
   expect(headline).toMatch(/^\d+ acknowledged records were lost/);
   await page.locator("dt.failure + dd").getByRole("link").last().click();
-  // The old leader has them, the other two do not.
+  // The old leader has the lost records; the other two replicas do not.
   await expect(page.locator(".strips .lost")).toHaveCount(1);
   await expect(page.locator(".strips .missing")).toHaveCount(2);
   await expect(page.locator(".strips")).toContainText(`${parseInt(headline)} lost`);
@@ -94,7 +94,7 @@ test("everything works with the keyboard alone", async ({ page }) => {
   expect((await times(page))[0]).toBe("90.000 s");
 });
 
-test("nothing is cut off on a screen of 320 pixels", async ({ page }) => {
+test("the report fits a 320-pixel screen", async ({ page }) => {
   await page.setViewportSize({ width: 320, height: 640 });
   for (const report of ["passing", "failing"] as const) {
     await page.goto(address(report));
@@ -106,24 +106,26 @@ test("nothing is cut off on a screen of 320 pixels", async ({ page }) => {
 test.describe("without JavaScript", () => {
   test.use({ javaScriptEnabled: false });
 
-  test("the text and a picture remain", async ({ page }) => {
+  test("the text and a static timeline are still shown", async ({ page }) => {
     await page.goto(address("failing"));
     await expect(page.getByRole("img", { name: "Timeline of the run" })).toBeVisible();
     await expect(page.locator("ol.events")).toContainText("kill kafka-1");
   });
 });
 
-test("a large cluster keeps the shape of the page", async ({ page }) => {
+test("the report layout scales to a large cluster", async ({ page }) => {
   await page.goto(address("large"));
   const { y } = (await page.locator(".timeline svg").boundingBox())!;
   expect(y).toBeLessThan(2 * page.viewportSize()!.height);
-  await expect(page.locator(".groups tr").first()).toContainText("topic-0still stopped at the end");
+  await expect(page.locator(".groups tr").first()).toContainText(
+    "topic-0still unavailable at the end",
+  );
   await expect(page.locator(".logs h3")).toContainText("Replicas of topic-");
   const marks = page.locator(".node.brokers");
   await page.goto(`${address("large")}#t=20`);
   await expect(marks).toHaveCount(12);
   const fills = await marks.evaluateAll((all) =>
-    all.map((one) => getComputedStyle(one).getPropertyValue("--broker")),
+    all.map((node) => getComputedStyle(node).getPropertyValue("--broker")),
   );
   expect(new Set(fills).size).toBe(12);
   const lanes = page.locator(".timeline .name", { hasText: "produce(" });

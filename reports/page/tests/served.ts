@@ -1,12 +1,12 @@
-// Tests of a page that `rehearsal` serves, or of the static site.
+// Helpers for testing a page served by `rehearsal`, or the static site.
 
 import { test as base, expect, type Locator, type Page } from "@playwright/test";
 
 import { serve, serveSite } from "../scripts/programs.mjs";
 
 /**
- * Each test begins on the page of its own server: without a command, that of the static site. It
- * fails if a script of the page does, or if the page asks another host for anything.
+ * Starts a separate server for each test and opens its page. Without a command, it serves the
+ * static site. A test fails if the page throws an error or sends a request to another host.
  */
 export function testOf(...command: string[]) {
   return base.extend({

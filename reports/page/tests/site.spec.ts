@@ -30,7 +30,7 @@ async function sharedLink(page: Page): Promise<string> {
   return page.getByRole("textbox", { name: "Link" }).inputValue();
 }
 
-plain("the library has the same fingerprints in the browser's build", () => {
+plain("library fingerprints are the same in the WebAssembly build", () => {
   const inBrowser = JSON.parse(readFileSync(join(site, "../fingerprints.json"), "utf8"));
   const files = readdirSync(join(root, "scenarios/library")).filter((name) =>
     name.endsWith(".toml"),
@@ -44,12 +44,21 @@ plain("the library has the same fingerprints in the browser's build", () => {
   expect(inBrowser).toEqual(Object.fromEntries(runs.map((run) => [run.scenario, run.fingerprint])));
 });
 
-plain("the site is at most 3.6 MB, compressed", () => {
-  const sizes = readdirSync(site).map((name) => gzipSync(readFileSync(join(site, name))).length);
+test("the documentation is linked and can be searched", async ({ page }) => {
+  await page.getByRole("link", { name: "Docs" }).click();
+  await page.getByRole("button", { name: "Toggle Searchbar" }).click();
+  await page.getByRole("searchbox").pressSequentially("troubleshooting");
+  await page.locator(".searchresults-outer a", { hasText: "Troubleshooting" }).first().click();
+  await expect(page.locator("main h1")).toHaveText("Troubleshooting");
+});
+
+plain("the site without the documentation is at most 3.6 MB, compressed", () => {
+  const names = readdirSync(site).filter((name) => name !== "docs");
+  const sizes = names.map((name) => gzipSync(readFileSync(join(site, name))).length);
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(3.6e6);
 });
 
-test("a link gives the same run in another browser, and on the command line", async ({
+test("a link reproduces the run in another browser and on the command line", async ({
   page,
   browser,
 }) => {
@@ -82,7 +91,7 @@ test("a link gives the same run in another browser, and on the command line", as
   await expect(other.locator(".site > pre")).toContainText("differs from the one that was shared");
 });
 
-test("a dropped Strimzi file gets its answer, and is only shared on request", async ({ page }) => {
+test("a dropped Strimzi file is analysed, and is only shared on request", async ({ page }) => {
   const path = join(import.meta.dirname, "strimzi.yaml");
   const secret =
     "---\napiVersion: v1\nkind: Secret\nmetadata: { name: s }\nstringData:\n  password: hunter2\n";
@@ -126,7 +135,7 @@ LEAK
   await expect(page.locator("dialog pre").first()).not.toContainText("LEAK");
 });
 
-test("a run of a pasted file can be taken to the command line", async ({ page }, info) => {
+test("a run of a pasted file can be replayed on the command line", async ({ page }, info) => {
   const text = readFileSync(join(import.meta.dirname, "strimzi.yaml"), "utf8");
   await follow(page, linkOf(runOf({ files: [{ name: "pasted", text }] })));
   await button(page, "Share").click();
@@ -138,18 +147,18 @@ test("a run of a pasted file can be taken to the command line", async ({ page },
   await expect(page.getByRole("dialog")).toContainText(run.fingerprint);
 });
 
-test("files with equal names are paired in their order", async ({ page }) => {
-  const folder = join(root, "scenarios/clusters/ansible-three");
-  const paths = readdirSync(folder, { recursive: true, encoding: "utf8" }).sort();
+test("files with the same name are paired in order", async ({ page }) => {
+  const directory = join(root, "scenarios/clusters/ansible-three");
+  const paths = readdirSync(directory, { recursive: true, encoding: "utf8" }).sort();
   const files = paths.filter((path) => /(zoo\.cfg|myid)$/.test(path));
   await page.getByRole("link", { name: "Your cluster" }).click();
-  await page.locator("input[type=file]").setInputFiles(files.map((path) => join(folder, path)));
+  await page.locator("input[type=file]").setInputFiles(files.map((path) => join(directory, path)));
   await page.getByRole("link", { name: "Inject faults manually" }).click();
   await button(page, "Ten seconds later").click();
   await expect(page.locator(".gauges")).toContainText("quorum, 3 of 3 up");
 });
 
-test("the picture knows observers, and replicas that have moved", async ({ page }) => {
+test("the diagram shows observers and reassigned replicas", async ({ page }) => {
   const openAt = async (name: string, time: number, seed = 1) => {
     const text = readFileSync(join(root, `scenarios/library/${name}.toml`), "utf8");
     const scenario = `seed = ${seed}\n${text}`;
@@ -164,7 +173,7 @@ test("the picture knows observers, and replicas that have moved", async ({ page 
   await expect(page.locator(".cluster")).not.toContainText(/stale|acts as/);
 });
 
-test("a hostile link runs no script, and does not hang the page", async ({ page }) => {
+test("a malicious link runs no script and does not hang the page", async ({ page }) => {
   const attack = "</script><img src=x onerror=alert(1)>";
   page.on("dialog", () => expect("no dialog").toBe("a dialog"));
   for (const [hash, expected] of [
@@ -177,7 +186,7 @@ test("a hostile link runs no script, and does not hang the page", async ({ page 
     [linkOf({ ...runOf({ scenario: SCENARIO }), active: "__proto__" }), "damaged"],
     [linkOf(runOf({ scenario: attack })), "<img"],
     [linkOf(runOf({ scenario: SCENARIO }, [[1, { node: [attack, attack] }]])), "<img"],
-    [linkOf(runOf({ scenario: SCENARIO }), `seed=${encodeURIComponent(attack)}&`), "is no seed"],
+    [linkOf(runOf({ scenario: SCENARIO }), `seed=${encodeURIComponent(attack)}&`), "invalid seed"],
     [
       linkOf(runOf({ scenario: 'name = "a"\nduration = "1s"\ncluster.from = ["/etc/passwd"]' })),
       "from files",
@@ -200,7 +209,10 @@ test("a hostile link runs no script, and does not hang the page", async ({ page 
   await expect.poll(() => page.locator("progress").getAttribute("value")).not.toBeNull();
   await button(page, "Cancel").click();
   await expect(page.getByRole("alert")).toHaveText("Cancelled.");
-  await follow(page, linkOf(runOf({ scenario: `about = "${attack}"\n${SCENARIO}` }), "t=1e99&"));
+  await follow(
+    page,
+    linkOf(runOf({ scenario: `description = "${attack}"\n${SCENARIO}` }), "t=1e99&"),
+  );
   await expect(page.locator("output")).toHaveText("20.000 s");
   await expect(page.locator("img")).toHaveCount(0);
 });

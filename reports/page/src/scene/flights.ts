@@ -1,50 +1,67 @@
-// The traffic of a run, arranged for drawing: when each message is on its way, and what becomes of it.
+// Prepares a run's traffic for drawing: when each message is in flight, and whether it is
+// delivered.
 
 import { lastBefore, valueAt } from "../report";
-import type { Countdown, MessageType, Story, Tally, Track } from "../report";
+import type { Countdown, MessageType, Recording, Tally, Track } from "../report";
 
-/** How long a message is drawn that has no arrival to go by, in µs: about as long as all others. */
+/**
+ * The flight time drawn for a message without an arrival time, in µs. It approximates the usual
+ * latency.
+ */
 const USUAL_FLIGHT = 300;
 
-/** A message on its way. One that TCP delivers after a cut flies twice. */
+/**
+ * A message in flight. A message that TCP retransmits after a network partition has two flights.
+ */
 export interface Flight extends MessageType {
-  /** Its place among all flights. */
+  /** The index of this flight in `Movement.flights`. */
   index: number;
   from: string;
   to: string;
   number: number | null;
   start: number;
-  /** Just before the receiver acts on it. */
+  /** The arrival time, just before the receiver handles the message. */
   end: number;
   fate: "arrives" | "cut" | "unheard" | "waits" | "resent";
 }
 
 export interface Movement {
-  /** In the order of their start. */
+  /** All flights, sorted by start time. */
   flights: Flight[];
-  /** By the node that they concern, one list for each owner and kind. */
+  /** Timeouts, keyed by the node that they monitor, with one list per owner and kind. */
   countdowns: Map<string, { owner: string; starts: number[]; all: Countdown[] }[]>;
   tallies: Map<string, Track<Tally | null>>;
-  /** How far a follower has told its leader that it is, by `purpose follower leader`. */
+  /**
+   * The log position that a follower has reported to its leader, keyed by `purpose follower
+   * leader`.
+   */
   progress: Map<string, Track<number>>;
 }
 
-const known = new WeakMap<Story, Movement>();
+const known = new WeakMap<Recording, Movement>();
 
-export function movementOf(story: Story): Movement {
-  let movement = known.get(story);
+export function movementOf(recording: Recording): Movement {
+  let movement = known.get(recording);
   if (!movement) {
-    const flights = flightsOf(story);
+    const flights = flightsOf(recording);
     const progress = progressOf(flights);
-    movement = { flights, progress, countdowns: countdownsOf(story), tallies: talliesOf(story) };
-    known.set(story, movement);
+    movement = {
+      flights,
+      progress,
+      countdowns: countdownsOf(recording),
+      tallies: talliesOf(recording),
+    };
+    known.set(recording, movement);
   }
   return movement;
 }
 
-/** `down`, `paused`, or something else. A combined node is asked as a server. */
-export function processStates(story: Story): (name: string, time: number) => string {
-  const all = [...story.clients, ...story.brokers, ...story.servers];
+/**
+ * Returns a function that looks up a node's process state, such as `down` or `paused`. A combined
+ * node uses its controller's state.
+ */
+export function processStates(recording: Recording): (name: string, time: number) => string {
+  const all = [...recording.clients, ...recording.brokers, ...recording.servers];
   const states = new Map(all.map((node) => [node.name, node.state]));
   return (name, time) => {
     const track = states.get(name);
@@ -53,11 +70,11 @@ export function processStates(story: Story): (name: string, time: number) => str
   };
 }
 
-function flightsOf(story: Story): Flight[] {
-  const { messages = [], nodes = [], types = [] } = story.traffic ?? {};
-  const all = [...story.servers, ...story.brokers, ...story.clients];
+function flightsOf(recording: Recording): Flight[] {
+  const { messages = [], nodes = [], types = [] } = recording.traffic ?? {};
+  const all = [...recording.servers, ...recording.brokers, ...recording.clients];
   const drawn = new Set(all.map((node) => node.name));
-  const stateOf = processStates(story);
+  const stateOf = processStates(recording);
   const flights: Flight[] = [];
   for (const [sender, receiver, sent, duration, meetsCut, type, number] of messages) {
     const [from, to] = [nodes[sender]!, nodes[receiver]!];
@@ -73,7 +90,7 @@ function flightsOf(story: Story): Flight[] {
     else if (duration === null) add(sent, sent + USUAL_FLIGHT, "unheard");
     else add(sent, arrival, "arrives");
   }
-  flights.sort((one, other) => one.start - other.start);
+  flights.sort((a, b) => a.start - b.start);
   flights.forEach((flight, index) => (flight.index = index));
   return flights;
 }
@@ -82,7 +99,7 @@ export function isDelivered({ fate }: Flight): boolean {
   return fate === "arrives" || fate === "resent";
 }
 
-/** Whether it tells a leader how far a follower is. */
+/** Whether the message reports a follower's log position to its leader. */
 export function isProgress(flight: Flight): boolean {
   const isCopying = flight.purpose === "quorum" || flight.purpose === "replication";
   return isCopying && ["ack", "fetch"].includes(flight.kind) && flight.number !== null;
@@ -96,25 +113,25 @@ function add<T>(tracks: Map<string, Track<T>>, key: string, at: number, value: T
 
 function progressOf(flights: Flight[]): Movement["progress"] {
   const tracks = new Map();
-  for (const flight of flights.filter((one) => isProgress(one) && isDelivered(one))) {
+  for (const flight of flights.filter((flight) => isProgress(flight) && isDelivered(flight))) {
     add(tracks, `${flight.purpose} ${flight.from} ${flight.to}`, flight.end, flight.number);
   }
   return tracks;
 }
 
-function talliesOf({ traffic }: Story): Movement["tallies"] {
+function talliesOf({ traffic }: Recording): Movement["tallies"] {
   const tracks = new Map();
   traffic?.tallies.forEach(([node, at, tally]) => add(tracks, traffic.nodes[node]!, at, tally));
   return tracks;
 }
 
-function countdownsOf({ traffic }: Story): Movement["countdowns"] {
+function countdownsOf({ traffic }: Recording): Movement["countdowns"] {
   const bySubject: Movement["countdowns"] = new Map();
   for (const countdown of traffic?.countdowns ?? []) {
     const [subject, owner] = [traffic!.nodes[countdown.subject]!, traffic!.nodes[countdown.owner]!];
     if (!bySubject.has(subject)) bySubject.set(subject, []);
     const lists = bySubject.get(subject)!;
-    let list = lists.find((one) => one.owner === owner && one.all[0]!.kind === countdown.kind);
+    let list = lists.find((list) => list.owner === owner && list.all[0]!.kind === countdown.kind);
     if (!list) lists.push((list = { owner, starts: [], all: [] }));
     list.starts.push(countdown.from);
     list.all.push(countdown);
@@ -122,7 +139,7 @@ function countdownsOf({ traffic }: Story): Movement["countdowns"] {
   return bySubject;
 }
 
-/** The timeouts that concern a node at a time, each with the node that waits. */
+/** The timeouts that are running for a node at `time`, each with the node that owns the timer. */
 export function countdownsAt(movement: Movement, name: string, time: number) {
   return (movement.countdowns.get(name) ?? []).flatMap(({ owner, starts, all }) => {
     const countdown = all[lastBefore(starts, time)];

@@ -1,23 +1,22 @@
-// Where the nodes are drawn: in rows by their kind, and in columns by zone and by the side of a
-// split network.
+// Lays out the nodes: rows by node type, and columns by zone and by side of a network partition.
 
-import type { Story } from "../report";
+import type { Recording } from "../report";
 import type { Node } from "./nodes";
 
-/** The least and the most room for one node. */
+/** The minimum and maximum width of one node's slot. */
 const SLOT = { narrowest: 104, widest: 210 };
-/** The room for messages beside a node, on the side without its text. */
+/** The space reserved for messages on the side of a node opposite its labels. */
 const OPEN = { servers: 62, brokers: 70, clients: 56 };
 export const RADIUS = { servers: 24, brokers: 24, clients: 17 };
-/** From the edge of a node to its logs, and from one log to the next. */
+/** The distance from the edge of a node to its logs, and between consecutive logs. */
 export const TEXT_HEIGHT = 63;
 export const LOG_HEIGHT = 19;
 const NAME_HEIGHT = 20;
 const GAP = { zones: 8, sides: 30 };
-/** Between the two directions of a link. */
+/** The offset that separates the two directions of a link. */
 const APART = 26;
 const HEADING = 22;
-/** A column of this width has room for servers in a circle. */
+/** The minimum column width for arranging servers in a circle. */
 const CIRCLE_WIDTH = 300;
 
 export interface Point {
@@ -26,9 +25,9 @@ export interface Point {
 }
 
 export interface Place extends Point {
-  /** The width that its text may have. */
+  /** The maximum width of the node's labels. */
   room: number;
-  /** Its text is above it, out of the way of its messages. */
+  /** Whether the labels are above the node, clear of its messages. */
   isUpper: boolean;
 }
 
@@ -36,24 +35,27 @@ export interface Layout {
   places: Map<string, Place>;
   zones: { name: string; x: number; width: number }[];
   zonesEnd: number;
-  /** Where the network is split. */
+  /** The x coordinates of the lines that mark network partitions. */
   tears: number[];
   height: number;
 }
 
 export type IsCut = (from: Node, to: Node) => boolean;
 
-export function cutsAt(story: Story, time: number): IsCut {
-  const open = story.cuts.filter(
-    (cut) => cut.at <= time && (time < cut.until || cut.until === story.end),
+export function cutsAt(recording: Recording, time: number): IsCut {
+  const open = recording.cuts.filter(
+    (cut) => cut.at <= time && (time < cut.until || cut.until === recording.end),
   );
   const pairs = new Set(open.map((cut) => `${cut.from} ${cut.to}`));
   return (from, to) => pairs.size > 0 && pairs.has(`${from.host} ${to.host}`);
 }
 
-/** Servers and brokers are on one side if links lead from one to the other. */
+/**
+ * Assigns each node to a side of the network partition. Servers and brokers share a side if a path
+ * of links connects them.
+ */
 export function sidesOf(nodes: Node[], isCut: IsCut): Map<string, number> {
-  const isLinked = (one: Node, other: Node) => !isCut(one, other) || !isCut(other, one);
+  const isLinked = (a: Node, b: Node) => !isCut(a, b) || !isCut(b, a);
   const servers = nodes.filter((node) => node.tier !== "clients");
   const sides = new Map<string, number>();
   let count = 0;
@@ -62,16 +64,18 @@ export function sidesOf(nodes: Node[], isCut: IsCut): Map<string, number> {
     sides.set(first.id, count);
     for (const open = [first]; open.length > 0;) {
       const next = open.pop()!;
-      const linked = servers.filter((one) => !sides.has(one.id) && isLinked(next, one));
-      linked.forEach((one) => sides.set(one.id, count));
+      const linked = servers.filter((node) => !sides.has(node.id) && isLinked(next, node));
+      linked.forEach((node) => sides.set(node.id, count));
       open.push(...linked);
     }
     count += 1;
   }
-  // A client is drawn on the side of which it reaches the most.
+  // A client is drawn on the side where it can reach the most nodes.
   for (const client of nodes.filter((node) => node.tier === "clients")) {
     const reached = Array.from({ length: count }, () => 0);
-    servers.filter((one) => isLinked(client, one)).forEach((one) => reached[sides.get(one.id)!]!++);
+    servers
+      .filter((node) => isLinked(client, node))
+      .forEach((node) => reached[sides.get(node.id)!]!++);
     sides.set(client.id, Math.max(0, reached.indexOf(Math.max(...reached))));
   }
   return sides;
@@ -85,22 +89,22 @@ interface Column {
   width: number;
 }
 
-function columnsOf(story: Story, nodes: Node[], sides: Map<string, number>, width: number) {
-  const zones = new Map(story.zones.flatMap(([zone, names]) => names.map((name) => [name, zone])));
+function columnsOf(recording: Recording, nodes: Node[], sides: Map<string, number>, width: number) {
+  const zones = new Map(
+    recording.zones.flatMap(([zone, names]) => names.map((name) => [name, zone])),
+  );
   const group = (usesSides: boolean, usesZones: boolean) => {
     const columns: Column[] = [];
-    for (const node of nodes.filter((one) => one.tier !== "clients")) {
+    for (const node of nodes.filter((node) => node.tier !== "clients")) {
       const side = usesSides ? sides.get(node.id)! : 0;
       const zone = (usesZones && zones.get(node.id)) || "";
-      let column = columns.find((one) => one.side === side && one.zone === zone);
+      let column = columns.find((column) => column.side === side && column.zone === zone);
       if (!column) columns.push((column = { side, zone, nodes: [], x: 0, width: 0 }));
       column.nodes.push(node);
     }
-    return columns.sort(
-      (one, other) => one.side - other.side || one.zone.localeCompare(other.zone),
-    );
+    return columns.sort((a, b) => a.side - b.side || a.zone.localeCompare(b.zone));
   };
-  // On a narrow screen the zones go first, and then the sides.
+  // On a narrow screen, drop the grouping by zone first, and then the grouping by side.
   const fits = (columns: Column[]) => columns.length * SLOT.narrowest <= width;
   const columns = [group(true, true), group(true, false)].find(fits) ?? group(false, false);
 
@@ -132,14 +136,14 @@ function inTier(nodes: Node[], tier: string): Node[] {
   return nodes.filter((node) => node.tier === tier);
 }
 
-export function layoutOf(story: Story, nodes: Node[], isCut: IsCut, width: number): Layout {
+export function layoutOf(recording: Recording, nodes: Node[], isCut: IsCut, width: number): Layout {
   const sides = sidesOf(nodes, isCut);
-  const columns = columnsOf(story, nodes, sides, width);
+  const columns = columnsOf(recording, nodes, sides, width);
   const places: Layout["places"] = new Map();
-  /** From the middle of a node to the end of its logs. */
+  /** The distance from the centre of a node to the end of its logs. */
   const textOf = (row: Node[]) => RADIUS[row[0]!.tier] + Math.max(...row.map(textHeightOf));
 
-  /** Returns where the rows end. */
+  /** Places nodes in rows, and returns the y coordinate below the last row. */
   const placeInRows = (all: Node[], x: number, room: number, top: number): number => {
     const rows = Math.ceil(all.length / Math.max(1, Math.floor(room / SLOT.narrowest)));
     const perRow = Math.ceil(all.length / rows);
@@ -147,7 +151,8 @@ export function layoutOf(story: Story, nodes: Node[], isCut: IsCut, width: numbe
     for (let first = 0; first < all.length; first += perRow) {
       const row = all.slice(first, first + perRow);
       const { tier } = row[0]!;
-      const isUpper = tier === "servers" && first === 0 && (rows > 1 || story.brokers.length > 0);
+      const isUpper =
+        tier === "servers" && first === 0 && (rows > 1 || recording.brokers.length > 0);
       const left = x + (room - row.length * slot) / 2;
       const y = top + (isUpper ? textOf(row) + 6 : OPEN[tier]);
       for (const [at, { id }] of row.entries()) {
@@ -160,7 +165,7 @@ export function layoutOf(story: Story, nodes: Node[], isCut: IsCut, width: numbe
   const placeInCircle = (all: Node[], x: number, room: number, top: number): number => {
     const across = Math.min(room / 2 - 62, 130 + 20 * all.length);
     const down = (room > 2 * CIRCLE_WIDTH ? 74 : 50) + (all.length > 5 ? 70 : 11 * all.length);
-    // With an even number, two share the top.
+    // With an even number of servers, two share the top position.
     const angles = all.map((_, at) => (Math.PI * (2 * at - 1 + (all.length % 2))) / all.length);
     const y = (angle: number) =>
       top + textOf(all) + down * (Math.cos(angles[0]!) - Math.cos(angle));
@@ -177,14 +182,15 @@ export function layoutOf(story: Story, nodes: Node[], isCut: IsCut, width: numbe
 
   const hasZones = columns.some((column) => column.zone);
   let top = hasZones ? HEADING : 0;
-  // Servers that share no zone with a broker stand beside the brokers, not above them.
+  // Servers that share no zone with a broker are drawn next to the brokers, not above them.
   const isBeside =
-    hasZones && columns.every(({ nodes }) => nodes.every((one) => one.tier === nodes[0]!.tier));
+    hasZones && columns.every(({ nodes }) => nodes.every((node) => node.tier === nodes[0]!.tier));
   for (const tier of ["servers", "brokers"]) {
     const start = isBeside ? HEADING : top;
     const bottoms = columns.map(({ nodes, x, width }) => {
       const all = inTier(nodes, tier);
-      const isRound = !hasZones && story.brokers.length === 0 && all.length >= 3 && all.length <= 7;
+      const isRound =
+        !hasZones && recording.brokers.length === 0 && all.length >= 3 && all.length <= 7;
       const needed = CIRCLE_WIDTH + (all.length > 5 ? 120 : 0);
       return (isRound && width >= needed ? placeInCircle : placeInRows)(all, x, width, start);
     });
@@ -203,7 +209,7 @@ export function layoutOf(story: Story, nodes: Node[], isCut: IsCut, width: numbe
   return {
     places,
     zones: columns
-      .filter((one) => one.zone)
+      .filter((column) => column.zone)
       .map(({ zone, x, width }) => ({ name: zone, x, width })),
     zonesEnd,
     tears: spans.slice(1).map(({ x }) => x - GAP.sides / 2),
@@ -212,8 +218,8 @@ export function layoutOf(story: Story, nodes: Node[], isCut: IsCut, width: numbe
 }
 
 /**
- * The way from one node to another, as a quadratic curve. The two directions keep apart, and in a
- * row it passes the nodes in between on the side without their text.
+ * The path between two nodes, as a quadratic curve. The two directions do not overlap. Within a
+ * row, the path passes intermediate nodes on the side opposite their labels.
  */
 export function wayBetween(from: Place, to: Place) {
   const [dx, dy] = [to.x - from.x, to.y - from.y];

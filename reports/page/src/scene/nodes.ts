@@ -1,19 +1,32 @@
-// What the picture says about each node at a time: its role, its timer, its count and its logs.
+// Computes what the diagram shows for each node at a given time: its role, timer, vote or ack
+// count, and logs.
 
 import { t } from "../language";
 import { columnAt, grouped, lastBefore, seconds, stoppedSince, valueAt } from "../report";
-import type { Broker, Client, Partition, Purpose, Replica, Report, Server, Story } from "../report";
+import type {
+  Broker,
+  Client,
+  Partition,
+  Purpose,
+  Replica,
+  Report,
+  Server,
+  Recording,
+} from "../report";
 import { countdownsAt, isDelivered, movementOf, processStates, type Flight } from "./flights";
 
-/** The maximum number of clients in a picture, and of partitions whose logs it shows. */
+/** The maximum number of clients in the diagram, and of partitions whose logs are shown. */
 const CLIENTS_MAX = 9;
 const LOGS_MAX = 3;
-/** How many entries of a log are seen. */
+/** The number of log entries shown. */
 export const CELLS = 10;
-/** A timer that is restarted in time never runs down to this part of its length. */
+/**
+ * A timer is highlighted when less than this fraction remains. A timer that is reset on time never
+ * gets that low.
+ */
 const ALARMING = 0.55;
 
-/** What the states of processes are called. */
+/** Message ids for timer labels, keyed by timer kind. */
 const TIMERS = {
   election: "picture-election-timer",
   leader: "picture-leader-timer",
@@ -23,65 +36,73 @@ const TIMERS = {
 } as const;
 
 export interface Node {
-  /** Its name in a scenario. */
+  /** The node's name in the scenario. */
   id: string;
   host: number;
   tier: "servers" | "brokers" | "clients";
-  /** What is written in its shape. */
+  /** The text inside the node's circle. */
   mark: string;
   look: "leads" | "follows" | "starting" | "paused" | "down" | "trouble";
-  /** Its index among the brokers. */
+  /** The node's index in the list of brokers. */
   broker?: number;
   role: string;
-  /** A second line, for what is wrong or worth knowing. */
+  /** A second line of text, for a problem or other detail. */
   note?: string;
   isNoteAlarming?: boolean;
   timer?: { left: number; text: string; isAlarming: boolean };
   count?: { text: string; part: number; whole: number; isEnough: boolean };
   logs: Log[];
-  /** Only its name is written. */
+  /** If true, the node is labelled only with its name. */
   isScenery?: boolean;
 }
 
-/** `broker`: the index of the leader that has written it. `marker`: it ends a transaction. */
+/**
+ * One log entry. `broker` is the index of the leader that wrote it. `marker` is set for a
+ * transaction marker.
+ */
 type Cell = { isCommitted: boolean; broker?: number; marker?: string } | "lost" | undefined;
 
-/** The end of a log, at the same offsets as its other replicas. */
+/** The tail of a log, aligned to the same offsets as the other replicas. */
 export interface Log {
   name?: string;
   cells: Cell[];
-  /** How many of the cells are below the high watermark. */
+  /** The number of cells below the high watermark. */
   watermark: number;
   /** The offset of the first cell. */
   first: number;
   end: number;
-  /** By how much it is shorter than the longest, if it ends before the first cell. */
+  /** The lag behind the longest replica. Set only if the log ends before the first cell. */
   lacks?: number;
 }
 
-/** What decides which details are worth showing. */
+/** The context that determines which details are shown. */
 export interface Attention {
   isLesson: boolean;
   featured: Flight[];
   purposes: Purpose[];
 }
 
-export function shownPartitions(story: Story): Partition[] {
-  const own = story.partitions.filter((one) => !one.is_internal);
-  return own.length <= LOGS_MAX ? own : [own.find((one) => one.losses.length > 0) ?? own[0]!];
+export function shownPartitions(recording: Recording): Partition[] {
+  const own = recording.partitions.filter((partition) => !partition.is_internal);
+  return own.length <= LOGS_MAX
+    ? own
+    : [own.find((partition) => partition.losses.length > 0) ?? own[0]!];
 }
 
 export function nodesAt(report: Report, time: number, attention: Attention): Node[] {
-  const { story } = report;
-  const moment = { story, time, sample: lastBefore(story.samples, time), attention };
-  const servers = story.servers.map((server) => serverNode(server, moment));
-  const brokers = story.brokers.map((broker, index) => brokerNode(broker, index, moment));
+  const { recording } = report;
+  const moment = { recording, time, sample: lastBefore(recording.samples, time), attention };
+  const servers = recording.servers.map((server) => serverNode(server, moment));
+  const brokers = recording.brokers.map((broker, index) => brokerNode(broker, index, moment));
   // A combined node is drawn once, among the brokers.
   const dedicated = servers.filter((server) => {
-    const broker = brokers.find((one) => one.id === server.id);
+    const broker = brokers.find((broker) => broker.id === server.id);
     if (broker && broker.look !== "down") {
       const isPlain =
-        valueAt(story.servers.find((one) => one.name === server.id)!.state, time) === "following";
+        valueAt(
+          recording.servers.find((candidate) => candidate.name === server.id)!.state,
+          time,
+        ) === "following";
       const role =
         server.look === "leads"
           ? t("picture-active-controller")
@@ -92,21 +113,21 @@ export function nodesAt(report: Report, time: number, attention: Attention): Nod
     }
     return !broker;
   });
-  // The lanes of many clients are sorted, with the worst interruptions first.
+  // With many clients, the lanes are sorted with the worst outages first.
   const rank = new Map(report.lanes.map((lane, index) => [lane.operation, index]));
-  const started = story.clients.filter((client) => client.start <= time);
+  const started = recording.clients.filter((client) => client.start <= time);
   if (started.length > CLIENTS_MAX) {
-    started.sort((one, other) => rank.get(one.operation)! - rank.get(other.operation)!);
+    started.sort((a, b) => rank.get(a.operation)! - rank.get(b.operation)!);
   }
-  const clients = started.slice(0, CLIENTS_MAX).map((one) => clientNode(one, report, moment));
+  const clients = started.slice(0, CLIENTS_MAX).map((client) => clientNode(client, report, moment));
   const nodes = [...dedicated, ...brokers, ...clients];
-  const stateOf = processStates(story);
+  const stateOf = processStates(recording);
   for (const node of nodes) node.timer = timerOf(node.id, stateOf, moment);
   return nodes;
 }
 
 interface Moment {
-  story: Story;
+  recording: Recording;
   time: number;
   sample: number;
   attention: Attention;
@@ -118,13 +139,16 @@ function lookOf(state: string): Node["look"] {
   return state === "down" || state === "paused" ? state : "starting";
 }
 
-/** The number at the end of a name, or else its first letter. */
+/** The numeric suffix of a name, or its first letter if it has none. */
 function markOf(name: string): string {
   return /\d{1,3}$/.exec(name)?.[0] ?? name[0]!;
 }
 
-/** A lesson with such a cluster is about its brokers. */
-export function hasLoneServer({ servers, brokers }: Story): boolean {
+/**
+ * Whether the cluster has brokers and a single ZooKeeper server or controller. A lesson with such a
+ * cluster is about the brokers.
+ */
+export function hasLoneServer({ servers, brokers }: Recording): boolean {
   return servers.length === 1 && brokers.length > 0;
 }
 
@@ -132,10 +156,10 @@ function serverNode(server: Server, moment: Moment): Node {
   const state = valueAt(server.state, moment.time) ?? "down";
   const epoch = valueAt(server.epoch, moment.time) ?? 0;
   const isRunning = state !== "down" && state !== "paused";
-  // Of the lessons, only those about Raft itself explain these epochs.
-  const { is_kraft, brokers } = moment.story;
+  // In lessons, show the epoch only if the lesson is about Raft itself.
+  const { is_kraft, brokers } = moment.recording;
   const hasEpoch = epoch > 0 && (!moment.attention.isLesson || (is_kraft && brokers.length === 0));
-  const isScenery = moment.attention.isLesson && hasLoneServer(moment.story);
+  const isScenery = moment.attention.isLesson && hasLoneServer(moment.recording);
   const isObserver = valueAt(server.is_voter, moment.time) === false;
   const count =
     isRunning && !isObserver ? (votesOf(server, moment) ?? copiesOf(server, moment)) : undefined;
@@ -157,64 +181,73 @@ function serverNode(server: Server, moment: Moment): Node {
   };
 }
 
-function ensembleOf(server: Server, story: Story) {
-  const index = story.servers.indexOf(server);
-  return story.ensembles.find((one) => one.servers.includes(index));
+function ensembleOf(server: Server, recording: Recording) {
+  const index = recording.servers.indexOf(server);
+  return recording.ensembles.find((ensemble) => ensemble.servers.includes(index));
 }
 
-/** In a migration, the log of ZooKeeper is not that of the controllers. */
-function sameKindAs(server: Server, story: Story): Server[] {
-  const isKRaft = (one: Server) => ensembleOf(one, story)?.is_kraft;
-  return story.servers.filter((one) => isKRaft(one) === isKRaft(server));
+/**
+ * The servers of the same type as `server`. During a migration, ZooKeeper and the controllers have
+ * separate logs.
+ */
+function sameKindAs(server: Server, recording: Recording): Server[] {
+  const isKRaft = (peer: Server) => ensembleOf(peer, recording)?.is_kraft;
+  return recording.servers.filter((peer) => isKRaft(peer) === isKRaft(server));
 }
 
-function votersOf(server: Server, { story, time }: Moment): number {
-  const ensemble = ensembleOf(server, story);
-  return (ensemble && valueAt(ensemble.state, time)?.voters) ?? story.servers.length;
+function votersOf(server: Server, { recording, time }: Moment): number {
+  const ensemble = ensembleOf(server, recording);
+  return (ensemble && valueAt(ensemble.state, time)?.voters) ?? recording.servers.length;
 }
 
-/** The votes that a server has counted, with one that has just arrived. */
+/** The votes that a server has counted, including any that has just arrived. */
 function votesOf(server: Server, moment: Moment): Node["count"] {
-  const { story, time, attention } = moment;
-  const track = movementOf(story).tallies.get(server.name);
+  const { recording, time, attention } = moment;
+  const track = movementOf(recording).tallies.get(server.name);
   const tally = track && valueAt(track, time);
   if (!tally || valueAt(server.state, time) !== "looking") return undefined;
   const epoch = valueAt(server.epoch, time);
-  const isArriving = (one: Flight) =>
-    one.kind === "yes" && one.to === server.name && one.number === epoch && isDelivered(one);
+  const isArriving = (flight: Flight) =>
+    flight.kind === "yes" &&
+    flight.to === server.name &&
+    flight.number === epoch &&
+    isDelivered(flight);
   const arriving = attention.featured.filter(
-    (one) => isArriving(one) && one.end <= time && time < one.end + 1,
+    (flight) => isArriving(flight) && flight.end <= time && time < flight.end + 1,
   );
   const [votes, voters] = [tally.votes + arriving.length, votersOf(server, moment)];
   const candidate =
-    story.servers.find((one) => one.id === tally.candidate)?.name ?? t("cluster-none");
-  const text = !ensembleOf(server, story)?.is_kraft
+    recording.servers.find((server) => server.id === tally.candidate)?.name ?? t("cluster-none");
+  const text = !ensembleOf(server, recording)?.is_kraft
     ? t("picture-ballots", { votes, voters, candidate })
     : t(tally.is_pre_vote ? "picture-pre-votes" : "picture-votes", { votes, voters });
   return { text, part: votes, whole: voters, isEnough: 2 * votes > voters };
 }
 
-/** Whether a follower has told its leader that it has the log up to `end`. */
+/** Whether a follower has reported to its leader that it has replicated the log up to `end`. */
 function hasReported(purpose: Purpose, from: string, to: string, end: number, moment: Moment) {
-  const track = movementOf(moment.story).progress.get(`${purpose} ${from} ${to}`);
+  const track = movementOf(moment.recording).progress.get(`${purpose} ${from} ${to}`);
   return track !== undefined && valueAt(track, moment.time) === end;
 }
 
-/** On how many servers the leader knows its last entry to be. */
+/** The number of servers that the leader knows to have its last entry. */
 function copiesOf(leader: Server, moment: Moment): Node["count"] {
-  const { story, time, sample, attention } = moment;
+  const { recording, time, sample, attention } = moment;
   if (!attention.purposes.includes("quorum") || valueAt(leader.state, time) !== "leading") return;
-  // ZooKeeper acknowledges the counter of a transaction in its epoch.
+  // ZooKeeper acks are compared by the zxid's counter (its low 32 bits), without the epoch.
   const end = columnAt(leader.zxid, sample) % 2 ** 32;
-  const has = (one: Server) =>
-    valueAt(one.is_voter, time) &&
-    (one === leader || hasReported("quorum", one.name, leader.name, end, moment));
-  const [copies, voters] = [story.servers.filter(has).length, votersOf(leader, moment)];
+  const has = (server: Server) =>
+    valueAt(server.is_voter, time) &&
+    (server === leader || hasReported("quorum", server.name, leader.name, end, moment));
+  const [copies, voters] = [recording.servers.filter(has).length, votersOf(leader, moment)];
   const text = t("picture-acks", { count: copies, total: voters });
   return { text, part: copies, whole: voters, isEnough: 2 * copies > voters };
 }
 
-/** The cells are those of the longest replica, and one for it to grow into. */
+/**
+ * Builds the visible tail of a log. The window covers the end of the longest replica, plus room for
+ * its next entry.
+ */
 function logOf(
   end: number,
   committed: number,
@@ -228,32 +261,38 @@ function logOf(
   return { cells, watermark: Math.min(committed, end) - first, first, end, lacks };
 }
 
-/** Each leader has a history of its own: none is behind another, and none is lost yet. */
-function isSplitBrain({ servers, events }: Story, time: number): boolean {
-  const leaders = servers.filter((one) => valueAt(one.state, time) === "leading");
-  // Without a failed check, one of them is merely about to resign.
+/**
+ * Detects a split brain. Each leader then has its own history, so no log is shown as lagging or
+ * lost.
+ */
+function isSplitBrain({ servers, events }: Recording, time: number): boolean {
+  const leaders = servers.filter((server) => valueAt(server.state, time) === "leading");
+  // If no invariant was violated, one of the leaders is merely about to resign.
   return leaders.length > 1 && events.kinds.includes("x");
 }
 
-function serverLog(server: Server, { story, time, sample }: Moment): Log {
-  const peers = isSplitBrain(story, time) ? [server] : sameKindAs(server, story);
-  const longest = Math.max(...peers.map((one) => columnAt(one.log_end, sample)));
+function serverLog(server: Server, { recording, time, sample }: Moment): Log {
+  const peers = isSplitBrain(recording, time) ? [server] : sameKindAs(server, recording);
+  const longest = Math.max(...peers.map((peer) => columnAt(peer.log_end, sample)));
   const [end, committed] = [columnAt(server.log_end, sample), columnAt(server.committed, sample)];
-  const loss = lossOfQuorum(story, time);
+  const loss = lossOfQuorum(recording, time);
   return logOf(end, committed, longest, (offset) => {
     if (offset < end) return { isCommitted: offset < committed };
     return loss && loss.from <= offset && offset < loss.to ? "lost" : undefined;
   });
 }
 
-const quorumLosses = new WeakMap<Story, { at: number; from: number; to: number }[]>();
+const quorumLosses = new WeakMap<Recording, { at: number; from: number; to: number }[]>();
 
-/** The committed entries that the latest leader with too short a log has lacked. */
-export function lossOfQuorum(story: Story, time: number) {
-  if (isSplitBrain(story, time)) return undefined;
-  if (!quorumLosses.has(story)) {
-    const { servers, samples, ensembles, events } = story;
-    // Only the checks can tell a loss. Here it merely gets its place in the logs.
+/**
+ * The committed entries that were missing on the most recent leader to be elected with an
+ * incomplete log.
+ */
+export function lossOfQuorum(recording: Recording, time: number) {
+  if (isSplitBrain(recording, time)) return undefined;
+  if (!quorumLosses.has(recording)) {
+    const { servers, samples, ensembles, events } = recording;
+    // Only the invariants can detect a loss. This code merely locates it in the logs.
     const hasFailed = ensembles.length === 1 && events.kinds.includes("x");
     const elections = servers.flatMap((leader) =>
       leader.state.at
@@ -266,30 +305,36 @@ export function lossOfQuorum(story: Story, time: number) {
       for (let earlier = 0; earlier <= sample; earlier++) {
         for (const server of servers) to = Math.max(to, columnAt(server.committed, earlier));
       }
-      // It may have caught up since the last sample.
-      const ends = [sample, sample + 1].map((one) => columnAt(leader.log_end, one));
+      // The leader may have caught up since the last sample.
+      const ends = [sample, sample + 1].map((index) => columnAt(leader.log_end, index));
       return { at, from: Math.max(...ends), to };
     });
     quorumLosses.set(
-      story,
-      losses.filter(({ from, to }) => from < to).sort((one, other) => one.at - other.at),
+      recording,
+      losses.filter(({ from, to }) => from < to).sort((a, b) => a.at - b.at),
     );
   }
-  return quorumLosses.get(story)!.findLast(({ at }) => at <= time);
+  return quorumLosses.get(recording)!.findLast(({ at }) => at <= time);
 }
 
 function brokerNode(broker: Broker, index: number, moment: Moment): Node {
-  const { story, time } = moment;
+  const { recording, time } = moment;
   const state = valueAt(broker.state, time) ?? "down";
   const isRunning = state !== "down" && state !== "paused";
-  const shown = shownPartitions(story);
-  const own = story.partitions.filter((one) => !one.is_internal);
+  const shown = shownPartitions(recording);
+  const own = recording.partitions.filter((partition) => !partition.is_internal);
   const believesToLead = (partition: Partition) =>
-    partition.replicas.some((one) => one.broker === index && valueAt(one.role, time)?.[0]);
+    partition.replicas.some(
+      (replica) => replica.broker === index && valueAt(replica.role, time)?.[0],
+    );
   const isLeader = (partition: Partition) => valueAt(partition.state, time)?.leader === broker.id;
-  const led = isRunning ? own.filter((one) => isLeader(one) && believesToLead(one)) : [];
-  const isZombie = isRunning && own.some((one) => believesToLead(one) && !isLeader(one));
-  const controls = isRunning && !story.is_kraft && valueAt(broker.controller_epoch, time) != null;
+  const led = isRunning
+    ? own.filter((partition) => isLeader(partition) && believesToLead(partition))
+    : [];
+  const isZombie =
+    isRunning && own.some((partition) => believesToLead(partition) && !isLeader(partition));
+  const controls =
+    isRunning && !recording.is_kraft && valueAt(broker.controller_epoch, time) != null;
   const isFenced = isRunning && valueAt(broker.registered, time) === false && state !== "starting";
 
   let role = t(`state-${state}`);
@@ -299,15 +344,15 @@ function brokerNode(broker: Broker, index: number, moment: Moment): Node {
   const membership = own.length === 1 ? membershipOf(broker.id, index, own[0]!, time) : undefined;
   if (membership && state === "serving" && led.length === 0 && !isZombie)
     role = t("state-following");
-  // Only the epochs tell which of two leaders is the real one.
+  // If two brokers claim leadership, show their epochs, which identify the current leader.
   const claims =
-    own.length === 1 ? own[0]!.replicas.filter((one) => valueAt(one.role, time)?.[0]) : [];
-  const claim = claims.length > 1 && claims.find((one) => one.broker === index);
+    own.length === 1 ? own[0]!.replicas.filter((replica) => valueAt(replica.role, time)?.[0]) : [];
+  const claim = claims.length > 1 && claims.find((replica) => replica.broker === index);
   const notes = [
     claim && t("cluster-epoch", { epoch: valueAt(claim.role, time)![1] }),
     controls && t("timeline-controller"),
     isFenced
-      ? t(story.is_kraft ? "picture-fenced" : "picture-no-session")
+      ? t(recording.is_kraft ? "picture-fenced" : "picture-no-session")
       : led.length === 0 && membership?.text,
   ];
   return {
@@ -321,12 +366,12 @@ function brokerNode(broker: Broker, index: number, moment: Moment): Node {
     note: notes.filter(Boolean).join(", ") || undefined,
     isNoteAlarming: isFenced || membership?.isOut,
     count: led.length > 0 ? inSyncCopiesOf(broker, index, moment) : undefined,
-    logs: shown.flatMap((one) => replicaLog(one, index, shown, moment) ?? []),
+    logs: shown.flatMap((partition) => replicaLog(partition, index, shown, moment) ?? []),
   };
 }
 
 function replicaOn(partition: Partition, broker: number, time: number): Replica | undefined {
-  const replica = partition.replicas.find((one) => one.broker === broker);
+  const replica = partition.replicas.find((replica) => replica.broker === broker);
   return replica && valueAt(replica.exists, time) ? replica : undefined;
 }
 
@@ -340,15 +385,23 @@ function membershipOf(id: number, index: number, partition: Partition, time: num
   };
 }
 
-/** On how many in-sync replicas the leader of the only partition knows its last record to be. */
+/**
+ * The number of in-sync replicas that the leader knows to have its last record. Shown only if there
+ * is a single partition.
+ */
 function inSyncCopiesOf(leader: Broker, index: number, moment: Moment): Node["count"] {
-  const { story, time, sample, attention } = moment;
-  const [partition, other] = story.partitions;
+  const { recording, time, sample, attention } = moment;
+  const [partition, other] = recording.partitions;
   if (!attention.purposes.includes("replication") || !partition || other) return undefined;
-  const end = columnAt(partition.replicas.find((one) => one.broker === index)!.log_end, sample);
-  const isr = story.brokers.filter((one) => valueAt(partition.state, time)?.isr.includes(one.id));
-  const has = (one: Broker) =>
-    one === leader || hasReported("replication", one.name, leader.name, end, moment);
+  const end = columnAt(
+    partition.replicas.find((replica) => replica.broker === index)!.log_end,
+    sample,
+  );
+  const isr = recording.brokers.filter((broker) =>
+    valueAt(partition.state, time)?.isr.includes(broker.id),
+  );
+  const has = (broker: Broker) =>
+    broker === leader || hasReported("replication", broker.name, leader.name, end, moment);
   const copies = isr.filter(has).length;
   const text = t("picture-isr-acks", { count: copies, total: isr.length });
   if (end === 0) return undefined;
@@ -356,12 +409,14 @@ function inSyncCopiesOf(leader: Broker, index: number, moment: Moment): Node["co
 }
 
 function replicaLog(partition: Partition, broker: number, shown: Partition[], moment: Moment) {
-  const { story, time, sample } = moment;
+  const { recording, time, sample } = moment;
   const replica = replicaOn(partition, broker, time);
   if (!replica) return undefined;
-  const longest = Math.max(...partition.replicas.map((one) => columnAt(one.log_end, sample)));
-  const [end, committed] = [replica.log_end, replica.high_watermark].map((one) =>
-    columnAt(one, sample),
+  const longest = Math.max(
+    ...partition.replicas.map((replica) => columnAt(replica.log_end, sample)),
+  );
+  const [end, committed] = [replica.log_end, replica.high_watermark].map((column) =>
+    columnAt(column, sample),
   ) as [number, number];
   const epochs = valueAt(replica.epochs, time) ?? [];
   const isLost = (offset: number) =>
@@ -369,20 +424,26 @@ function replicaLog(partition: Partition, broker: number, shown: Partition[], mo
   const cell = (offset: number): Cell => {
     if (offset >= end) return isLost(offset) ? "lost" : undefined;
     const epoch = epochs.findLast(([, start]) => start <= offset)?.[0];
-    const leader = partition.state.is.find((one) => one?.epoch === epoch)?.leader;
-    const writer = story.brokers.findIndex((one) => one.id === leader);
-    const ending = partition.markers.find((one) => one.offset === offset && one.broker === writer);
+    const leader = partition.state.is.find((state) => state?.epoch === epoch)?.leader;
+    const writer = recording.brokers.findIndex((broker) => broker.id === leader);
+    const ending = partition.markers.find(
+      (marker) => marker.offset === offset && marker.broker === writer,
+    );
     const marker = ending && (ending.is_commit ? "✓" : "✕");
     return { isCommitted: offset < committed, broker: writer < 0 ? broker : writer, marker };
   };
   return { ...logOf(end, committed, longest, cell), name: initialOf(partition, shown) };
 }
 
-/** What tells a partition from the others: its number, or else the first letter of its topic. */
+/**
+ * A short label that distinguishes a partition: its number if unique, otherwise the first letter of
+ * its topic.
+ */
 function initialOf({ name }: Partition, shown: Partition[]): string | undefined {
   if (shown.length === 1) return undefined;
   const numberOf = (name: string) => name.replace(/.*-/, "");
-  const isUnique = new Set(shown.map((one) => numberOf(one.name))).size === shown.length;
+  const isUnique =
+    new Set(shown.map((partition) => numberOf(partition.name))).size === shown.length;
   return isUnique ? numberOf(name) : name[0];
 }
 
@@ -393,11 +454,12 @@ function clientNode(client: Client, report: Report, { time, sample }: Moment): N
   const done = grouped(columnAt(client.done, sample));
   const duplicated = columnAt(client.duplicated, sample);
   const assigned = valueAt(client.assigned, time);
-  // A wait is only known to be an interruption when it has lasted for a second. A member of a group
-  // can be interrupted by the partitions of another one, and go on with its own.
-  const earlier = columnAt(client.done, lastBefore(report.story.samples, time - 2e6));
-  const goesOn = assigned !== undefined && columnAt(client.done, sample) > earlier;
-  const isWaiting = since !== undefined && time - since >= 1e6 && state === "running" && !goesOn;
+  // A wait counts as an outage only after one second. A group member can also be in an outage
+  // because of another member's partitions, while it continues to consume its own.
+  const earlier = columnAt(client.done, lastBefore(report.recording.samples, time - 2e6));
+  const isProgressing = assigned !== undefined && columnAt(client.done, sample) > earlier;
+  const isWaiting =
+    since !== undefined && time - since >= 1e6 && state === "running" && !isProgressing;
   let note: string | undefined;
   if (isWaiting) note = t("picture-waiting", { time: seconds(time - since, 0) });
   else if (state !== "running") note = t(`state-${state}`);
@@ -418,13 +480,13 @@ function clientNode(client: Client, report: Report, { time, sample }: Moment): N
   };
 }
 
-/** Of the timeouts that concern a node, the one that has run down the most. */
+/** The node's timer with the smallest fraction of its time remaining. */
 function timerOf(name: string, stateOf: (name: string, time: number) => string, moment: Moment) {
-  const { story, time } = moment;
-  // The session of a broker that has signed off decides nothing.
-  const broker = story.brokers.find((one) => one.name === name);
+  const { recording, time } = moment;
+  // The session timer is irrelevant once a stopped broker has deregistered.
+  const broker = recording.brokers.find((broker) => broker.name === name);
   const hasLeft = broker && stateOf(name, time) === "down" && !valueAt(broker.registered, time);
-  const running = countdownsAt(movementOf(story), name, time).filter(
+  const running = countdownsAt(movementOf(recording), name, time).filter(
     ({ owner }) => !hasLeft && !["down", "paused"].includes(stateOf(owner, time)),
   );
   const timers = running.map(({ kind, from, deadline }) => {
@@ -438,5 +500,5 @@ function timerOf(name: string, stateOf: (name: string, time: number) => string, 
       text: t(isOverdue ? "picture-lag-exceeded" : TIMERS[kind], { time: seconds(remaining, 1) }),
     };
   });
-  return timers.sort((one, other) => one.left - other.left)[0];
+  return timers.sort((a, b) => a.left - b.left)[0];
 }

@@ -1,32 +1,32 @@
-// How simulated time is spread over the time on the screen. A message takes a fraction of a
-// millisecond and a timeout many seconds, so the picture slows down for the messages that matter
-// and hurries through the rest. The order of events never changes.
+// Maps simulated time to screen time. A message takes a fraction of a millisecond and a timeout
+// takes many seconds, so the animation slows down for important messages and speeds through the
+// rest. The order of events never changes.
 
-import { isInterruption, lastBefore, type Purpose, type Report } from "../report";
+import { isOutage, lastBefore, type Purpose, type Report } from "../report";
 import { isDelivered, isProgress, movementOf, type Flight } from "./flights";
 
-/** How long a message is seen in slow motion, and otherwise. All times on the screen are in ms. */
+/** The flight time of a message in slow motion and at normal speed. All screen times are in ms. */
 const SLOW_FLIGHT = 900;
 const QUICK_FLIGHT = 380;
-/** How long the picture holds for a step of the scenario, and for a vote that is counted. */
+/** How long the animation pauses for a scenario step, and for a counted vote. */
 const HOLD_FOR_STEP = 1100;
 const HOLD_FOR_COUNT = 500;
-/** How much slow motion ten simulated seconds get at most. */
+/** The maximum amount of slow motion per ten simulated seconds. */
 const SLOW_MOTION_MAX = 16_000;
 const TEN_SECONDS = 10e6;
-/** How long a step of a lesson lasts without its slow motion. */
+/** The duration limits of a lesson step, excluding slow motion. */
 const SCENE = { shortest: 1200, longest: 6000 };
-/** How much faster than real time a run goes on while a client waits. */
+/** The speed-up over real time during a client outage. */
 const HURRY = 4;
 
-/** A part of a run, and the messages that matter in it. */
+/** A time range of a run, and the kinds of message to highlight in it. */
 export interface Scene {
   from: number;
   to: number;
   show: Purpose[];
 }
 
-/** A message with its time on the screen. */
+/** A message with its start and end in screen time. */
 export interface ShownFlight {
   flight: Flight;
   start: number;
@@ -35,32 +35,35 @@ export interface ShownFlight {
 }
 
 export class Pace {
-  /** Corresponding moments. Time passes evenly between them. */
+  /** Matching points in simulated time and screen time, with linear interpolation in between. */
   private times: number[] = [];
   private screens: number[] = [];
   private shown: ShownFlight[] = [];
   private starts: number[] = [];
-  /** The latest end of a flight up to each one. */
+  /** The running maximum of the end times in `shown`. */
   private reaches: number[] = [];
   readonly featured: ShownFlight[];
 
-  /** With a `speed`, in simulated seconds per second, time passes evenly. */
+  /** If `speed` is given, in simulated seconds per second, playback runs at that constant rate. */
   constructor(report: Report, scene: Scene | undefined, speed?: number) {
-    const { story } = report;
-    const { from, to, show } = scene ?? { from: 0, to: story.end, show: ["votes"] };
-    const flights = movementOf(story).flights.filter((one) => one.start >= from && one.start < to);
+    const { recording } = report;
+    const { from, to, show } = scene ?? { from: 0, to: recording.end, show: ["votes"] };
+    const flights = movementOf(recording).flights.filter(
+      (flight) => flight.start >= from && flight.start < to,
+    );
     const length = (to - from) / 1000;
     const ofScene = length / Math.min(Math.max(length, SCENE.shortest), SCENE.longest);
-    const waits = report.lanes.flatMap((lane) => lane.bars.filter(isInterruption));
+    const waits = report.lanes.flatMap((lane) => lane.bars.filter(isOutage));
     const isWaiting = (time: number) => waits.some((bar) => bar.from <= time && time < bar.to);
     const speedAt = (time: number) => speed ?? (scene ? ofScene : isWaiting(time) ? HURRY : 1);
 
     const moments: Moment[] = [{ at: from }, { at: to }];
     if (!speed) {
       if (!scene) moments.push(...waits.flatMap((bar) => [{ at: bar.from }, { at: bar.to }]));
-      for (const { at } of story.steps) moments.push({ at }, { at: at + 1, hold: HOLD_FOR_STEP });
-      // Without a lesson, nobody has asked to watch the cluster start.
-      const earliest = scene ? from : (story.steps[0]?.at ?? Infinity);
+      for (const { at } of recording.steps)
+        moments.push({ at }, { at: at + 1, hold: HOLD_FOR_STEP });
+      // Outside lessons, do not show cluster startup in slow motion.
+      const earliest = scene ? from : (recording.steps[0]?.at ?? Infinity);
       for (const flight of flights) {
         if (!show.includes(flight.purpose) || flight.start < earliest) continue;
         moments.push({ at: flight.start, begins: flight }, { at: flight.end, ends: flight });
@@ -70,14 +73,14 @@ export class Pace {
     }
     const inside = moments.filter(({ at }) => at >= from && at <= to);
     const featured = this.spread(
-      inside.sort((one, other) => one.at - other.at),
+      inside.sort((a, b) => a.at - b.at),
       speedAt,
     );
     this.arrange(flights, featured);
-    this.featured = this.shown.filter((one) => one.isFeatured);
+    this.featured = this.shown.filter((shown) => shown.isFeatured);
   }
 
-  /** Returns the flights that have got their slow motion. */
+  /** Builds the time mapping, and returns the flights that are shown in slow motion. */
   private spread(moments: Moment[], speedAt: (time: number) => number): Set<Flight> {
     const begun = new Map<Flight, number>();
     let [time, screen] = [moments[0]!.at, 0];
@@ -97,7 +100,10 @@ export class Pace {
     return new Set(begun.keys());
   }
 
-  /** Of the other messages, a link shows one at a time in each direction. */
+  /**
+   * Selects the flights to draw. Apart from featured messages, each link shows one message at a
+   * time per direction.
+   */
   private arrange(flights: Flight[], featured: Set<Flight>): void {
     const busyUntil = new Map<string, number>();
     for (const flight of flights) {
@@ -121,13 +127,15 @@ export class Pace {
     return interpolate(this.screens, this.times, screen);
   }
 
-  /** Simulated seconds per second, over the next moment on the screen. */
+  /**
+   * The current playback speed in simulated seconds per second, over the next 50 ms of screen time.
+   */
   speedAt(time: number): number {
     const screen = Math.min(this.screenAt(time), this.screens.at(-1)! - 50);
     return (this.timeAt(screen + 50) - this.timeAt(screen)) / 50_000;
   }
 
-  /** The messages that are on their way, or have ended within `linger` ms. */
+  /** The messages that are in flight or ended within the last `linger` ms. */
   flightsAt(screen: number, linger = 0): ShownFlight[] {
     const found: ShownFlight[] = [];
     let index = lastBefore(this.starts, screen);
@@ -143,7 +151,10 @@ interface Moment {
   at: number;
   begins?: Flight;
   ends?: Flight;
-  /** It takes this long on the screen to get here, if the flight `after` is in slow motion. */
+  /**
+   * The screen time taken to reach this moment. If `after` is set, it applies only when that flight
+   * is in slow motion.
+   */
   hold?: number;
   after?: Flight;
 }

@@ -1,4 +1,4 @@
-// The moving picture: nodes with their timers and logs, and the messages between them.
+// The animated cluster diagram: nodes with their timers and logs, and the messages between them.
 
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
@@ -6,8 +6,8 @@ import { useEffect, useRef } from "preact/hooks";
 import { asButton } from "../keys";
 import { t } from "../language";
 import { fit, textWidth } from "../measure";
-import { prefersStillness, scene } from "../playback";
-import { brokerColour, grouped, type Report, type Story } from "../report";
+import { prefersReducedMotion, scene } from "../playback";
+import { brokerColour, grouped, type Report, type Recording } from "../report";
 import { isForLearners } from "../sentence";
 import { cursor } from "../state";
 import type { Flight } from "./flights";
@@ -25,16 +25,16 @@ import { CELLS, nodesAt, type Log, type Node } from "./nodes";
 import type { Pace, ShownFlight } from "./pace";
 import { labelOf, sentenceOf } from "./words";
 
-/** How long the place is marked at which a message was lost, in ms. */
+/** How long the marker for a dropped message stays visible, in ms. */
 const LINGER = 600;
-/** More messages in slow motion than this are drawn without their labels. */
+/** Labels are hidden if more than this many messages are in slow motion. */
 const LABELS_MAX = 5;
-/** The labels of messages that take the same way within this many ms are stacked. */
+/** Labels are stacked for messages sent on the same link within this many ms. */
 const TOGETHER = 250;
-/** More cut links than this are only drawn for a selected node. */
+/** If more than this many links are blocked, they are drawn only for the selected node. */
 const CUTS_MAX = 24;
 
-/** Makes nodes and links buttons. */
+/** The selection and the handlers that make nodes and links clickable. */
 export interface Hands {
   selected: string;
   onNode: (id: string) => void;
@@ -45,31 +45,31 @@ interface PictureProps {
   report: Report;
   pace: Pace;
   width: number;
-  /** How much larger than usual everything is drawn. */
+  /** The scale factor for the whole diagram. */
   zoom: number;
   hands?: Hands;
   onMessage: (flight: Flight) => void;
 }
 
 export function Picture({ report, pace, width, zoom, hands, onMessage }: PictureProps) {
-  const { story } = report;
+  const { recording } = report;
   const time = cursor.value;
   const screen = pace.screenAt(time);
   const flights = pace.flightsAt(screen, LINGER);
-  const featured = flights.filter((one) => one.isFeatured).map((one) => one.flight);
+  const featured = flights.filter((shown) => shown.isFeatured).map((shown) => shown.flight);
   const nodes = nodesAt(report, time, {
     isLesson: isForLearners.value,
     featured,
     purposes: scene.value?.show ?? [],
   });
-  const isCut = cutsAt(story, time);
-  const layout = layoutOf(story, nodes, isCut, width / zoom);
+  const isCut = cutsAt(recording, time);
+  const layout = layoutOf(recording, nodes, isCut, width / zoom);
   const places = useGlide(layout.places);
-  // What is below the picture stays where it is.
+  // Never shrink the diagram, so that the content below it does not jump.
   const tallest = useRef({ width, height: 0 });
   const kept = tallest.current.width === width ? tallest.current.height : 0;
   const { height } = (tallest.current = { width, height: Math.max(kept, layout.height) });
-  const moving = flights.filter((one) => one.isFeatured && screen < one.end).length;
+  const moving = flights.filter((shown) => shown.isFeatured && screen < shown.end).length;
   return (
     <svg
       class="picture"
@@ -103,7 +103,7 @@ export function Picture({ report, pace, width, zoom, hands, onMessage }: Picture
           flight.to === shown.flight.to &&
           shown.start - start < TOGETHER;
         const rank = shown.isFeatured ? flights.filter(isBeside).length : 0;
-        const props = { shown, screen, rank, story, tears: layout.tears, onMessage };
+        const props = { shown, screen, rank, recording, tears: layout.tears, onMessage };
         const hasLabel = shown.isFeatured && moving <= LABELS_MAX;
         const key = shown.flight.index;
         return (
@@ -123,7 +123,7 @@ function zigzag(x: number, height: number): string {
   return `M${x - 4} 2${"l8 11l-8 11".repeat(Math.floor(height / 22))}`;
 }
 
-/** Lets nodes glide to their places, instead of jumping. */
+/** Animates nodes towards their target positions instead of letting them jump. */
 function useGlide(targets: Layout["places"]): Layout["places"] {
   const last = useRef<Layout["places"]>(new Map());
   const frame = useSignal(0);
@@ -131,7 +131,7 @@ function useGlide(targets: Layout["places"]): Layout["places"] {
   let isMoving = false;
   for (const [id, target] of targets) {
     const { x, y } = last.current.get(id) ?? target;
-    const hasArrived = Math.hypot(target.x - x, target.y - y) < 0.5 || prefersStillness();
+    const hasArrived = Math.hypot(target.x - x, target.y - y) < 0.5 || prefersReducedMotion();
     const next = { ...target, x: x + (target.x - x) * 0.16, y: y + (target.y - y) * 0.16 };
     places.set(id, hasArrived ? target : next);
     isMoving ||= !hasArrived;
@@ -159,7 +159,7 @@ function NodeView({ node, place, hands }: NodeProps) {
   const role = look === "down" && tier !== "clients" ? t("state-down") : node.role;
   const note = timer?.isAlarming ? timer.text : node.note;
   const textHeight = textHeightOf(node);
-  // A count or a timer takes the second line, and what stood there moves up if there is room.
+  // A count or timer occupies the second line. The note then moves to the first line if it fits.
   const both = `${role}, ${node.note}`;
   const first = (count || timer?.isAlarming) && node.note && textWidth(both) <= room ? both : role;
   return (
@@ -280,7 +280,10 @@ interface LinksProps {
   hands?: Hands;
 }
 
-/** The cut links that no tear explains. A selected node shows all of its own, and no others. */
+/**
+ * Draws the blocked links that no network partition line already shows. If a node is selected,
+ * draws all of that node's links instead.
+ */
 function Links({ nodes, places, tears, isCut, hands }: LinksProps) {
   const selected = nodes.find((node) => node.id === hands?.selected);
   const links = (selected ? [selected] : nodes).flatMap((from) =>
@@ -323,7 +326,7 @@ function Cross({ at }: { at: Point }) {
   return <path class="cross" d={`M${at.x - 5} ${at.y - 5}l10 10m0 -10l-10 10`} />;
 }
 
-/** The part of the way after which the first tear comes. */
+/** The fraction of the path at which it first crosses a network partition line. */
 function tearBetween(from: Point, to: Point, tears: number[]): number | undefined {
   const parts = tears.map((x) => (x - from.x) / (to.x - from.x));
   return parts.filter((part) => part > 0 && part < 1).sort()[0];
@@ -336,14 +339,14 @@ interface MessageProps {
   to: Place;
   tears: number[];
   hasLabel: boolean;
-  /** How many others travel with it, and have their labels above its own. */
+  /** The number of concurrent messages on the same link whose labels are stacked above this one. */
   rank: number;
-  story: Story;
+  recording: Recording;
   onMessage: (flight: Flight) => void;
 }
 
 function Message(props: MessageProps) {
-  const { shown, screen, from, to, tears, hasLabel, rank, story, onMessage } = props;
+  const { shown, screen, from, to, tears, hasLabel, rank, recording, onMessage } = props;
   const { flight, start, end, isFeatured } = shown;
   const way = wayBetween(from, to);
   const reach = flight.fate === "cut" ? (tearBetween(from, to, tears) ?? 0.5) : 1;
@@ -364,11 +367,11 @@ function Message(props: MessageProps) {
       class={`message ${look} ${isFeatured ? "featured" : ""}`}
       onPointerDown={() => onMessage(flight)}
     >
-      <title>{sentenceOf(flight, story)}</title>
+      <title>{sentenceOf(flight, recording)}</title>
       {isFeatured && <path class="way" d={way.path} />}
       <circle class="target" cx={at.x} cy={at.y} r={14} />
       {hasLabel ? (
-        <Pill look="" at={{ x: at.x, y: at.y + 21 * rank }} text={labelOf(flight, story)} />
+        <Pill look="" at={{ x: at.x, y: at.y + 21 * rank }} text={labelOf(flight, recording)} />
       ) : (
         <circle class="dot" cx={at.x} cy={at.y} r={isFeatured ? 6 : 3.2} />
       )}

@@ -1,8 +1,8 @@
-// Saves the picture as it is now, for slides and handouts.
+// Saves the current diagram as a PNG, for slides and handouts.
 
 import { download } from "../stored";
 
-/** An image has no access to the styles of the page, so each element takes its own along. */
+/** An SVG image cannot use the page's stylesheets, so these styles are inlined on each element. */
 const STYLES = [
   "fill",
   "fill-opacity",
